@@ -1,4 +1,6 @@
 //! The checks of a formation's plan that need its record or its project.
+//!
+//! A *formation* is one named deployment of a YAML or JSON template.
 
 use super::Formations;
 use super::deploy::name_conflict;
@@ -18,6 +20,7 @@ pub(super) struct DeployChecks<'a> {
 
 #[async_trait]
 impl FrontEndChecks for DeployChecks<'_> {
+    /// Refuses a new name that is taken, and a resource that needs a default model route which the project lacks.
     async fn check_blockers(
         &self,
         context: &GuardContext<'_>,
@@ -49,6 +52,7 @@ pub(super) struct DeleteChecks<'a> {
 
 #[async_trait]
 impl FrontEndChecks for DeleteChecks<'_> {
+    /// Refuses the deletion if the platform knows that one of the objects cannot be deleted.
     async fn check_blockers(
         &self,
         context: &GuardContext<'_>,

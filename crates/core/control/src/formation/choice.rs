@@ -1,4 +1,7 @@
 //! Chooses the template and the parameters that a request deploys.
+//!
+//! A *formation* is one named deployment of a YAML or JSON template. A *revision* is the template of an earlier
+//! successful deploy.
 
 use super::Formations;
 use super::plan::TemplateSource;
@@ -77,6 +80,7 @@ impl Formations {
             )));
         }
         let template = open_template(&self.key, &record.id, &failed.template)?;
+        // Add the parameters of the failed deploy that this request does not pass.
         failed.complete(&template, supplied)?;
         let source = match failed.origin {
             TemplateOrigin { revision: Some(number), .. } => {

@@ -1,4 +1,6 @@
 //! Deploys: create and update.
+//!
+//! A *formation* is one named deployment of a YAML or JSON template.
 
 use super::checks::DeployChecks;
 use super::choice::{ChosenTemplate, TemplateRequest};
@@ -93,6 +95,7 @@ impl Formations {
                 .with_formation_permit(permit, &request.name);
             self.projects.check_project_exists(&project).await?;
             check_name(&request.name)?;
+            // Choose the versions of providers. There is no stack yet that has recorded any.
             self.pipeline.versions.adopt_to_apply([].into()).await?;
             let mut checked = self.templates.prepare(&request.template).await?;
             let supplied = supplied(request.parameters.as_ref(), false);
@@ -153,6 +156,7 @@ impl Formations {
         })
     }
 
+    /// One attempt: authorises and plans the deploy, and starts it with the formation marked as updating.
     async fn update_once(
         &self,
         p: &Principal,
@@ -167,6 +171,7 @@ impl Formations {
             .await?
             .with_formation_permit(permit, id.as_str());
         check_metadata(request.metadata.as_ref().and_then(Option::as_ref))?;
+        // Fails if the formation belongs to another environment.
         let environment = claim(&existing.doc, &request.options)?;
         self.pipeline.locks.ensure_idle(p, &existing.id).await?;
         self.pipeline.versions.adopt_to_apply([id.clone()].into()).await?;

@@ -1,4 +1,6 @@
 //! Destroying a formation. It works from the rows and does not need the template.
+//!
+//! A *formation* is one named deployment of a YAML or JSON template. A *row* is the stored state of one resource.
 
 use super::Formations;
 use super::checks::DeleteChecks;
@@ -97,6 +99,7 @@ impl Formations {
         Ok(assessed.preview()?.shown)
     }
 
+    /// Plans the deletion of all rows, after checking that the formation belongs to the request's environment.
     async fn prepare_deletion(
         &self,
         existing: &FormationRecord,
@@ -203,6 +206,7 @@ fn not_deleted(record: &FormationRecord, failures: &[Json]) -> ControlError {
         .with_meta(serde_json::json!({ "failures": failures }))
 }
 
+/// The desired state in which the formation has no resources.
 fn nothing_desired(record: &FormationRecord) -> Desired {
     let key = StackKey::new(record.project.clone(), record.doc.name.as_str());
     let stack = StackDesired::nothing(record.id.clone(), key, Ownership::DeclaredOnly, Matching::Label);

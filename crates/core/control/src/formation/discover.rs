@@ -1,4 +1,6 @@
 //! Discovers the objects on a formation's targets. Nothing is changed or stored.
+//!
+//! A *formation* is one named deployment of a YAML or JSON template. A *target* is a provider configuration.
 
 use super::Formations;
 use crate::deploy::{Purpose, former_secrets};
@@ -40,6 +42,7 @@ impl Formations {
                 }
                 DiscoveryScope::All => BTreeSet::new(),
             };
+            // Discovery must mask the properties that are or were secret in a managed object.
             let mut secret_paths = former_secrets::load(&*self.reader, &record.project).await?;
             for object in rows.iter().filter_map(|row| row.current.as_ref()) {
                 let paths = former_secrets::secret_paths(object, self.catalog.hints());

@@ -25,6 +25,7 @@ pub(super) struct EarlierDeclarations<'a> {
 }
 
 impl EarlierDeclarations<'_> {
+    /// Whether the stored template or a later, failed deploy has declared a property of a row.
     pub(super) fn declares(&self, row: &Row, name: &str) -> bool {
         self.declared.has(self.template, row, name)
     }
@@ -92,6 +93,7 @@ pub(super) fn mark_for_removal(
     for (resource, row) in resources.zip(&earlier.rows) {
         let Some(row) = row else { continue };
         let Omitted { dropped, staying } = omitted(resource, earlier, row, catalog);
+        // Full ownership removes every omitted property, so it is safe only if none must stay.
         match (dropped.first(), staying.first()) {
             (None, _) => {}
             (Some(_), None) => resource.handling.ownership = Some(Ownership::Full),
@@ -116,6 +118,7 @@ pub(super) fn mark_for_removal(
     if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
 }
 
+/// Sorts the properties that a resource omits and its object was sent. Empty unless an ordinary plugin serves it.
 fn omitted(
     resource: &ResourceDesired,
     earlier: &EarlierDeclarations<'_>,

@@ -4,7 +4,7 @@
 
 use super::record::{FormationDoc, FormationRecord, open_template};
 use super::returns::Lineage;
-use super::revision_secrets::conceal;
+use super::revision_secrets::mask_later_secrets;
 use super::{FormationRecords, FormationViews};
 use crate::deploy::later_secrets::Moment;
 use crate::{ControlError, Principal, access};
@@ -169,7 +169,7 @@ impl FormationViews {
                 let stored = open_template(&self.key, id, &doc.template)?;
                 template = with_templates.then(|| self.masked(stored.clone()));
                 if !secrets.is_empty() {
-                    conceal(
+                    mask_later_secrets(
                         &stored,
                         template.as_mut(),
                         doc.resolved_parameters.as_mut(),
@@ -223,6 +223,7 @@ impl FormationRecords {
             .collect())
     }
 
+    /// Loads a revision. Fails if it never existed or was pruned.
     async fn revision(&self, record: &FormationRecord, number: u64) -> Result<RevisionDoc, ControlError> {
         let revision = RevisionDoc::load(&*self.reader, &object_id(&record.id, number)).await?;
         let missing = || {
@@ -233,7 +234,8 @@ impl FormationRecords {
     }
 }
 
-/// `secret` has the parameters that are secret now, which may have been public in the revision.
+/// The view of a revision, without its template. The `secret` parameters are masked, even if they were public
+/// then.
 fn view(id: &StackId, mut doc: RevisionDoc, secret: &[String]) -> RevisionView {
     for name in secret {
         if let Some(value) = doc.resolved_parameters.as_mut().and_then(|all| all.get_mut(name)) {

@@ -19,7 +19,7 @@ pub(super) fn rules_if_keeping(row: &Row, catalog: &TypeCatalog) -> Option<Arc<d
         .filter(|rules| rules.target_namespace().is_none() && type_name.as_str() != TARGET_TYPE)
 }
 
-/// One warning for each such property.
+/// One warning for each property that the template has stopped declaring, and whose object keeps its value.
 pub(super) fn warnings(
     desired: &Desired,
     earlier: &EarlierDeclarations<'_>,

@@ -1,4 +1,7 @@
 //! Keeps the deploy of a revision from deleting an object that no deploy has created.
+//!
+//! A *row* is the stored state of one resource. A *revision* is the template of an earlier deploy, so deploying it is a
+//! rollback.
 
 use crate::ControlError;
 use crate::catalog::TypeCatalog;
@@ -27,6 +30,7 @@ pub(super) async fn check_none_deleted(
     let removals = plan.steps.iter().filter(|step| step.action == Action::Delete { replacing: false });
     // A template's targets say nothing about the age of their objects.
     let removals = removals.filter(|step| step.type_name.as_str() != TARGET_TYPE);
+    // The revision lacks these rows, so they were added after it.
     let new_rows: BTreeSet<RowId> = removals.filter_map(|step| step.row.existing().cloned()).collect();
     let mut refusals = Vec::new();
     for step in plan.steps.iter().filter(|step| deletes_current_object(step)) {
@@ -51,6 +55,8 @@ pub(super) async fn check_none_deleted(
         .with_diagnostics(refusals))
 }
 
+/// Whether a step deletes the object that its row has now. A delete that runs only after a name collision does
+/// not count.
 fn deletes_current_object(step: &Step) -> bool {
     step.deletion_policy == DeletionPolicy::Delete
         && match &step.action {
@@ -60,6 +66,7 @@ fn deletes_current_object(step: &Step) -> bool {
         }
 }
 
+/// Whether the plan creates the taken-over object again on the same target, so that it is not lost.
 fn is_written_again(plan: &Plan, object: &Object, takeover: &Takeover<'_>) -> bool {
     plan.steps.iter().any(|step| {
         matches!(step.action, Action::Create | Action::Replace)

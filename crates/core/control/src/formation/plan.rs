@@ -1,4 +1,7 @@
 //! Plans a deploy without changing anything.
+//!
+//! A *formation* is one named deployment of a YAML or JSON template. A *row* is the stored state of one resource. A
+//! *consultation* holds the reads and the answers of providers for one plan.
 
 use super::checks::DeployChecks;
 use super::choice::{ChosenTemplate, TemplateRequest};
@@ -143,6 +146,7 @@ pub(crate) struct FormationPlanInput<'a> {
     pub(crate) existing: Option<&'a FormationRecord>,
     pub(crate) template_source: TemplateSource,
     pub(crate) supplied: &'a Supplied,
+    /// Whether a parameter without a value is an error, and not only a warning.
     pub(crate) strict: bool,
     pub(crate) observe: ObservePolicy,
     pub(crate) on_failure: OnFailure,
@@ -217,6 +221,7 @@ impl Formations {
         Ok(Box::pin(self.plan_for_purpose(p, request, purpose)).await?.plan)
     }
 
+    /// Authorises, plans and assesses a deploy. Saves the plan too, if it is to be applied or reviewed later.
     async fn plan_for_purpose(
         &self,
         p: &Principal,
@@ -355,7 +360,7 @@ impl Formations {
         })
     }
 
-    /// Leads the resources that are declared under a former id or name to their rows.
+    /// Gives each resource that is declared under a former id or name an alias, which pairs it with its row.
     async fn add_former_aliases(
         &self,
         record: &FormationRecord,
@@ -394,6 +399,8 @@ impl Formations {
         if input.template_source == TemplateSource::Request {
             return Ok(());
         }
+        // A revision may declare resources that were deleted since. Their last rows show which values were
+        // secret.
         let mut deleted = Vec::new();
         if let Some(record) = input.existing
             && input.template_source.revision().is_some()
@@ -418,7 +425,8 @@ impl Formations {
         Ok(())
     }
 
-    /// Decides about the properties that were declared earlier, and that a template omits.
+    /// Marks the properties that were declared earlier and that a template omits for removal. A stored template or a
+    /// revision keeps write-only secrets instead; those are returned.
     fn drop_omitted(
         &self,
         input: &FormationPlanInput<'_>,
@@ -498,6 +506,7 @@ impl Formations {
         let Some(record) = input.existing else {
             return Ok(consultation);
         };
+        // Only changed resources are read, and those that the request names.
         let deferred = &mut consultation.deferred;
         deferred.forces_all = options.refresh_resources.iter().any(|id| id == "*");
         let forced = options.refresh_resources.iter().map(|id| (record.id.clone(), id.as_str().into()));
@@ -539,6 +548,7 @@ impl Formations {
             Some(_) => progress::during(Phase::LoadingState, self.reader.rows(&stack)).await?,
             None => Vec::new(),
         };
+        // Authorise and validate the declarations before any object is read.
         p.cover_declared(&desired, &rows).await?;
         self.pipeline.versions.check_declared(&desired).await?;
         let found = self.pipeline.consultant.ask_handlers(p, &desired).await?;
@@ -548,11 +558,13 @@ impl Formations {
         if let Some(record) = plan_input.existing {
             self.add_former_aliases(record, &mut desired, &rows).await?;
         }
+        // Complete the declarations from the state.
         self.keep_safeguards(plan_input, checked.template.raw(), &mut desired, &rows).await?;
         self.check_target_configs(&desired, &rows)?;
         self.mark_target_replacements(&mut desired, &rows);
         let missing = missing_parameters(&checked.template, plan_input.supplied);
         let incomplete = !plan_input.strict && !missing.is_empty();
+        // Read the live objects, and those to import.
         let mut consultation = self.consultation(plan_input, checked.template.raw(), &desired, incomplete)?;
         let (relocations, mut observed) =
             self.observe_formation(plan_input, &mut desired, &rows, &mut consultation).await?;
@@ -604,6 +616,7 @@ impl Formations {
                 kept = self.drop_omitted(plan_input, &mut desired, &rows, &relocations.facts, &observed)?;
             }
         };
+        // Check the complete plan, and add its warnings and its notes for the history.
         let output = planning.map_err(|found| ControlError::invalid_template(&found))?;
         self.check_portable(&checked.template, &desired, &output.plan, &rows)?;
         if plan_input.template_source.revision().is_some() {

@@ -52,6 +52,7 @@ pub(crate) fn inherited_model_warnings(desired: &Desired) -> Vec<Diagnostic> {
     taken.collect()
 }
 
+/// The properties by which a type can name its model, as words for a message.
 fn bindings(type_name: &TypeName) -> String {
     Platform::model_bindings(type_name).join(" or ")
 }

@@ -93,6 +93,7 @@ impl Formations {
         Ok(found)
     }
 
+    /// The formation's stored outputs that its template shows to be credentials; `None` if there are none.
     fn exposed(&self, record: FormationRecord) -> Result<Option<PurgedFormation>, ControlError> {
         let Some(kept) = record.doc.outputs.as_ref() else { return Ok(None) };
         let (_, found) = self.templates.check_template(&TemplateInput::Json(record.template(&self.key)?));
@@ -116,6 +117,7 @@ pub(super) fn credential_outputs(found: &Diagnostics, kept: &Json) -> BTreeSet<S
     kept.filter(|name| exposed.contains(*name)).cloned().collect()
 }
 
+/// The name of the output that a path in a template is in.
 fn output_at(path: &Path) -> Option<String> {
     use formwork_core_model::Segment::Key;
     match path.segments() {

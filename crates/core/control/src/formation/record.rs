@@ -1,5 +1,7 @@
 //! The stored record of a formation. Its whole template is encrypted, since literal credentials may
 //! appear anywhere in it.
+//!
+//! A *formation* is one named deployment of a YAML or JSON template.
 
 use super::declared_properties::DeclaredProperties;
 use super::former_ids::FormerIds;
@@ -218,6 +220,7 @@ pub(crate) async fn live_formations(
     Ok(objects.into_iter().map(FormationRecord::decode).collect::<Result<_, _>>()?)
 }
 
+/// The associated data that binds an encrypted template to its formation.
 fn template_aad(id: &StackId) -> Vec<u8> {
     format!("formation:{id}:template").into_bytes()
 }

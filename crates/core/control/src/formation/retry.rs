@@ -47,6 +47,8 @@ impl FailedDeploy {
                 continue;
             }
             let declaration = &template["parameters"][name];
+            // Only the mask of a secret was recorded. Without a fallback value, planning reports it as missing
+            // anyway.
             if value != NO_ECHO {
                 supplied.values.insert(name.clone(), value.clone());
             } else if !declaration["default"].is_null()

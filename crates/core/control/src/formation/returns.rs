@@ -4,6 +4,9 @@
 //! that the revision omits, is declared with the value that it had then: one from a still earlier revision, or its
 //! default. Secrets that cannot be read and ignored paths are safeguards, and stay. So is a limit on an object's rights,
 //! but a return is refused for that, since the limit may be the very thing that its user wants to take back.
+//!
+//! A *row* is the stored state of one resource. A *revision* is the template of an earlier deploy, and a *return*
+//! deploys it again.
 
 use super::Formations;
 use super::declared_properties::DeclaredProperties;
@@ -77,6 +80,7 @@ impl<'a> RowFinder<'a> {
         found
     }
 
+    /// The row that has a logical id, or had it before a rename.
     fn row(&self, label: &str) -> Option<&'a Row> {
         let former = || self.by_id.get(self.record.doc.former_ids.row_of(label)?);
         self.by_label.get(label).or_else(former).copied()
@@ -112,6 +116,8 @@ impl Formations {
         let mut later = self.later_properties(&finder, &verbatim, &declared);
         self.find_inherited(&finder, number, &mut later).await?;
 
+        // Declare each later property with its former or default value. `stuck` has those for which that
+        // fails.
         let mut completed = verbatim.clone();
         let mut stuck = Vec::new();
         for property in &later {
@@ -133,6 +139,7 @@ impl Formations {
             return Ok(checked);
         }
         if stuck.is_empty() {
+            // An inherited declaration may not be valid in this revision, so check the result again.
             let error = match self.templates.prepare(&TemplateInput::Json(completed)).await {
                 Ok(checked) => return Ok(CheckedTemplate { verbatim: Some(verbatim), ..checked }),
                 Err(error) => error,
@@ -183,6 +190,8 @@ impl Formations {
         Ok(declared)
     }
 
+    /// The properties in `declared` that a revision's `template` omits and that their objects would keep. Write-only
+    /// and ignored ones are left out.
     fn later_properties<'a>(
         &self,
         finder: &RowFinder<'a>,
@@ -229,6 +238,7 @@ impl Formations {
                 property.inherited = declaration["properties"].get(&property.name).cloned();
                 property.inherited.is_none() && !lineage.renewed.contains(&Label::from(label.as_str()))
             });
+            // A return has the values of the revision that it returned to, so continue there.
             number = lineage.returned_to.filter(|earlier| *earlier < number).unwrap_or(number - 1);
         }
         // An inherited `null` is the same as none, and needs no declaration if the property is clear.

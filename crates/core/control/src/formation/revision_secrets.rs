@@ -8,7 +8,7 @@ use formwork_core_model::{Json, Path, mask};
 /// the values of its parameters. A part that the formation's `present` template has too stays, since that shows
 /// it anyway. With `shown`, `secrets` also remembers the secret strings in `template`, and recognises them in
 /// later calls.
-pub(super) fn conceal(
+pub(super) fn mask_later_secrets(
     template: &Json,
     shown: Option<&mut Json>,
     resolved: Option<&mut Json>,

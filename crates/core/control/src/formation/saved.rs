@@ -1,4 +1,6 @@
 //! Saved plans, which are shown without their source and applied by their hash.
+//!
+//! A *formation* is one named deployment of a YAML or JSON template. A *row* is the stored state of one resource.
 
 use super::checks::DeployChecks;
 use super::deploy::Deploy;
@@ -152,6 +154,7 @@ impl Formations {
         Ok(self.store.save_plan(saved).await?)
     }
 
+    /// Loads a saved plan with its inputs. One of a project that the caller may not see counts as missing.
     async fn saved(&self, p: &Principal, hash: PlanHash) -> Result<(SavedPlan, ApplyInputs), ControlError> {
         let missing = || ControlError::not_found("Plan", &hash.to_string());
         let saved = self.reader.saved_plan(&hash).await?.filter(|saved| access::sees(p, &saved.project));
@@ -236,6 +239,7 @@ impl Formations {
             let request = AssessRequest { clearance, options, intent: Intent::Preview };
             self.pipeline.assessor.check_state(prepared, request).await
         };
+        // A preview reports an outdated plan as a refusal, instead of failing.
         match findings.await {
             Err(error)
                 if matches!(
@@ -411,6 +415,7 @@ impl Formations {
         self.permit_apply(p, &saved, &request, None).await.map(drop)
     }
 
+    /// Authorises the update of the plan's formation, or the creation of a new one.
     async fn permit_apply(
         &self,
         p: &Principal,
@@ -429,6 +434,7 @@ impl Formations {
         }
     }
 
+    /// Checks that the existing formation is as planned, and returns it with the write that marks it as updating.
     async fn onto_existing(
         &self,
         p: &Principal,
@@ -452,6 +458,7 @@ impl Formations {
         Ok(Destination { rows: self.reader.rows(&stack).await?, stack, record })
     }
 
+    /// Gives a new formation its id and name, also in `plan`, and returns it with the write that creates its record.
     fn onto_new(
         &self,
         saved: &SavedPlan,
@@ -485,6 +492,7 @@ impl Formations {
         Ok(digest_of(&self.key, &record.template(&self.key)?))
     }
 
+    /// Decrypts one secret of a saved plan.
     fn open_slot(
         &self,
         hash: PlanHash,
@@ -516,6 +524,7 @@ fn check_rows_unchanged(plan: &Plan, rows: &[Row]) -> Result<(), ControlError> {
     moved.map_or(Ok(()), |step| Err(ControlError::moved(step, plan)))
 }
 
+/// The associated data that binds an encrypted secret to its plan and slot.
 fn aad(hash: PlanHash, slot: &SlotId) -> Vec<u8> {
     format!("plan:{hash}:{slot}").into_bytes()
 }

@@ -22,6 +22,7 @@ impl Templates {
     /// Masks the secrets in a template's text; `None` if a client needs no help to show the rest.
     pub fn masked_source<'a>(&'a self, text: &'a str) -> BoxFuture<'a, Option<MaskedSource>> {
         Box::pin(self.blocking.run(move || {
+            // `drawable` masks what may be secret, and borrows the text if nothing is.
             let Cow::Owned(by_client) = drawable(text, &*Platform::catalog()) else { return None };
             let by_server = drawable(text, &*self.catalog);
             (by_server != by_client.as_str()).then(|| MaskedSource {

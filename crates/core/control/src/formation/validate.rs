@@ -1,4 +1,6 @@
 //! Validates a template without deploying it, and reports all diagnostics at once.
+//!
+//! A *handler* is the operator's HTTP service behind a custom type.
 
 use super::Templates;
 use super::plan::{PLACEHOLDER_ID, UNNAMED};
@@ -101,6 +103,8 @@ impl Templates {
         })
     }
 
+    /// Checks the template, then its parameters, then its desired state. Each stage runs only if no error was found
+    /// before.
     async fn validate_with(
         &self,
         p: &Principal,

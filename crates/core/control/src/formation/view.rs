@@ -1,4 +1,6 @@
 //! Views of formations, with credentials masked.
+//!
+//! A *formation* is one named deployment of a YAML or JSON template. A *row* is the stored state of one resource.
 
 use super::masked::MaskedTemplate;
 use super::purge::{credential_outputs, without};
@@ -229,6 +231,7 @@ impl FormationViews {
         })
     }
 
+    /// Builds the view of a record, without the outputs that are credentials.
     fn view(&self, record: FormationRecord, rows: Option<Vec<Row>>) -> Result<FormationView, ControlError> {
         let readable = self.cached_masked_template(&record)?;
         let FormationRecord { id, project, doc, created_at, updated_at, .. } = record;

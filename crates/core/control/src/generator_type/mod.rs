@@ -106,6 +106,7 @@ impl TypeRules for GeneratorRules {
         &self.capabilities
     }
 
+    /// Reports settings that are not plain values, that allow no value, or whose rotation is too frequent.
     fn check(&self, properties: &Expr, context: &mut CheckContext<'_>) {
         let mut report = |at: Path, message: String| {
             context.report(&at, |path| Diagnostic::error(DiagnosticCode::InvalidValue, path, message));
@@ -174,6 +175,7 @@ impl GeneratorPlugin {
     }
 }
 
+/// The result of a create or an update: the new state with its private bytes, or the failure.
 fn write_result(
     operation: Operation,
     native_id: NativeId,

@@ -55,5 +55,6 @@ pub(crate) async fn announce_end(
         "emergency": about.emergency,
         "error_code": code,
     });
+    // Only subscribers who may follow the operation get the event.
     Ok(audience.writes(|p| follows(p, &record).then(|| data.clone())))
 }

@@ -2,6 +2,9 @@
 //!
 //! That is the newest one which changed the applied value, or overwrote its drift, or else the one that created the
 //! object. A step that failed or was skipped does not count.
+//!
+//! A *row* is the stored state of one resource. An *entry* is an index record of the history, for one operation and one
+//! property or row.
 
 use super::History;
 use crate::access::operations::{follows, may_see_values};
@@ -109,6 +112,7 @@ impl History {
             let mut rows = self.rows_like(p, &project, None, &query.address).await?;
             rows.retain(|(_, row)| row.is_live());
             let listed @ (stack, row) = find_row(&query.address, &rows)?;
+            // The permission that reading drift needs; `None` if the caller may see no drift.
             let effect = if is_forma_stack(&row.stack) {
                 access::may(p, &stack_request(PLAN, &project, stack)).then(|| Effect::Stack(stack.clone()))
             } else {
@@ -124,6 +128,7 @@ impl History {
             let search = BlameSearch { history: self, row, sent, outcomes: BTreeMap::new() };
             let mut causes = search.causes(&project).await?;
             self.conceal_earlier_values(row, &mut causes).await?;
+            // A credential may be stored in the clear, and is masked all the same.
             let credentials = row
                 .current
                 .as_ref()
@@ -241,6 +246,7 @@ impl History {
 impl BlameSearch<'_> {
     /// Each property with its cause.
     async fn causes(mut self, project: &ProjectId) -> Result<Vec<(Path, Option<Cause>)>, ControlError> {
+        // Changes from before the latest creation were to another object, so the search ends there.
         let created = self.creation().await?;
         let floor = created.as_ref().map(|(cause, _)| cause.number);
         let mut all = Vec::new();
@@ -313,7 +319,8 @@ impl BlameSearch<'_> {
         Ok(None)
     }
 
-    /// The cause that an entry describes, if it took effect. No later one has, so it did if the value differs now.
+    /// The cause that an entry describes, if it took effect. No later entry has taken effect, so this one did if the
+    /// value differs from the one that it replaced.
     async fn cause_of(
         &mut self,
         path: &Path,

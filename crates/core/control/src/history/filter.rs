@@ -56,6 +56,7 @@ impl History {
                 Some(name) => self.rows_named(p, &project, stack, name).await?,
                 None => Vec::new(),
             };
+            // Use the narrowest index: that of the resource's rows, that of the stack, or none.
             let keys: Vec<HistoryKey> = match stack {
                 Some(name) if rows.is_empty() => vec![HistoryKey::of_stack(&project, name)],
                 _ => rows
@@ -78,6 +79,7 @@ impl History {
                     if !crate::operations::passes(p, &query, &record) || !selected.covers(&record).await? {
                         continue;
                     }
+                    // Skip up to and including the last operation of the previous page.
                     if is_skipping {
                         is_skipping = filter.before.as_ref() != Some(&record.id);
                     } else if filter.until.is_none_or(|until| record.started_at < until) {

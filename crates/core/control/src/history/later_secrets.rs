@@ -110,8 +110,10 @@ struct ShownOperation<'a> {
 }
 
 impl ShownOperation<'_> {
-    /// Takes the next older operation of the history into account.
+    /// Updates the undecided variables from the next operation of the history, which is read newest first. A variable
+    /// that it masks is masked here too; one that it shows with the same value stays public.
     fn follow(&mut self, record: &OperationRecord, about: &Provenance) {
+        // All later operations have been seen.
         if record.id == self.record.id {
             self.undecided.clear();
         }

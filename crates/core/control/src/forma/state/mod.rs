@@ -73,6 +73,7 @@ pub struct ForgetResources {
 /// A live row with the label of its stack.
 pub(crate) type Listed = (String, Row);
 
+/// The stack, type and label of a listed row.
 pub(super) fn address((stack, row): &Listed) -> Address<'_> {
     Address { stack, type_name: row.type_name.as_str(), label: row.label.as_str() }
 }
@@ -95,6 +96,7 @@ fn is_within(address: &str, stack: &str) -> bool {
     address.strip_prefix(stack).is_some_and(|rest| rest.starts_with('/'))
 }
 
+/// A listed row as an entry of the state, without its properties.
 pub(crate) fn entry(listed @ (stack, row): &Listed) -> StateEntry {
     let object = row.current.as_ref();
     StateEntry {
@@ -260,6 +262,7 @@ impl State {
     ) -> Result<AppliedForma, ControlError> {
         let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), DESTROY).await?;
         let listed = self.listed_rows(p, &project).await?;
+        // A name means a whole resource, or single objects inside a group such as a module call.
         let mut chosen = Vec::new();
         let mut objects = Vec::new();
         for name in &request.resources {
@@ -280,6 +283,7 @@ impl State {
         let all = self.stacks.stack_rows(&project).await?;
         let dependents = self.dependents(p, &project, &all, &going).await?;
 
+        // Plan a destroy in which every object is retained, so that only the rows go.
         let to_plan = |(stack, rows): &(String, Vec<Row>)| {
             (
                 stack.clone(),

@@ -2,6 +2,8 @@
 //!
 //! Rows refer to each other by id, and a row holds its own secrets and deletion policy, so all of these follow it.
 //! Outputs refer to resources by name and are rewritten.
+//!
+//! A *row* is the stored state of one resource.
 
 use super::address::{Address, destination};
 use super::{Listed, address};
@@ -61,6 +63,7 @@ impl State {
     ) -> Result<AppliedForma, ControlError> {
         let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), APPLY).await?;
         let listed = self.listed_rows(p, &project).await?;
+        // A move into or out of a group, such as a module call, is planned with that group's plugin.
         if let Some(applied) = Box::pin(self.move_objects(p, &project, request, &listed, intent)).await? {
             return Ok(applied);
         }
@@ -139,6 +142,7 @@ impl State {
         is_last: bool,
         origin: &Origin,
     ) -> Result<RecordChanges, ControlError> {
+        // The records of both stacks, and of every stack whose outputs refer to the resource.
         let mut docs = BTreeMap::new();
         for mut record in self.stacks.stack_records(project, &Query::default(), "stack").await? {
             if self.stacks.follow_outputs(project, &record.id, &mut record.doc.outputs, &[[from, to]])

@@ -1,4 +1,7 @@
 //! The records of unmanaged objects that discovery found, and importing them when a forma declares one.
+//!
+//! A *forma* is a Pkl file that declares stacks, targets and resources. A *row* is the stored state of one resource. An
+//! object is *unmanaged* if no resource declares it.
 
 use crate::ControlError;
 use crate::deploy::Clearance;
@@ -168,6 +171,7 @@ impl UnmanagedDoc {
         Self::from_document(&record.id, &record.doc)
     }
 
+    /// The object that stores this record.
     pub(crate) fn record(&self, project: &ProjectId) -> NewObject {
         self.new_object(&found_id(project, &self.target, &self.type_name, &self.native_id), Some(project))
     }
@@ -238,6 +242,7 @@ fn at_target(name: &str) -> Link {
     Link { field: "target".to_owned(), to: format!("forma_target:{name}") }
 }
 
+/// The unique key that finds a record by its label or native id, within one target and type.
 fn key_at(key: &str, target: &TargetName, type_name: &TypeName, value: &str) -> UniqueKey {
     UniqueKey { key: key.to_owned(), value: serde_json::json!([target, type_name, value]).to_string() }
 }
