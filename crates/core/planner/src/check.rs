@@ -1,4 +1,7 @@
 //! Checks a plan's invariants, using only the plan itself.
+//!
+//! A *row* is the state's record of one resource, and a *base* is the revision of a row that the plan was made from. A
+//! *guard* is a step's precondition. The steps of a stack run in *waves*: deletes wait for all creates and updates.
 
 use formwork_core_model::{
     Action, BaseRow, BoundRef, Condition, DeletionPolicy, Guard, InputLeaf, InputPart, Inputs, OnFailure,
@@ -327,6 +330,7 @@ impl<'p> Checker<'p> {
         bound
     }
 
+    /// Whether a step's undo fits its action, its deletion policy and its stack's rollback setting.
     fn may_undo(&self, step: &Step) -> bool {
         let adopts = matches!(step.action, Action::Adopt { .. });
         let rolls_back =
@@ -354,6 +358,7 @@ impl<'p> Checker<'p> {
             }
             Action::Replace => {
                 let deleted = self.deleted.contains_key(&step.row);
+                // Exactly one of the two must happen: a delete before, or a cleanup after.
                 if deleted == self.cleaned.contains(&step.id) {
                     self.faults.push(PlanFault::NoCleanup { step: step.id });
                 }
@@ -362,6 +367,7 @@ impl<'p> Checker<'p> {
         }
     }
 
+    /// Records the facts about a step that the checks of later steps need.
     fn mark_visited(&mut self, step: &'p Step) {
         self.visited_rows.insert(&step.row);
         match step.action {
@@ -375,6 +381,7 @@ impl<'p> Checker<'p> {
         }
     }
 
+    /// Checks that a base names a step of the same row, or of the same label if there was no row.
     fn check_base(&mut self, index: usize, base: &BaseRow) {
         let fits = self.plan.step(base.step).is_some_and(|step| {
             // A row that moves has two bases: itself in its old stack, and the absence of its label in the

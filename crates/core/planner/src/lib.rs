@@ -1,4 +1,4 @@
-//! The planner: turns the desired state, the ledger's rows and fresh observations into a [`Plan`].
+//! The planner: turns the desired state, the stored rows and fresh observations into a [`Plan`].
 //!
 //! [`plan`] builds the whole plan. [`diff`] is the change rule behind it, which the engine applies again at
 //! run time, and [`drift`] finds changes made outside Formwork. [`order`] sorts the dependency graph, and

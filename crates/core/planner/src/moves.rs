@@ -1,4 +1,7 @@
 //! Moves: declared resources whose rows have another stack, label or target.
+//!
+//! A *row* is the state's record of one resource. This file also resolves references from rows alone, without calling a
+//! provider.
 
 use crate::PlanRequest;
 use formwork_core_model::{
@@ -45,13 +48,14 @@ pub fn matched_rows(request: &PlanRequest<'_>) -> Vec<Option<usize>> {
     crate::planning::matched_rows(request)
 }
 
-/// Resolves a reference to a row from the ledger alone; `None` if the value is secret or not stored.
+/// Resolves a reference to a row from the state alone; `None` if the value is secret or not stored.
 pub fn referred_value(row: &Row, reference: &Ref) -> Option<Json> {
     if reference.visibility != Visibility::Clear {
         return None;
     }
     let object = row.current.as_ref()?;
     let property = |path: &Path| {
+        // Prefer the provider's response to the last write (`echo`) to the value that was sent.
         let answered = if omits_secret(&object.echo, path) { None } else { object.echo.at(path) };
         in_clear(answered.or_else(|| object.sent.at(path))?)
     };

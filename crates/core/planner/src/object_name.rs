@@ -1,5 +1,7 @@
 //! The declared properties that name an object. A declaration with the same values means the same object, whatever its
 //! label is.
+//!
+//! The *native id* is the provider's id of an object. A *place key*, such as a region, says only where an object is.
 
 use formwork_core_model::{Json, LookupRule, Object, Path, Stored, StoredLeaf, TypeRules, canonical};
 use formwork_rules::{ends_id, is_in_id, is_place_key, without_id_suffix};
@@ -20,6 +22,7 @@ impl ObjectName {
     /// The name of an object; `None` if its provider chose its id.
     pub fn of(rules: &dyn TypeRules, object: &Object) -> Option<Self> {
         let id = object.native_id.as_str();
+        // Use the unique properties that the type declares. Otherwise infer the naming properties from the id.
         let (mut paths, is_unique) = match (unique_paths(rules), without_id_suffix(id)) {
             (unique @ [_, ..], _) => (unique.to_vec(), true),
             _ if !rules.abilities().plans => (identifying(rules, object)?, true),
@@ -107,6 +110,7 @@ fn joined(id: &str, sent: &Stored) -> Option<Vec<Path>> {
     let all = sent.comparable();
     let elements = all.as_object()?.values().filter_map(Json::as_array).flatten().filter_map(Json::as_str);
     let values: Vec<&str> = named.iter().map(|(_, value)| *value).chain(elements).collect();
+    // Consume the id from the left, taking the longest declared value that fits each time.
     let mut rest = id;
     let mut parts = Vec::new();
     while !rest.is_empty() {
@@ -135,6 +139,7 @@ pub fn with_plain_path(value: Json) -> Json {
     Json::String(format!("{start}{}{end}", parts.join("/")))
 }
 
+/// The paths of the string properties whose values are parts of the id `text`.
 fn parts_of(text: &str, sent: &[(&str, &str)]) -> Vec<Path> {
     sent.iter().filter(|(_, value)| is_in_id(value, text)).map(|(key, _)| Path::of([*key])).collect()
 }

@@ -1,5 +1,9 @@
 //! Questions to providers and their answers. The planner never calls a provider: it returns its questions,
 //! and is run again with the answers.
+//!
+//! An *opinion* is a provider's answer: its own plan or dry run for one resource. A *row* is the state's record of a
+//! resource, and a *slot* is a named place in the store of secrets. A *group* is a resource that stands for many
+//! objects, such as a module call.
 
 use crate::change::{View, hint, is_private};
 use formwork_core_model::{
@@ -150,7 +154,8 @@ impl PartialEq for SecretOutputs {
 pub struct GroupReads(pub Secret<Json>);
 
 impl GroupReads {
-    /// The slot that carries a resource's reads to its operation. Like private bytes, it is no value to redact.
+    /// The slot that carries a resource's reads to its operation. The prefix `private:` keeps it from counting
+    /// as a secret to redact.
     pub fn slot(stack: &StackId, type_name: &TypeName, label: &Label) -> SlotId {
         SlotId::new(format!("private:reads:{stack}/{type_name}/{label}"))
     }

@@ -115,7 +115,8 @@ impl Import {
         Self::Free(Box::new(Row { current: Some(object), deposed: Vec::new(), intent: None, ..row }))
     }
 
-    /// The same import, in which no member of a co-owned collection counts as sent: others may have added any of them.
+    /// The same import, in which no member of a collection that others also write to, such as labels, counts as
+    /// sent. Others may have added any of those members.
     #[must_use]
     pub fn claiming_no_members(mut self, schema: &Schema) -> Self {
         if let Self::Free(row) = &mut self
@@ -172,7 +173,7 @@ pub fn plan_with(request: &PlanRequest<'_>, opinions: &Opinions) -> Round {
 /// Builds the complete plan, deterministically. No provider is consulted, so use [`plan_with`] for a plan
 /// that will be applied to plugin types.
 ///
-/// A plan can be made for every state of the ledger. If a type rejects changes to an immutable property, such a change
+/// A plan can be made for every stored state. If a type rejects changes to an immutable property, such a change
 /// is only a warning here and fails when the plan runs, because the provider decides.
 ///
 /// # Errors

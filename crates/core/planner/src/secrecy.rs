@@ -30,6 +30,7 @@ enum SecrecyRule<'s> {
 }
 
 impl<'s> SecrecyRule<'s> {
+    /// The rule at a path. List indices do not affect it.
     fn at(schema: &'s Schema, path: &Path) -> Self {
         path.segments().iter().fold(Self::Root(schema), |rule, segment| match segment {
             Segment::Key(name) => rule.key(name),
@@ -37,6 +38,7 @@ impl<'s> SecrecyRule<'s> {
         })
     }
 
+    /// The rule for a member of a value that has this rule.
     fn key(self, name: &str) -> Self {
         match self {
             Self::Root(schema) => {
@@ -54,6 +56,7 @@ impl<'s> SecrecyRule<'s> {
         }
     }
 
+    /// The rule for a key with these hints.
     fn of(write_only: bool, within: &'s NestedHints) -> Self {
         match (write_only, within.named.is_empty() && within.any.is_none()) {
             (true, _) => Self::Strings,
@@ -104,6 +107,7 @@ impl<'s> Secrecy<'s> {
         }
     }
 
+    /// The schema's rule at a path, except that an identifying property is never secret for being write-only.
     fn rule(&self, path: &Path) -> SecrecyRule<'_> {
         match SecrecyRule::at(self.schema, path) {
             SecrecyRule::Strings if self.identity.iter().any(|identifying| identifying.contains(path)) => {
@@ -122,6 +126,7 @@ impl<'s> Secrecy<'s> {
         }
     }
 
+    /// Whether the schema declares the key at `path` as `notSecret`.
     fn is_not_secret(&self, path: &Path) -> bool {
         self.not_secret.iter().any(|keys| keys.has_keys_of(path))
     }
@@ -182,6 +187,7 @@ impl<'s> Secrecy<'s> {
         }
     }
 
+    /// The paths of the secrets in a literal at `at`, relative to that literal.
     fn secrets_in(&self, value: &Json, at: &Path) -> Vec<Path> {
         let mut found = Vec::new();
         self.collect(value, self.rule(at), &mut at.clone(), &OnceCell::new(), &mut found);
@@ -189,6 +195,7 @@ impl<'s> Secrecy<'s> {
         found.iter().map(below).collect()
     }
 
+    /// Walks a literal, and appends the full path of each secret in it.
     fn collect(
         &self,
         value: &Json,
@@ -235,6 +242,7 @@ impl<'s> Secrecy<'s> {
         !is_write_only(self.schema, &property_of(path))
     }
 
+    /// Whether this very value was stored as a secret.
     fn was_secret(&self, forms: &StoredForms, value: &Json) -> bool {
         !forms.digests.is_empty()
             && self.stored.is_some_and(|(_, key)| forms.digests.contains(&digest_of(key, value)))

@@ -33,6 +33,7 @@ pub fn unabsorbed(
     observed: &Stored,
     declared: &Planned,
 ) -> Vec<DriftedProperty> {
+    // Leave out the members that others have added to shared collections, such as labels.
     let own = super::ignored::co_owned::own_parts(schema, object, Some(observed), Planned::default);
     let (object, observed) = match &own {
         Some((object, Some(observed))) => (object, observed),
@@ -40,9 +41,11 @@ pub fn unabsorbed(
     };
     let property = |change: PatchOp| {
         let [Segment::Key(name)] = change.path.segments() else { return None };
+        // The property was never sent, so the drift is a value that has appeared.
         if View::of(&object.sent).member(name).is_none() {
             return unabsorbed_appearance(schema, name, observed, declared);
         }
+        // Skip the property if its declaration already has every part that drifted.
         let [before, live] =
             [&object.echo, observed].map(|state| state.at(&change.path).map(|value| value.comparable()));
         if live.is_some_and(|live| {
@@ -56,15 +59,18 @@ pub fn unabsorbed(
         let rules = CompareRules { method: &hint(schema, name).update_method, hints };
         let mut found = Amendments::default();
         match View::of(observed).member(name) {
-            Some(seen) if compared(rules, Operands::Seen, declared, seen) == Sameness::Same => return None,
-            Some(seen) => found.different(rules, &change.path, declared, seen),
+            Some(seen) if compare_by_rules(rules, Operands::Seen, declared, seen) == Sameness::Same => {
+                return None;
+            }
+            Some(seen) => found.diff_unequal(rules, &change.path, declared, seen),
             None => found.push(change.path.clone(), Amend::Remove),
         }
         let sent = View::of(&object.sent).member(name)?;
         // If the declaration has also changed since it was sent, absorbing would overwrite that change.
-        let conflict = compared(rules, Operands::Sent, declared, sent) == Sameness::Different;
+        let conflict = compare_by_rules(rules, Operands::Sent, declared, sent) == Sameness::Different;
         Some(DriftedProperty { name: name.clone(), conflict, amendments: found.0 })
     };
+    // Only the properties that were sent, or recorded as unset, are checked for drift.
     let drifted = drift(schema, capabilities, object, observed, Some(&object.sent));
     drifted.into_iter().filter_map(property).collect()
 }
@@ -85,18 +91,19 @@ fn unabsorbed_appearance(
         found.push(path, Amend::Add(declarable(rules, seen)));
         return Some(DriftedProperty { name: Arc::clone(name), conflict: false, amendments: found.0 });
     };
+    // The property has been declared since the last apply, so a different live value is a conflict.
     let live = seen.comparable()?;
     let nothing = if live.is_array() { Json::Array(Vec::new()) } else { Json::Null };
-    if compared(rules, Operands::Seen, wanted, seen) == Sameness::Same
+    if compare_by_rules(rules, Operands::Seen, wanted, seen) == Sameness::Same
         || keeps_changes(&nothing, &live, &declared.at(&path)?.masked())
     {
         return None;
     }
-    found.different(rules, &path, wanted, seen);
+    found.diff_unequal(rules, &path, wanted, seen);
     Some(DriftedProperty { name: Arc::clone(name), conflict: true, amendments: found.0 })
 }
 
-fn compared(
+fn compare_by_rules(
     rules: CompareRules<'_>,
     operands: Operands<'_>,
     declared: DeclaredView<'_>,
@@ -109,16 +116,17 @@ fn compared(
 }
 
 fn differs(rules: CompareRules<'_>, declared: DeclaredView<'_>, seen: ObservedView<'_>) -> bool {
-    compared(rules, Operands::Seen, declared, seen) == Sameness::Different
+    compare_by_rules(rules, Operands::Seen, declared, seen) == Sameness::Different
 }
 
 /// The comparison rules for a member of a value, or for an element if `name` is `None`.
-fn within<'s>(rules: CompareRules<'s>, name: Option<&str>) -> CompareRules<'s> {
+fn nested_rules<'s>(rules: CompareRules<'s>, name: Option<&str>) -> CompareRules<'s> {
     let hints = if *rules.method == UpdateMethod::Atomic { None } else { rules.hints };
     let hints = hints.map(|hints| name.map_or(hints, |name| hints.key(name)));
     CompareRules { method: hints.map_or(&UpdateMethod::Array, |hints| &hints.hint.update_method), hints }
 }
 
+/// Whether the value is write-only or opaque, so that a read says nothing about it.
 fn is_hidden(rules: CompareRules<'_>) -> bool {
     rules.hints.is_some_and(|hints| is_private(hints.hint))
 }
@@ -126,13 +134,13 @@ fn is_hidden(rules: CompareRules<'_>) -> bool {
 /// Converts an observed value to its declared form, without write-only and opaque keys.
 fn declarable(rules: CompareRules<'_>, seen: ObservedView<'_>) -> Json {
     if seen.member_count().is_some() {
-        let members = seen.members().map(|(name, member)| (name, within(rules, Some(name)), member));
+        let members = seen.members().map(|(name, member)| (name, nested_rules(rules, Some(name)), member));
         let shown = members.filter(|(_, rules, _)| !is_hidden(*rules));
         return shown.map(|(name, rules, member)| (name, declarable(rules, member))).collect();
     }
     match seen {
         _ if seen.item_count().is_some() => {
-            seen.items().map(|item| declarable(within(rules, None), item)).collect()
+            seen.items().map(|item| declarable(nested_rules(rules, None), item)).collect()
         }
         View::Json(value) => value.clone(),
         _ => mask(),
@@ -157,12 +165,12 @@ impl Amendments {
         seen: ObservedView<'_>,
     ) {
         if differs(rules, declared, seen) {
-            self.different(rules, path, declared, seen);
+            self.diff_unequal(rules, path, declared, seen);
         }
     }
 
     /// Adds the edits for a value that is known to differ.
-    fn different(
+    fn diff_unequal(
         &mut self,
         rules: CompareRules<'_>,
         path: &Path,
@@ -176,7 +184,7 @@ impl Amendments {
             let value = if declared.has_secret() { mask() } else { declarable(rules, seen) };
             self.push(path.clone(), Amend::Replace(value));
         } else if matches!(rules.method, UpdateMethod::Array | UpdateMethod::Atomic) {
-            self.sequence(within(rules, None), path, declared, seen);
+            self.sequence(nested_rules(rules, None), path, declared, seen);
         } else {
             self.set(rules, path, declared, seen);
         }
@@ -191,7 +199,7 @@ impl Amendments {
         seen: ObservedView<'_>,
     ) {
         for (name, member) in declared.members() {
-            let rules = within(rules, Some(name));
+            let rules = nested_rules(rules, Some(name));
             match seen.member(name) {
                 _ if is_hidden(rules) => {}
                 Some(other) => self.value(rules, &path.key(name), member, other),
@@ -199,8 +207,9 @@ impl Amendments {
                 None => self.push(path.key(name), Amend::Remove),
             }
         }
+        // Add the members that only the observation has, except provider defaults.
         for (name, member) in seen.members().filter(|(name, _)| declared.member(name).is_none()) {
-            let rules = within(rules, Some(name));
+            let rules = nested_rules(rules, Some(name));
             if !is_hidden(rules) && !rules.hints.is_some_and(|hints| hints.hint.has_provider_default) {
                 self.push(path.key(name), Amend::Add(declarable(rules, member)));
             }
@@ -236,13 +245,14 @@ impl Amendments {
         declared: DeclaredView<'_>,
         seen: ObservedView<'_>,
     ) {
-        let element = within(rules, None);
+        let element = nested_rules(rules, None);
         let is_partner = |old: DeclaredView<'_>, new: ObservedView<'_>| match rules.method {
             UpdateMethod::EntitySet(index) if entity_key(&index.0, old).is_some() => {
                 entity_key(&index.0, old) == entity_key(&index.0, new)
             }
             _ => !differs(element, old, new),
         };
+        // Exact matches need no edit. Pair up the rest, and diff each pair.
         let (old, mut gained) = unequal(declared, seen);
         let mut lost = Vec::new();
         for (index, item) in old {

@@ -38,7 +38,7 @@ impl Member<'_> {
         matches!(self, Self::Planned(value) if matches!(**value, Planned::Leaf(PlannedLeaf::Kept(_))))
     }
 
-    /// Adds the references that this value waits for.
+    /// Appends the unresolved references in this value to `into`, without duplicates.
     pub(crate) fn collect_waits(&self, into: &mut Vec<Ref>) {
         let Self::Planned(value) = self else { return };
         value.for_each_leaf(&mut |_, leaf| {

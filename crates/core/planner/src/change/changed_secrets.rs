@@ -2,6 +2,9 @@
 //!
 //! That comparison skips opaque properties, and takes a missing secret for one that the read left out. A provider that
 //! leaves secrets out names those that changed in [`CHANGED_SECRETS`], or stands in for them in [`OMITTED_SECRETS`].
+//!
+//! An object's `sent` is the properties of its last write, and its `echo` is the provider's response to that write. A
+//! *stand-in* is a digest that a response has in place of a secret.
 
 use super::ignored::IgnoredChanges;
 use super::rule::hint;
@@ -18,16 +21,17 @@ type Changes = BTreeMap<Path, bool>;
 /// The secrets that were sent to an object and have been changed or removed since. Both values of each are masks.
 pub fn changed_secrets(schema: &Schema, object: &Object, observed: &Stored) -> Vec<PatchOp> {
     let report = View::of(observed).member(CHANGED_SECRETS);
+    // Nothing can have changed if the provider reports nothing, and the echo has no secrets or equals the read.
     if report.is_none() && (object.echo.as_plain().is_some() || *observed == object.echo) {
         return Vec::new();
     }
-    let watched = |value| watched(&object.sent, value);
+    let without_ignored = |value| without_ignored(&object.sent, value);
     let mut changes = Changes::new();
-    let report = watched(observed.at(&Path::of([CHANGED_SECRETS])));
+    let report = without_ignored(observed.at(&Path::of([CHANGED_SECRETS])));
     add_reported(View::of(&report), View::of(&object.sent), &Path::root(), &mut changes);
-    let omitted = [&object.echo, observed].map(|response| watched(omitted_secrets(response)));
+    let omitted = [&object.echo, observed].map(|response| without_ignored(omitted_secrets(response)));
     add_omitted(&omitted, &object.sent, &mut changes);
-    add_returned(schema, &watched(Some(object.echo.clone())), observed, &object.sent, &mut changes);
+    add_returned(schema, &without_ignored(Some(object.echo.clone())), observed, &object.sent, &mut changes);
 
     let change = |(path, exists): (Path, bool)| PatchOp {
         path,
@@ -44,13 +48,17 @@ pub fn changed_secrets(schema: &Schema, object: &Object, observed: &Stored) -> V
 pub fn has_other_secrets(sent: &Stored, before: &Stored, now: &Stored) -> bool {
     let mut changes = Changes::new();
     if let Some(before) = omitted_secrets(before) {
-        add_omitted(&[watched(sent, Some(before)), watched(sent, omitted_secrets(now))], sent, &mut changes);
+        add_omitted(
+            &[without_ignored(sent, Some(before)), without_ignored(sent, omitted_secrets(now))],
+            sent,
+            &mut changes,
+        );
     }
     !changes.is_empty()
 }
 
 /// A value in the shape of the properties, without the paths that the provider was told to ignore.
-fn watched(sent: &Stored, value: Option<Stored>) -> Stored {
+fn without_ignored(sent: &Stored, value: Option<Stored>) -> Stored {
     let value = value.unwrap_or_else(Stored::empty_object);
     let lifecycle = sent.at(&Path::of([Lifecycle::PROPERTY]));
     let ignored = lifecycle.and_then(|paths| IgnoredChanges::of_provider(&paths.comparable()));
@@ -136,6 +144,7 @@ fn lies_in_secret(value: &Stored, path: &Path) -> bool {
     found
 }
 
+/// Whether `wanted` occurs anywhere in the value.
 fn has_digest(value: Option<Stored>, wanted: &StoredLeaf) -> bool {
     let mut found = false;
     value.unwrap_or_default().for_each_leaf(&mut |_, leaf| found |= leaf == wanted);
@@ -153,6 +162,7 @@ enum Visibility {
     WriteOnly,
 }
 
+/// The most restrictive visibility among the hints of the keys along a path.
 fn visibility(schema: &Schema, path: &Path) -> Visibility {
     let mut keys = path.segments().iter().filter_map(|segment| match segment {
         Segment::Key(name) => Some(&**name),

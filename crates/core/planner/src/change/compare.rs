@@ -1,4 +1,6 @@
 //! Compares two values (declared, sent or observed) as same, different or not yet known.
+//!
+//! A *digest* is the keyed hash by which a secret is compared.
 
 use super::view::{ComparableLeaf, View};
 use formwork_core_model::{Json, Path, Segment, UpdateMethod, canonical, same};
@@ -62,6 +64,8 @@ pub(crate) fn compare<A: ComparableLeaf, B: ComparableLeaf>(
     }
 }
 
+/// Compares two objects member by member. A member that only one side has is a difference, unless it is a
+/// secret that the other side may omit.
 fn compare_objects<A: ComparableLeaf, B: ComparableLeaf>(
     left: View<'_, A>,
     right: View<'_, B>,
@@ -96,6 +100,7 @@ fn compare_sets<A: ComparableLeaf, B: ComparableLeaf>(
     let (mut others, other_open) = tally(right);
     for (text, count) in known {
         let left_over = others.remove(&text).unwrap_or_default();
+        // An element without a match is a difference only if no unknown element on the right could be its match.
         if left_over < count && other_open == 0 {
             return Sameness::Different;
         }

@@ -1,5 +1,7 @@
 //! Compares values using the hints of nested keys. This is the counterpart of [`compare`] for types that have hints
 //! inside their properties.
+//!
+//! A *hint* is a schema's statement on how a value is compared and updated, such as that it is a set, or create-only.
 
 use super::compare::{Sameness, Secrets, by_index, compare, same_if, worst};
 use super::rule::is_private;
@@ -57,6 +59,7 @@ impl<'d> CompareOptions<'d> {
         Self { operands, skip_create_only: false }
     }
 
+    /// How a secret that only one side has is treated: only a check for drift tolerates it.
     fn secrets(self) -> Secrets {
         match self.operands {
             Operands::Sent | Operands::Seen => Secrets::Strict,
@@ -85,6 +88,7 @@ pub(crate) fn compare_hinted<A: ComparableLeaf, B: ComparableLeaf>(
     right: View<'_, B>,
     options: CompareOptions<'_>,
 ) -> Sameness {
+    // Strings that contain JSON are compared by their content, not their formatting.
     if hints.hint.format.as_deref() == Some("json")
         && let (View::Json(left), View::Json(right)) = (left, right)
         && (left.is_string() || right.is_string())
@@ -130,6 +134,8 @@ fn json_text(value: &Json) -> String {
     serde_json::from_str(text).map_or_else(|_| text.clone(), |parsed: Json| canonical(&parsed))
 }
 
+/// Compares two objects member by member, each under its own hints, and skips the keys that `options`
+/// ignores.
 fn compare_objects<A: ComparableLeaf, B: ComparableLeaf>(
     hints: Hints<'_>,
     left: View<'_, A>,
@@ -182,6 +188,7 @@ fn compare_bags<A: ComparableLeaf, B: ComparableLeaf>(
             right.iter().map(|(_, right)| compare_hinted(hints, *left, *right, options)).collect()
         })
         .collect();
+    // Whether every element can get its own partner, with no pair comparing worse than `most`.
     let all_pair = |most: Sameness| {
         let pairs = pair_up(left.len(), |at, other| answers[at][other] <= most);
         pairs.iter().all(Option::is_some)
@@ -226,6 +233,8 @@ pub(crate) fn unequal<'l, 'r, A: ComparableLeaf, B: ComparableLeaf>(
     for item in right.items().filter_map(View::comparable) {
         *known.entry(canonical(&item)).or_default() += 1;
     }
+    // Each left element uses up one equal right element. `equal` counts those matches, so that the second pass
+    // can drop the same elements from the right.
     let mut equal: FxHashMap<String, usize> = FxHashMap::default();
     let left = left.items().enumerate().filter(|(_, item)| {
         let Some(text) = item.comparable().map(|item| canonical(&item)) else { return true };

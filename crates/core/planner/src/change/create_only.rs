@@ -1,4 +1,7 @@
 //! Finds changes to nested create-only keys, and compares the nested parts of a value that are never read back.
+//!
+//! A change to a *create-only* key forces a replacement. Write-only and opaque keys, called *private* here, are never
+//! read back.
 
 use super::compare::{Sameness, entity_key};
 use super::compare_hinted::{CompareOptions, Hints, MAX_PAIRED, compare_hinted, pair_up, unequal};
@@ -48,6 +51,7 @@ struct CreateOnlyFinder<'d> {
 }
 
 impl CreateOnlyFinder<'_> {
+    /// Searches the members or elements of two values. An atomic value is not searched.
     fn value<A: ComparableLeaf, B: ComparableLeaf>(
         &mut self,
         hints: Hints<'_>,
@@ -65,6 +69,7 @@ impl CreateOnlyFinder<'_> {
                 });
             }
         }
+        // Removing a key is a change too, unless the provider supplies a default for it.
         let gone = right.members().filter(|(name, _)| left.member(name).is_none());
         for (name, member) in gone {
             let key = hints.key(name);
@@ -79,6 +84,7 @@ impl CreateOnlyFinder<'_> {
         }
     }
 
+    /// Records a change if the key is create-only and its values may differ. Searches inside any other key.
     fn member<A: ComparableLeaf, B: ComparableLeaf>(
         &mut self,
         key: Hints<'_>,
@@ -100,6 +106,7 @@ impl CreateOnlyFinder<'_> {
         }
     }
 
+    /// Searches each pair of corresponding array elements.
     fn elements<A: ComparableLeaf, B: ComparableLeaf>(
         &mut self,
         hints: Hints<'_>,
@@ -113,6 +120,7 @@ impl CreateOnlyFinder<'_> {
         }
     }
 
+    /// Runs `visit` with both current paths extended by one segment.
     fn at(&mut self, path: Segment, before: Segment, visit: impl FnOnce(&mut Self)) {
         self.path.push(path);
         self.before.push(before);
@@ -189,6 +197,7 @@ fn private_parts<L: ComparableLeaf>(hints: Hints<'_>, value: View<'_, L>) -> Opt
     Some(parts)
 }
 
+/// Appends the path and canonical text of each private key below `path`; `None` if one is unknown.
 fn collect_private<L: ComparableLeaf>(
     hints: Hints<'_>,
     value: View<'_, L>,

@@ -1,6 +1,9 @@
 //! Drift and guards for types whose provider plans. Such a provider reports far more than was declared, other
 //! resources can change those values, and a read turns null into empty. So only declared values count, and
 //! null equals empty.
+//!
+//! A *guard* is the check, just before a step's call, that the object is still as the plan saw it. An object's `sent`
+//! is the properties of its last write, and its `echo` is the provider's response to that write.
 
 use super::grow::property_of;
 use super::ignored::IgnoredChanges;
@@ -32,6 +35,7 @@ fn guarded(observed: &Stored, sent: &Stored) -> Json {
         members.shift_remove(OMITTED_SECRETS);
     }
     let observed = without_ignored(observed.comparable(), &literal);
+    // Drop each property that contains a resolved reference.
     sent.for_each_leaf(&mut |path, leaf| {
         if let (StoredLeaf::Resolved { .. }, Some(Segment::Key(name)), Some(members)) =
             (leaf, path.segments().first(), literal.as_object_mut())
@@ -56,6 +60,7 @@ pub fn observed_as_declared(object: &Object, observed: &Stored) -> Stored {
         let before = &all_before[name];
         let [was, is] =
             [before, &all_now[name]].map(|returned| narrowed(returned, &[declared], Some(&[before])));
+        // If the parts that count are unchanged, report the echo, so that no drift is found.
         let value = if same(&was.unwrap_or_default(), is.as_ref().unwrap_or(&Json::Null)) {
             echo
         } else {
@@ -92,6 +97,7 @@ fn narrowed(value: &Json, sent: &[&Json], echo: Option<&[&Json]>) -> Option<Json
             let kept = members.iter().filter_map(|(name, member)| {
                 let sent = members_named(sent, name);
                 let echo = echo.map(|echo| members_named(echo, name));
+                // A member counts if it was declared, or if the last write's response had no value for it.
                 let counts = !sent.is_empty()
                     || echo.as_ref().is_some_and(|echo| echo.iter().all(|returned| is_empty(returned)));
                 if !counts {
@@ -141,14 +147,17 @@ fn elements<'j>(values: &[&'j Json]) -> Vec<&'j Json> {
         .collect()
 }
 
+/// The member `name` of each of the values, and of each element of those that are arrays.
 fn members_named<'j>(values: &[&'j Json], name: &str) -> Vec<&'j Json> {
     elements(values).into_iter().filter_map(|value| value.get(name)).collect()
 }
 
+/// Whether a value is the comparable form of a secret: an object with its digest.
 fn is_digest(value: &Json) -> bool {
     value.get("\u{0}digest").is_some()
 }
 
+/// Whether a value is null or its type's zero value: `false`, 0, or an empty string, array or object.
 pub(super) fn is_empty(value: &Json) -> bool {
     match value {
         Json::Null => true,

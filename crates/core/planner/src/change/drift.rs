@@ -25,6 +25,7 @@ pub fn drift(
     if !capabilities.read {
         return Vec::new();
     }
+    // Members that others have added to shared collections, such as labels, are not drift.
     let own = own_parts(schema, object, Some(observed), Planned::default);
     let (object, observed) = match &own {
         Some((object, Some(observed))) => (object, observed),
@@ -53,6 +54,7 @@ pub fn drift(
         place: None,
     };
     let mut changes: Vec<PatchOp> = names.into_iter().enumerate().filter(drifted).map(change).collect();
+    // A value in a property that was recorded as unset is drift too.
     if declared_only.is_some() {
         changes.extend(appearances(schema, object, observed));
     }

@@ -12,10 +12,12 @@ use std::convert::Infallible;
 
 /// A leaf type that stored leaves can be converted to.
 pub(crate) trait Lifted: Leaf {
+    /// Converts one stored reference or secret.
     fn lift(leaf: &StoredLeaf) -> Tree<Self>;
 }
 
 impl Lifted for PlannedLeaf {
+    /// A resolved reference becomes the value that was sent, and any secret becomes its digest.
     fn lift(leaf: &StoredLeaf) -> Planned {
         match leaf {
             StoredLeaf::Resolved { sent, .. } => Planned::Plain(sent.clone()),
@@ -47,6 +49,7 @@ impl<'s> MergeRules<'s> {
         Self { method: &hint(schema, name).update_method, hints }
     }
 
+    /// The rules for a member of the value.
     fn key(self, name: &str) -> Self {
         match self.hints.map(|hints| hints.key(name)) {
             Some(hints) => Self { method: &hints.hint.update_method, hints: Some(hints) },
@@ -54,6 +57,7 @@ impl<'s> MergeRules<'s> {
         }
     }
 
+    /// The rules for an element of the value.
     fn element(self) -> Self {
         if self.hints.is_some() { self } else { Self { method: &UpdateMethod::Array, hints: None } }
     }
@@ -81,6 +85,7 @@ pub(crate) fn grow<L: Lifted>(
     }
 }
 
+/// Merges two objects: the existing members keep their order, and new ones are appended.
 fn grow_object<L: Lifted>(
     base: Vec<(std::sync::Arc<str>, Stored)>,
     desired: &IndexMap<std::sync::Arc<str>, Planned>,
@@ -101,6 +106,8 @@ fn grow_object<L: Lifted>(
     Tree::object(grown)
 }
 
+/// Keeps all existing elements, and appends the declared ones that match none. In an entity set, an
+/// existing element is merged with its match.
 fn grow_array<L: Lifted>(
     base: &[Stored],
     desired: &[Planned],
@@ -126,6 +133,7 @@ fn grow_array<L: Lifted>(
     Tree::array(grown)
 }
 
+/// Whether an existing element is the declared one: by key in an entity set, and otherwise by value.
 fn is_same_element(item: &Stored, wanted: &Planned, growth: MergeRules<'_>) -> bool {
     if let UpdateMethod::EntitySet(index) = growth.method {
         let key = entity_key(&index.0, View::of(item));

@@ -40,6 +40,7 @@ fn keeps_members(before: &[Json], live: &[Json], declared: &[Json]) -> bool {
     let common = |list: &[Json], other: &[Json]| -> Json {
         list.iter().filter(|item| has(other, item)).cloned().collect()
     };
+    // The elements that stayed must have kept their order.
     same(&common(before, live), &common(live, before))
         && live.iter().all(|item| has(before, item) || has(declared, item))
         && before.iter().all(|item| has(live, item) || !has(declared, item))

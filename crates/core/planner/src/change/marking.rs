@@ -2,6 +2,9 @@
 //!
 //! The change rule takes a value and its digest for different values. That is wanted where an update follows, which tells
 //! the plugin and conceals the response. It must never cause a replacement.
+//!
+//! An object's `sent` is the properties of its last write, and its `echo` is the provider's response. In both, a secret
+//! is only a keyed *digest*.
 
 use super::compare_hinted::Hints;
 use super::create_only::is_fixed;
@@ -36,6 +39,7 @@ pub fn with_values(properties: &Stored, values: &[(Path, Stored)]) -> Stored {
     edited(properties, values.iter().map(|(path, value)| (path.clone(), Some(value.clone()))).collect())
 }
 
+/// An object's sent properties, in which each unchanged value at a selected path has the declared secrecy.
 fn with_secrecy(
     object: &Object,
     declared: &Planned,
@@ -69,6 +73,8 @@ pub fn newly_secret(sent: &Stored, declared: &Planned) -> Vec<Path> {
     paths
 }
 
+/// Walks both values, and swaps a plain value for its digest, or a digest for its value, wherever the
+/// declaration has the same value in the other form.
 fn converted(
     sent: &Stored,
     declared: &Planned,

@@ -57,7 +57,7 @@ pub struct Comparison<'a> {
     /// The desired properties. Secrets must be secret leaves rather than plain data, because only the digests
     /// of the sent ones are stored.
     pub desired: &'a Planned,
-    /// The ledger's record of the object; `None` if there is no object.
+    /// The state's record of the object; `None` if there is no object.
     pub object: Option<&'a Object>,
     /// The freshly observed properties. Ignored for a type that cannot be read.
     pub observed: Option<&'a Stored>,
@@ -69,7 +69,7 @@ pub enum ChangeDecision {
     /// Nothing to do.
     NoOp,
     /// The object already matches the declaration, although other values were sent or the last update's
-    /// outcome was unknown. Only the ledger is updated; the provider is not called.
+    /// outcome was unknown. Only the state is updated; the provider is not called.
     Record,
     /// Update the object in place. This includes a change to a create-only property of a type that rejects
     /// such changes: the change is marked `immutable`, and the provider reports the error.

@@ -2,6 +2,9 @@
 //!
 //! The engine notes in [`Object::unset`] which of them had no value after an apply, and only those count. So a value that
 //! was there already is never drift. Nor is one in a row without that note, or in a property that a later schema adds.
+//!
+//! A *forma* is a Pkl file that declares resources, and *reconcile* is the mode of apply that removes whatever it does
+//! not declare.
 
 use super::declared::is_empty;
 use super::grow::{lift, property_of};
@@ -17,7 +20,8 @@ pub fn unset_properties(pinned: &PinnedType, sent: &Stored, response: &Stored) -
     if !pinned.follows_hints() || !pinned.capabilities.read {
         return Vec::new();
     }
-    // Plugins' types have nested hints, and the platform's have actions. The others cannot be told to remove a property.
+    // Only the types of plugins (which have nested hints) and of the platform (which have IAM actions) can be
+    // told to remove a property.
     let is_of_platform = pinned.capabilities.iam.is_some();
     let unset = pinned.schema.properties.iter().filter(|(name, property)| {
         (is_of_platform || property.within.is_some())
@@ -105,18 +109,22 @@ fn add_new_keys(
     }
 }
 
-/// Whether a value in an omitted property counts. An omission must never replace an object. A secret that was never sent
-/// is not concealed in a read, so a report would show it.
+/// Whether a value that appears in an omitted property with this hint counts as drift.
+///
+/// Provider defaults do not. Nor do create-only values, because an omission must never replace an object.
+/// Nor do secrets: one that was never sent is not masked in a read, so a drift report would show it.
 fn is_watched(hint: &FieldHint) -> bool {
     !(hint.has_provider_default || hint.create_only || is_private(hint))
 }
 
+/// Whether the property `name` is present and not blank.
 fn has_value(properties: &Stored, name: &str, within: Option<&NestedHints>) -> bool {
     let within = within.unwrap_or(&NestedKey::plain().within);
     View::of(properties).member(name).is_some_and(|value| !is_blank(value, within))
 }
 
-/// Whether a value says nothing. Many plugins return `false`, `0` or an empty string for a field that is not set.
+/// Whether a value counts as unset. Many plugins return `false`, `0` or an empty string for a field that is
+/// not set.
 fn is_blank(value: View<'_, StoredLeaf>, within: &NestedHints) -> bool {
     if value.member_count().is_none() {
         return matches!(value, View::Json(value) if is_empty(value));

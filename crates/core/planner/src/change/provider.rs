@@ -1,4 +1,7 @@
 //! The change rule for a type whose provider plans: the verdict is derived from the provider's opinion.
+//!
+//! The *change rule* decides between an update, a replacement and nothing. An *opinion* is the provider's own plan for
+//! one resource, and a *patch* is a list of property changes.
 
 use super::ChangeDecision;
 use super::bag::DeclaredProperties;
@@ -26,6 +29,7 @@ pub(crate) fn verdict(
 ) -> ChangeDecision {
     let declared = bag.to_planned();
     let drifted = drifted(subject);
+    // The provider plans no change. The state is still updated, unless it is already exact.
     if opinion.changes.is_empty() && opinion.replace_paths.is_empty() {
         let is_as_sent = declared
             .comparable()
@@ -64,6 +68,7 @@ pub(crate) fn verdict(
 /// The changes of an opinion on a group's create, as a patch. Its outputs matter only to those who refer to them.
 pub(crate) fn created(key: &InstanceKey, opinion: &Opinion) -> Vec<PatchOp> {
     let operation = |change: &ProviderChange| {
+        // An opinion has no secret values, so a digest of the path stands in for one.
         let after = match (change.unknown, change.secret) {
             (true, secret) => Some(Planned::Leaf(PlannedLeaf::Unknown { from: Vec::new(), secret })),
             (false, true) => Some(Planned::Leaf(PlannedLeaf::Secret(
@@ -166,6 +171,7 @@ fn values(
         None if was_declared => None,
         _ => Some(Planned::Leaf(PlannedLeaf::Secret(mark("after")))),
     };
+    // The secret has no old value if its property was neither sent nor returned before.
     let whole = subject.object.sent.at(&Path::of([property_name(&change.path)]));
     let is_in_secret = matches!(whole, Some(Stored::Leaf(leaf)) if leaf.digest().is_some());
     let is_new = !(was_declared || is_in_secret)

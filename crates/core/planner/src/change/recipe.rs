@@ -54,6 +54,7 @@ impl DerivationOperand {
         Self { value: Some(value), digest: Some(digest), is_secret: true }
     }
 
+    /// The operand for evaluation: pending if any part of it is known only as a digest.
     fn operand(&self) -> Operand {
         match &self.value {
             None => Operand::Missing,
@@ -79,6 +80,7 @@ impl Derivation<'_> {
         };
         let operands = ingredients.iter().map(DerivationOperand::operand).collect();
         let mut search = PlaintextSearch { ingredients, operands, key, guesses: MAX_GUESSES, found: 0 };
+        // It was sent as a secret, so compare digests.
         if let Stored::Leaf(leaf) = sent
             && let Some(digest) = leaf.digest()
         {
@@ -86,12 +88,13 @@ impl Derivation<'_> {
             return whole.is_some_and(|whole| whole == digest || Some(whole) == returned)
                 || self.had_other_secrets(ingredients, digest, key);
         }
+        // It was sent in the clear: recover the secret operands from it, and evaluate the term with them.
         let Some(sent) = in_clear(sent.clone()) else { return false };
         search.find(&term, &sent);
         search.value(&term).is_some_and(|value| same(&value, &sent))
     }
 
-    /// Whether it had a digest while other operands or literals were secret.
+    /// Whether the derivation gives `digest` if a different set of its operands or literals is secret.
     fn had_other_secrets(self, ingredients: &[DerivationOperand], digest: Digest, key: &InstanceKey) -> bool {
         let had = |recipe: Derivation<'_>, mut ingredients: Vec<DerivationOperand>| {
             for DerivationOperand { value, digest, .. } in &mut ingredients {
@@ -110,7 +113,7 @@ impl Derivation<'_> {
         })
     }
 
-    /// The digest that it has if the operands with the `varied` digests have the other secrecy.
+    /// The derivation's digest if the operands with the `varied` digests swap between secret and public.
     fn digest(
         self,
         ingredients: &[DerivationOperand],
@@ -208,6 +211,7 @@ struct PlaintextSearch<'a> {
 }
 
 impl PlaintextSearch<'_> {
+    /// Evaluates a term with the plaintexts that were found so far; `None` if it needs another, or fails.
     fn value(&self, term: &Term) -> Option<Json> {
         Formula::new(term.clone())?.evaluate(&self.operands).ok()?
     }
@@ -243,6 +247,7 @@ impl PlaintextSearch<'_> {
         self.found += 1;
     }
 
+    /// Inverts a function where possible, and searches the recovered argument values.
     fn find_in_call(&mut self, function: Function, arguments: &[Term], value: &Json) {
         let text = value.as_str().unwrap_or_default();
         match (function, arguments) {
@@ -297,6 +302,7 @@ impl PlaintextSearch<'_> {
         }
     }
 
+    /// Searches the value that `text` has as JSON, if it parses.
     fn find_in_json(&mut self, term: &Term, text: &str) {
         if let Ok(value) = serde_json::from_str(text) {
             self.find(term, &value);
@@ -316,6 +322,8 @@ impl PlaintextSearch<'_> {
         }
     }
 
+    /// Matches the parts of a concatenation against a text from left to right, and searches for each unknown
+    /// part.
     fn find_in_text(&mut self, parts: &[Term], mut rest: &str) {
         for (at, part) in parts.iter().enumerate() {
             if self.value(part).is_none() {

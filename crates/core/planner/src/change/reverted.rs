@@ -3,6 +3,9 @@
 //! A provider that plans resets many attributes that the declaration leaves out, and leaves others to itself or to other
 //! resources. Its schema does not say which, so a change to such an attribute is drift exactly if the provider plans to
 //! undo it.
+//!
+//! A *group* is a resource that stands for many objects, such as a module call. An object's `echo` is the provider's
+//! response to its last write.
 
 use super::changed_secrets::changed_inner_secrets;
 use super::declared::{is_empty, observed_as_declared, without_ignored};
@@ -116,6 +119,7 @@ impl<'a> UndeclaredChanges<'a> {
     pub fn reverted_by(&self, patch: &[PatchOp], declared: &Planned) -> Vec<DriftedProperty> {
         let sent = self.object.sent.comparable();
         let shown = declared.masked();
+        // The user did not ask for a change if the declared value at its path is still the one that was sent.
         let is_unasked = |change: &&PatchOp| {
             let now = declared.at(&change.path).map_or(Some(Json::Null), |value| value.comparable());
             change.after.as_ref().is_none_or(Planned::is_known)
@@ -184,7 +188,8 @@ fn differs(before: &Json, live: &Json, path: &Path) -> bool {
     !(same(&was, &is) || is_empty(&was) && is_empty(&is))
 }
 
-/// Whether a value says nothing. Unlike `false` and `0`, it cannot override a default.
+/// Whether a value is null, or an empty string, array or object. `false` and `0` are not blank, because
+/// they can override a default.
 fn is_blank(value: &Json) -> bool {
     is_empty(value) && !value.is_boolean() && !value.is_number()
 }

@@ -3,6 +3,9 @@
 //! A declared property has *changed* if it differs from the last sent value. It has *drifted* if the observed
 //! value differs from the provider's response to the last write. It is *already there* if the observed value
 //! matches the declaration.
+//!
+//! A `bag` is the declared properties, resolved as far as possible. An object's `echo` is the provider's response to
+//! its last write. A *patch* is a list of property changes.
 
 use super::bag::{DeclaredProperties, Member};
 use super::changed_secrets::changed_secrets;
@@ -75,6 +78,7 @@ pub(crate) fn is_always_sent(hint: &FieldHint, capabilities: &TypeCapabilities) 
 
 /// Applies the change rule to an object and its declared properties.
 pub(crate) fn judge(subject: &ExistingObject<'_>, bag: &DeclaredProperties<'_>) -> ChangeDecision {
+    // Leave out the members that others have added to shared collections, such as labels.
     let own = own_parts(subject.schema, subject.object, subject.observed, || bag.to_planned());
     let subject = &match &own {
         Some((object, observed)) => ExistingObject { object, observed: observed.as_ref(), ..*subject },
@@ -87,6 +91,8 @@ pub(crate) fn judge(subject: &ExistingObject<'_>, bag: &DeclaredProperties<'_>) 
     if !patch_of(&mut verdict).iter().any(|change| change.immutable) {
         return verdict;
     }
+    // A create-only value that no read returns, and that only one side has, must not force a replacement.
+    // Judge again without such values.
     let Some(rest) = WithoutUnread::of(subject, bag) else { return verdict };
     let mut verdict = judge_all(&ExistingObject { object: &rest.object, ..*subject }, &rest.bag);
     if verdict == ChangeDecision::NoOp && rest.takes_values {
@@ -100,6 +106,7 @@ pub(crate) fn judge(subject: &ExistingObject<'_>, bag: &DeclaredProperties<'_>) 
     verdict
 }
 
+/// The changes of a decision; empty if it has none.
 fn patch_of(verdict: &mut ChangeDecision) -> &mut [PatchOp] {
     match verdict {
         ChangeDecision::NoOp | ChangeDecision::Record => &mut [],
@@ -109,7 +116,8 @@ fn patch_of(verdict: &mut ChangeDecision) -> &mut [PatchOp] {
     }
 }
 
-/// The change rule, for which a value that only one side has always differs.
+/// Compares every property. Unlike [`judge`], it makes no exception for create-only values that only one
+/// side has.
 fn judge_all(subject: &ExistingObject<'_>, bag: &DeclaredProperties<'_>) -> ChangeDecision {
     let mut findings = PropertyFindings::default();
     for (place, (name, member)) in bag.0.iter().enumerate() {
@@ -221,11 +229,13 @@ impl PropertyFindings {
         }
         // A change counts as a drift correction only if the declaration itself has not changed.
         let drift = drifted && changed != Sameness::Different;
+        // The property changes only if an unresolved reference turns out to differ.
         let waits = changed == Sameness::Unknown && !drifted;
         if waits {
             member.collect_waits(&mut self.waits_for);
             self.immutable_unknown |= hint.create_only;
         }
+        // Nested create-only keys get changes of their own. If nothing else differs, those are the whole change.
         let fixed = match rules.hints.filter(|hints| !hint.create_only && hints.within.has(&is_fixed)) {
             Some(hints) => create_only_changes(hints, subject, view, name, if drifted { seen } else { None }),
             None => CreateOnlyChanges::default(),
@@ -269,11 +279,13 @@ impl PropertyFindings {
         }
     }
 
+    /// Adds the certain change that sets a property to its declared value.
     fn change(&mut self, subject: &ExistingObject<'_>, name: &str, member: &Member<'_>, drift: bool) {
         let operation = operation(subject, name, Some(member), drift);
         self.add_definite(operation);
     }
 
+    /// Adds a certain change, and notes its path if it forces a replacement.
     fn add_definite(&mut self, operation: PatchOp) {
         if operation.immutable {
             self.because.push(operation.path.clone());
@@ -311,6 +323,7 @@ impl PropertyFindings {
                 continue;
             }
             let seen = subject.observed_unless_private(hint);
+            // If the object lacks the property already, only the state needs an update.
             if seen.is_some_and(|seen| {
                 matches!(View::of(seen).member(name), None | Some(View::Json(Json::Null)))
             }) {
@@ -390,6 +403,7 @@ fn create_only_changes(
 ) -> CreateOnlyChanges {
     let part = |of| View::of(of).member(name);
     let mut fixed = CreateOnlyChanges { changes: Vec::new(), is_all: true };
+    // Adds the create-only differences from `other` that `counts` accepts, and checks for other differences.
     let mut add = |other: View<'_, StoredLeaf>, operands, counts: &dyn Fn(&CreateOnlyChange) -> bool| {
         let options = CompareOptions::new(operands);
         for change in find_create_only_changes(hints, declared, other, options) {

@@ -8,7 +8,8 @@ use super::omitted::appeared;
 use formwork_core_model::{Json, Object, Row, Schema, Stored};
 use std::collections::BTreeSet;
 
-/// A row's object whose [unset](Object::unset) properties lack those that have such a value; `None` if none has.
+/// A copy of a row's object, whose list of [unset](Object::unset) properties omits those with a value that
+/// another resource manages. Returns `None` if there is no such property.
 pub fn without_shared<'r>(
     schema: &Schema,
     row: &Row,
@@ -20,6 +21,7 @@ pub fn without_shared<'r>(
     if shared.is_empty() {
         return None;
     }
+    // Collect the strings of the resources that refer to this object, or contain its id.
     let mut managed = BTreeSet::new();
     for other in rows.into_iter().filter(|other| other.stack == row.stack && other.type_name != row.type_name)
     {
@@ -30,7 +32,7 @@ pub fn without_shared<'r>(
             managed.insert(sibling.native_id.as_str().to_owned());
         }
     }
-    // The strings by which they name the object say nothing.
+    // The object's own strings are no evidence: the other resources have them only to name the object.
     let own = texts_of(&object.echo.masked());
     managed.retain(|text| !text.is_empty() && !own.contains(text) && text != object.native_id.as_str());
     shared.retain(|name| {
@@ -43,6 +45,7 @@ pub fn without_shared<'r>(
     (!shared.is_empty()).then(|| Object { unset: unset.collect(), ..object.clone() })
 }
 
+/// All string values in a JSON value, at any depth.
 fn texts_of(value: &Json) -> BTreeSet<String> {
     match value {
         Json::String(text) => BTreeSet::from([text.clone()]),

@@ -18,12 +18,13 @@ pub(super) struct WithoutUnread {
 }
 
 impl WithoutUnread {
-    /// `None` if there is no such value.
+    /// Removes the unreadable create-only values that only the declaration or only the sent properties have.
+    /// Returns `None` if there is no such value.
     pub(super) fn of(subject: &ExistingObject<'_>, bag: &DeclaredProperties<'_>) -> Option<Self> {
         let declared = bag.to_planned();
         let sent = &subject.object.sent;
-        let taken = one_sided(subject.schema, subject.adopts, View::of(&declared), View::of(sent));
-        let left_out = one_sided(subject.schema, subject.adopts, View::of(sent), View::of(&declared));
+        let taken = one_sided_paths(subject.schema, subject.adopts, View::of(&declared), View::of(sent));
+        let left_out = one_sided_paths(subject.schema, subject.adopts, View::of(sent), View::of(&declared));
         if taken.is_empty() && left_out.is_empty() {
             return None;
         }
@@ -38,10 +39,11 @@ impl WithoutUnread {
     }
 }
 
-/// The paths of the declared values that are taken as given.
+/// The paths of the unreadable create-only values that are declared but were never sent. The object is
+/// assumed to have them.
 pub(crate) fn taken_as_given(subject: &ExistingObject<'_>, bag: &DeclaredProperties<'_>) -> Vec<Path> {
     let declared = bag.to_planned();
-    one_sided(subject.schema, subject.adopts, View::of(&declared), View::of(&subject.object.sent))
+    one_sided_paths(subject.schema, subject.adopts, View::of(&declared), View::of(&subject.object.sent))
 }
 
 /// Whether a type has a write-only value that is create-only too.
@@ -61,6 +63,7 @@ struct InheritedHints {
 }
 
 impl InheritedHints {
+    /// The hints at a nested key that has `hint`.
     fn enter(self, hint: &FieldHint) -> Self {
         Self {
             is_fixed: self.is_fixed || hint.create_only,
@@ -69,6 +72,7 @@ impl InheritedHints {
         }
     }
 
+    /// Whether this value, or a key below it, is both create-only and write-only.
     fn leads_to_unread(self, within: &NestedHints) -> bool {
         let mut keys = within.named.values().chain(within.any.as_deref());
         self.is_fixed && self.is_write_only
@@ -76,8 +80,8 @@ impl InheritedHints {
     }
 }
 
-/// The paths, in order, of such values that `own` has and `other` lacks.
-fn one_sided<A: ComparableLeaf, B: ComparableLeaf>(
+/// The paths, in order, of the unreadable create-only values that `own` has and `other` lacks.
+fn one_sided_paths<A: ComparableLeaf, B: ComparableLeaf>(
     schema: &Schema,
     adopts: bool,
     own: View<'_, A>,
@@ -107,7 +111,8 @@ struct OneSidedSearch {
 }
 
 impl OneSidedSearch {
-    /// `others` are the counterparts of a value. The elements of lists cannot be paired, so one has all of the other list.
+    /// Records the unreadable create-only values in `own` that none of its counterparts in `others` has. The
+    /// elements of lists cannot be paired, so each has all elements of the other list as counterparts.
     fn value<A: ComparableLeaf, B: ComparableLeaf>(
         &mut self,
         path: &Path,
@@ -128,6 +133,7 @@ impl OneSidedSearch {
             return self.found.push(path.clone());
         }
         let items: Vec<_> = others.iter().flat_map(|other| other.items()).collect();
+        // An unknown or secret counterpart may contain the value, so it is not known to be missing.
         if items.iter().any(|item| matches!(item, View::Unknown | View::Digest(_)))
             || others.iter().any(|other| matches!(other, View::Unknown | View::Digest(_)))
         {

@@ -3,8 +3,8 @@
 use super::ChangeDecision;
 use formwork_core_model::{Object, PatchOp};
 
-/// Adjusts the verdict on an unready object. It is updated even if nothing differs, because only a write makes its
-/// plugin wait for it.
+/// Adjusts the decision on an object that is not yet ready. It is updated even if nothing differs, because
+/// only a write makes its plugin wait for it.
 pub fn until_ready(verdict: ChangeDecision, object: &Object) -> ChangeDecision {
     // A create that never finished has no response. The provider's own spellings then look like drift, which must not
     // replace the object.

@@ -19,6 +19,7 @@ pub(crate) enum LeafView<'a> {
 }
 
 impl ComparableLeaf for PlannedLeaf {
+    /// A secret is compared by its digest, whether it is sent or kept by the provider.
     fn as_view(&self) -> LeafView<'_> {
         match self {
             Self::Unknown { .. } => LeafView::Unknown,

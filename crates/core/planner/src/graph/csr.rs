@@ -17,6 +17,7 @@ pub(crate) struct Stuck(pub(crate) Vec<bool>);
 impl Csr {
     /// Builds a graph from its edges. Each node's targets keep the order of its edges.
     pub(crate) fn new(nodes: usize, edges: &[(u32, u32)]) -> Self {
+        // A counting sort by source node: count the edges, sum up the offsets, and then place each edge.
         let mut starts = vec![0_u32; nodes + 1];
         for (from, _) in edges {
             starts[*from as usize + 1] += 1;

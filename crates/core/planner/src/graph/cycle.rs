@@ -20,7 +20,7 @@ pub(crate) fn shortest_cycle(dependencies: &Csr, stuck: &Stuck) -> Vec<u32> {
             continue;
         }
         let limit = if best.is_empty() { usize::MAX } else { best.len() };
-        if let Some(cycle) = search.from(start, limit) {
+        if let Some(cycle) = search.shortest_through(start, limit) {
             best = cycle;
         }
         // Self-references are reported separately, so no cycle is shorter than two.
@@ -46,6 +46,7 @@ struct CycleSearch<'a> {
 }
 
 impl<'a> CycleSearch<'a> {
+    /// Starts with the nodes that could not be sorted, and removes those that cannot be on a cycle.
     fn new(forward: &'a Csr, stuck: &[bool]) -> Self {
         let backward = forward.reversed();
         let live = |targets: &[u32]| narrow(targets.iter().filter(|node| stuck[**node as usize]).count());
@@ -73,7 +74,7 @@ impl<'a> CycleSearch<'a> {
     }
 
     /// A shortest cycle through `start` of fewer than `limit` nodes.
-    fn from(&mut self, start: usize, limit: usize) -> Option<Vec<u32>> {
+    fn shortest_through(&mut self, start: usize, limit: usize) -> Option<Vec<u32>> {
         let mark = narrow(start) + 1;
         let mut queue = VecDeque::from([(start, 1_usize)]);
         while let Some((node, length)) = queue.pop_front() {

@@ -98,6 +98,7 @@ pub(crate) fn unknown_reference<'a>(
     source: &SourceMap,
 ) -> Diagnostic {
     let is_in = |name: &str| path.segments().contains(&formwork_core_model::Segment::Key(name.into()));
+    // A template spells the option `depends_on`. A forma's source map has it as `DependsOn`.
     let message = if is_in("depends_on") {
         format!("depends_on references unknown resource '{to}'")
     } else if is_in("DependsOn") && !is_in("Properties") {

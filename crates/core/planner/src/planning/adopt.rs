@@ -3,6 +3,9 @@
 //! A resource with an `import` manages exactly that object, or planning fails. One step adopts the object. It
 //! is then compared like any other, and a difference from the declaration becomes an update. If it does not exist, it is
 //! created only where the declaration determines its id.
+//!
+//! A *row* is the state's record of one resource, and `self.world` is the indexed plan request. A *node* is a declared
+//! resource. `case` is the resource that is being planned.
 
 use super::case::DeclaredResource;
 use super::cause::{cause_about, declaration_place};
@@ -42,6 +45,7 @@ impl<'a> PlanDraft<'_, 'a> {
             Some(object) if matches!(found, Some(Import::Adopted)) => {
                 self.record_as_it_is(case, object, object.sent != object.echo);
             }
+            // The row has the imported object, but the read did not find it.
             Some(_) if matches!(case.seen, ReadResult::Gone) => {
                 self.reject_import(
                     case,
@@ -54,6 +58,7 @@ impl<'a> PlanDraft<'_, 'a> {
                 Some(Import::Refused(why)) => self.reject_import(case, native_id, why, None),
                 _ => return false,
             },
+            // There may be no object to adopt, but a create would make the one with this very id.
             None if (case.is_resolving() || matches!(found, Some(Import::Gone(_))))
                 && self.declares_id(case, native_id) =>
             {
@@ -105,6 +110,7 @@ impl<'a> PlanDraft<'_, 'a> {
         }
     }
 
+    /// Adds the step that adopts an object, and then the steps that make it match the declaration.
     fn adopt(&mut self, case: &DeclaredResource<'_, 'a>, native_id: &'a NativeId, row: &'a Row) {
         let Some((object, (seen, _))) =
             row.current.as_ref().and_then(|object| Some((object, object.observed.as_ref()?)))
@@ -137,6 +143,7 @@ impl<'a> PlanDraft<'_, 'a> {
         if matches!(self.world.request.imports.get(&key), Some(Import::AsItIs(_))) {
             return self.record_as_it_is(case, object, false);
         }
+        // Plan the rest as if the row had the object already.
         let DeclaredResource { index, node, schema, capabilities, .. } = *case;
         let adopted = DeclaredResource {
             index,
@@ -179,6 +186,7 @@ impl<'a> PlanDraft<'_, 'a> {
         self.reject_import(case, native_id, &why, Some(remedy));
     }
 
+    /// Reports that a resource cannot import an object. `why` continues a sentence that begins with "it".
     fn reject_import(
         &mut self,
         case: &DeclaredResource<'_, '_>,

@@ -5,6 +5,9 @@
 //! If it would rename the object, the wrong reading deletes an object or skips the rename.
 //!
 //! A *parting* is a declaration that matching by name has separated from the row with its label.
+//!
+//! A *row* is the state's record of one resource, and a *node* is a declared resource. Both are identified by their
+//! indices. `world` is the indexed plan request.
 
 use super::cause::declaration_place;
 use super::draft::PlanDraft;
@@ -88,6 +91,7 @@ impl RequestIndex<'_> {
         self.ambiguity(node, message, hint)
     }
 
+    /// An `AmbiguousRename` error at a resource's declaration.
     fn ambiguity(&self, node: usize, message: String, hint: String) -> Diagnostic {
         let resource = self.nodes[node].resource;
         Diagnostic::error(DiagnosticCode::LooksRenamed, resource.path.clone(), message)
@@ -96,11 +100,13 @@ impl RequestIndex<'_> {
             .hint(hint)
     }
 
+    /// A row's object as messages name it: by its native id, if it has one.
     fn object_text(&self, row: usize) -> String {
         let object = self.request.rows[row].current.as_ref();
         object.map_or_else(|| "an object".to_owned(), |object| format!("`{}`", object.native_id))
     }
 
+    /// The alias that names a row: `stack/label`.
     fn full_alias(&self, row: usize) -> String {
         let row = &self.request.rows[row];
         format!("{}/{}", stack_key(self, row).map_or("", |key| &*key.name), row.label)
@@ -130,6 +136,7 @@ pub(super) fn reject_possible_renames(
         draft.declare(*node);
     }
     questions.append(&mut draft.consultation.questions);
+    // The edit is ambiguous if pairing by label would rename the object in place.
     for parting in guessed {
         let Some(outcome) = draft.planned_outcomes[parting.node] else { continue };
         let step = &draft.steps[outcome.step.index()];

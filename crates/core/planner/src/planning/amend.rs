@@ -1,4 +1,7 @@
-//! Changes to a declaration that affect no property, and so update only the ledger.
+//! Changes to a declaration that affect no property, and so update only the state.
+//!
+//! A *row* is the state's record of one resource, and a *node* is a declared resource. `world` is the indexed plan
+//! request. `case` is the resource that is being planned.
 
 use super::case::DeclaredResource;
 use super::cause::cause_about;
@@ -47,7 +50,7 @@ impl PlanDraft<'_, '_> {
         })
     }
 
-    /// Describes each change that only the ledger must record; empty if there is none.
+    /// Describes each change that only the state must record; empty if there is none.
     pub(crate) fn amendments(
         &self,
         case: &DeclaredResource<'_, '_>,
@@ -87,6 +90,7 @@ impl PlanDraft<'_, '_> {
 
     /// Whether the row's references equal the declared ones, in any order.
     fn same_references(&self, node: u32, row: &Row) -> bool {
+        // A row that moves to another target is compared as it will be after the move.
         if let Some(at) = self.world.node(node).row.filter(|at| self.world.new_target(*at).is_some()) {
             let sorted = |references: Vec<RowRef>| BTreeSet::from_iter(references);
             return sorted(self.references(node)) == sorted(self.references_after_move(at));
@@ -101,6 +105,7 @@ impl PlanDraft<'_, '_> {
             .chain(others.iter().map(|row| Some(*row as usize)))
             .map(|row| row.map(|row| &rows[row].id))
             .collect();
+        // A dependency that has no row yet is a new one.
         let Some(mut declared) = declared else { return false };
         if declared.iter().copied().eq(&row.references) {
             return true;

@@ -2,6 +2,9 @@
 //!
 //! When a list shifts or two resources swap, each label gets the name that another had. Pairing by label would then
 //! replace every object, and delete some that are still declared.
+//!
+//! A *row* is the state's record of one resource, and a *node* is a declared resource. An object's *name* is the values
+//! of the properties that identify it at its provider.
 
 use super::matching::MatchValue;
 use super::request_index::RequestIndex;
@@ -42,6 +45,7 @@ impl RequestIndex<'_> {
             for node in seeking {
                 let Some(row) = self.named_row(node, &offers, &yielding) else { continue };
                 yielding.remove(&row);
+                // The declaration that had this row by its label loses it.
                 if let Some(holder) = self.row_nodes[row] {
                     self.nodes[holder as usize].row = None;
                 }
@@ -130,6 +134,7 @@ impl RequestIndex<'_> {
         ObjectName::of(self.kind(self.kind_of(&object.type_name)?).rules.as_deref()?, object)
     }
 
+    /// The values that a declaration has at the naming paths, as one text; `None` if one is not known.
     fn declared_name(&self, node: usize, paths: &[Path]) -> Option<String> {
         ObjectName::values_at(paths, |path| match self.declared(node, path) {
             MatchValue::Known(value) => Some(value),

@@ -1,4 +1,7 @@
 //! A declared resource with its row and the observation of its object.
+//!
+//! A *row* is the state's record of one resource. An *open intent* is an earlier provider call whose outcome is not
+//! known, and a *guard* is a step's precondition. A *node* is a declared resource.
 
 use super::request_index::{Node, ReadResult};
 use super::resolve::SecretSource;
@@ -62,8 +65,8 @@ impl<'a> DeclaredResource<'_, 'a> {
         }
     }
 
-    /// The object's certainty. An open intent makes it uncertain. So does a missed timeout, for which earlier versions
-    /// tainted a new object.
+    /// Whether the object's recorded properties can be trusted. An open intent makes it uncertain. So does not
+    /// having become ready in time, even if an earlier release marked the object as tainted for that.
     pub(crate) fn certainty(&self) -> Certainty {
         match self.object().map_or(Certainty::Certain, |object| object.certainty) {
             _ if self.is_unready() => Certainty::Uncertain,

@@ -1,4 +1,7 @@
 //! Explains why a step is in a plan, as a chain from the effect back to the change that started it.
+//!
+//! A *patch* is a step's list of property changes. A *group* is a resource that stands for many objects, such as a
+//! module call. `world` is the indexed plan request. `case` is the resource that is being planned.
 
 use super::case::DeclaredResource;
 use super::draft::PlanDraft;
@@ -46,7 +49,7 @@ pub(crate) fn cause_about(world: &RequestIndex<'_>, resource: &ResourceDesired, 
     Cause::of(format!("`{}` {what}", resource.label), declaration_place(world, resource))
 }
 
-/// The links of the changes that only the ledger records.
+/// The links of the changes that only the state records.
 pub(crate) fn setting_links(amendments: Vec<String>, place: Option<&Place>) -> Vec<CauseLink> {
     amendments.into_iter().map(|text| link(text, place.cloned()).with_kind(CauseKind::Setting)).collect()
 }
@@ -74,7 +77,7 @@ impl PlanDraft<'_, '_> {
             if case.is_group()
                 && [RESOURCES, OUTPUTS, UNSAVED].iter().any(|key| Path::of([*key]).contains(&operation.path))
             {
-                // So are the changes inside a group.
+                // The changes inside a group are consequences too.
                 continue;
             }
             let name = operation.path.to_string();
@@ -98,6 +101,7 @@ impl PlanDraft<'_, '_> {
                 } else if operation.drift && case.certainty() == Certainty::Certain {
                     (CauseKind::Drift, format!("`{label}.{name}` changed outside"))
                 } else if operation.drift {
+                    // After an uncertain write, a difference need not come from outside.
                     continue;
                 } else if operation.before.is_none() {
                     (CauseKind::Property, format!("`{label}.{name}` is new"))

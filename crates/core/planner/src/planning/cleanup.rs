@@ -1,4 +1,7 @@
 //! Plans *cleanups*: the deletes of objects that a replacement has superseded (*deposed*). They run last.
+//!
+//! The steps of a stack run in *waves*: each waits for all steps of the lower waves. A *row* is the state's record of
+//! one resource. A *node* is a declared resource. `world` is the indexed plan request.
 
 use super::declare::existing;
 use super::draft::{CleanupDraft, PlanDraft, blank_step};
@@ -23,6 +26,7 @@ impl PlanDraft<'_, '_> {
         step.after_steps.extend(self.resolving.get(&draft.row));
         step.when = draft.when;
         step.before = draft.before;
+        // A reaped target has stayed unreachable, so its object is left alone.
         let is_reaped_target = self.world.is_reaped_target(&step.target.name);
         step.deletion_policy = if is_reaped_target { DeletionPolicy::Retain } else { draft.policy };
         step.wave = if self.world.request.kind == OperationKind::Delete { 0 } else { CLEANUPS };

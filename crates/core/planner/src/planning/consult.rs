@@ -2,6 +2,11 @@
 //!
 //! Until a question is answered the plan assumes that the resource stays as it is, so that one round of questions
 //! settles a plan without changes.
+//!
+//! An *opinion* is a provider's own plan or dry run for one resource. A *row* is the state's record of a resource, and
+//! a *node* is a declared resource. A *group* is a resource that stands for many objects, such as a module call. A
+//! *bag* is the resolved declared properties. A *patch* is a list of property changes. `world` is the indexed plan
+//! request. `case` is the resource that is being planned.
 
 use super::case::DeclaredResource;
 use super::cause::declaration_place;
@@ -137,6 +142,7 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         if abilities.plans && self.is_trusted_as_sent(case, bag, &object.sent) {
             return ChangeDecision::NoOp;
         }
+        // Ask about the object as it was read or, without a read, as the last write returned it.
         let prior = Some((&object.native_id, case.live().unwrap_or(&object.echo)));
         let planned = case.as_updated(bag.to_planned(), object);
         let previous = case.object().map(|object| &object.sent);
@@ -145,6 +151,7 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         if !abilities.plans && matches!(own, ChangeDecision::Replace { .. }) {
             return self.replace_unless_accepted(case, asked, own);
         }
+        // A dry run only adjusts the generic decision. The answer of a provider that plans replaces it.
         let opinion = match (self.rely_on(case, asked), own) {
             (QuestionState::Answered(opinion), ChangeDecision::Update { patch }) if !abilities.plans => {
                 return self.after_dry_run(case, subject, patch, opinion);
@@ -197,14 +204,16 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
     ) -> ChangeDecision {
         let verdict = provider::after_dry_run(patch, opinion);
         let ChangeDecision::Update { patch } = &verdict else { return verdict };
-        // A restore may return values that its dry run takes to stay.
+        // A restore may change values back although its dry run reports them as unchanged.
         if self.consultation.opinions.ignores_dry_runs {
             return verdict;
         }
-        // The dry run compares with the object. An earlier write may have changed that without its users' learning of it.
+        // The dry run compares with the live object. An earlier write may have changed the object without reaching the
+        // resources that refer to it.
         if subject.certainty != Certainty::Certain || case.is_resolving() || case.adopts {
             return verdict;
         }
+        // An unchanged path that was never sent is a secret output.
         let (outputs, properties): (Vec<Path>, Vec<Path>) =
             provider::unchanged(opinion).partition(|path| subject.object.sent.at(path).is_none());
         if !outputs.is_empty() {
@@ -281,6 +290,7 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         let echo = &subject.object.echo;
         let Some(observed) = subject.observed.filter(|observed| *observed != echo) else { return false };
         let world = self.world;
+        // Collect, once, the top-level properties that any declaration or stack output refers to.
         let referred = self.consultation.referred.get_or_insert_with(|| {
             let resources = world.nodes.iter().map(|node| (node.stack, &node.resource.properties));
             let stacks = world.request.desired.stacks.iter().enumerate();
@@ -352,12 +362,13 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         if let Some(opinion) = self.consultation.opinions.answers.get(&key) {
             return QuestionState::Answered(opinion);
         }
-        // The next round knows more of its values, and would ask again.
+        // A dependency is a new group whose outputs the next round will know, so this question would be asked again.
         if self.links.nodes.of(case.index as usize).iter().any(|on| self.consultation.awaited.contains(on)) {
             return QuestionState::Open;
         }
         let properties = self.question_value(case.index, planned, previous, values);
-        if self.consultation.opinions.restricted && borrows_anew(&properties, stack, case.row) {
+        // A caller who may only plan must not have another stack's secret sent to a provider.
+        if self.consultation.opinions.restricted && has_new_cross_stack_secret(&properties, stack, case.row) {
             return QuestionState::Impossible;
         }
         let question = Question {
@@ -460,6 +471,7 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
                 continue;
             }
             let Some(declared) = &step.after else { continue };
+            // The top-level properties that contain a secret. The provider's values for those are not shown.
             let mut secrets = Vec::new();
             declared.for_each_leaf(&mut |path, leaf| {
                 if !matches!(leaf, PlannedLeaf::Unknown { secret: false, .. }) {
@@ -507,6 +519,7 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         target
     }
 
+    /// Pairs a resource's planned properties with the sources of their secrets' plaintexts.
     fn question_value(
         &self,
         node: u32,
@@ -574,6 +587,7 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
             .iter()
             .filter(|step| matches!(step.action, Action::Create | Action::Update | Action::Replace));
         let changed: FxHashSet<&TypeName> = changing.map(|step| &step.type_name).collect();
+        // One diagnostic for each severity and text, with the resources that it concerns.
         let mut reports: indexmap::IndexMap<(bool, &str), (Diagnostic, Vec<u32>)> = indexmap::IndexMap::new();
         for (index, opinion) in &self.consultation.relied_on {
             let node = self.world.node(*index);
@@ -634,7 +648,7 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
 }
 
 /// Whether a value has a secret from a resource of another stack that the row does not refer to yet.
-fn borrows_anew(value: &QuestionValue, stack: &StackId, row: Option<&Row>) -> bool {
+fn has_new_cross_stack_secret(value: &QuestionValue, stack: &StackId, row: Option<&Row>) -> bool {
     value.secrets.iter().flat_map(|(_, pieces)| pieces).any(|piece| {
         let Piece::Lent(lender) = piece else { return false };
         let is_applied = row.zip(lender.row.as_ref()).is_some_and(|(row, id)| row.references.contains(id));

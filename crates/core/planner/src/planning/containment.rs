@@ -1,6 +1,8 @@
 //! Resources inside a parent that is deleted and created again under the same name.
 //!
 //! Their reference to the parent does not change, so the change rule sees no difference, but they are lost with it.
+//!
+//! A *node* is a declared resource. `world` is the indexed plan request. `case` is the resource that is being planned.
 
 use super::case::DeclaredResource;
 use super::draft::PlanDraft;
@@ -17,10 +19,12 @@ impl PlanDraft<'_, '_> {
     /// The label of a resource's parent, if the plan deletes that parent and then creates it again.
     pub(super) fn recreated_parent(&self, case: &DeclaredResource<'_, '_>) -> Option<Label> {
         let world = self.world;
+        // No replacement in the plan deletes first.
         if !self.any_goes_first {
             return None;
         }
         let parent = world.kind(case.node.kind).rules.as_deref()?.parent()?;
+        // The parent is the resource that one of the type's linking properties refers to.
         parent.list_parameters.iter().find_map(|mapping| {
             let Expr::Leaf(ExprLeaf::Ref(reference)) =
                 case.resource().properties.at(&dotted(&mapping.parameter))?

@@ -2,6 +2,8 @@
 //!
 //! They are written after the objects that they cover, and again when the plan adds one. These waits are not references,
 //! so no row records them.
+//!
+//! A *node* is a declared resource. A *patch* is a list of property changes. `world` is the indexed plan request.
 
 use super::case::DeclaredResource;
 use super::draft::PlanDraft;
@@ -13,7 +15,7 @@ use formwork_core_model::{
 };
 
 /// The declared resources in an order that has dependencies first, and covering resources as late as it can.
-pub(super) fn covering_last(world: &RequestIndex<'_>, links: &Links) -> Vec<u32> {
+pub(super) fn order_covering_last(world: &RequestIndex<'_>, links: &Links) -> Vec<u32> {
     let mut is_late = vec![false; world.nodes.len()];
     let mut early = Vec::with_capacity(links.order.len());
     let mut late = Vec::new();
@@ -55,6 +57,7 @@ impl PlanDraft<'_, '_> {
                 before.as_ref().is_some_and(|before| extends(hints, &step.target, before, other))
                     || after.as_ref().is_some_and(|after| extends(hints, &step.target, after, other))
             };
+            // The steps that add an object which this resource covers, by its old or its new properties.
             let covered: Vec<&Step> = self.steps.iter().filter(is_covered).collect();
             let Some(first) = covered.first() else { continue };
             let cause = format!("`{}` must also cover `{}`", step.label, first.label);
@@ -70,6 +73,7 @@ impl PlanDraft<'_, '_> {
                 step.after_steps.sort_unstable();
                 step.after_steps.dedup();
             }
+            // An update without changes of its own exists only to cover the new objects.
             if step.action == Action::Update && step.patch == Patch::Final(Vec::new()) {
                 step.cause = Cause::of(cause, step.place.clone());
             }

@@ -2,6 +2,8 @@
 //!
 //! One is read while planning if its inputs are known and nothing that it depends on changes. A `Record` step then stores
 //! exactly the values that the plan was made with. Otherwise a `Read` step reads it during the apply.
+//!
+//! A *row* is the state's record of one resource. `case` is the resource that is being planned.
 
 use super::case::DeclaredResource;
 use super::cause::{cause_about, declaration_place};
@@ -27,6 +29,7 @@ impl<'a> PlanDraft<'_, 'a> {
         let previous = case.object().map(|object| &object.sent);
         let planned = self.bag(case, previous, SecretSource::MustSend).to_planned();
         let target = resource.target.as_ref().map_or("", |name| name.as_str());
+        // The stored read, if it was made with the same inputs, type and target.
         let applied: Option<&Object> = case.object().filter(|object| {
             let is_as_sent =
                 planned.comparable().is_some_and(|inputs| same(&inputs, &object.sent.comparable()));
@@ -39,6 +42,7 @@ impl<'a> PlanDraft<'_, 'a> {
         } else {
             QuestionState::Impossible
         };
+        // The native id is a hash of the values, so an equal id means that the state has them already.
         let (values, is_stored) = match self.rely_on(case, asked) {
             QuestionState::Answered(opinion) => {
                 self.consultation.foreseen.insert(case.index, opinion);

@@ -1,6 +1,10 @@
 //! Plans one declared resource: a create, update, replacement, record or no-op.
 //!
 //! A *record* step changes only the resource's *row*, its entry in the state, and calls no provider.
+//!
+//! A *bag* is the declared properties, resolved as far as possible, and a *patch* is a list of property changes. A
+//! *deposed* object has been replaced, but not yet deleted. `self.world` is the indexed plan request. A *node* is a
+//! declared resource. `case` is the resource that is being planned.
 
 use super::case::DeclaredResource;
 use super::cause::{cause_about, declaration_place, setting_links, unknown_refs};
@@ -88,7 +92,7 @@ impl<'a> PlanDraft<'_, 'a> {
                 native_id: Some(object.native_id.clone()),
                 type_name: object.type_name.clone(),
                 target: object.target.clone(),
-                policy: disposal(case.policy_for(object)),
+                policy: disposal_policy(case.policy_for(object)),
                 when: Condition::Always,
                 before: Some(object.sent.clone()),
                 cause: cause_about(self.world, case.resource(), "was replaced by an earlier operation"),
@@ -140,6 +144,7 @@ impl<'a> PlanDraft<'_, 'a> {
     pub(crate) fn compare(&mut self, case: &DeclaredResource<'_, 'a>, row: &'a Row, object: &'a Object) {
         self.warn_unread(case);
         let rows = self.world.request.rows;
+        // A value that another resource of the stack manages must not be removed as undeclared.
         let unshared = case.observed().and_then(|seen| crate::without_shared(case.schema, row, seen, rows));
         let subject = ExistingObject {
             schema: case.schema,
@@ -154,6 +159,8 @@ impl<'a> PlanDraft<'_, 'a> {
             certainty: case.certainty(),
             adopts: case.adopts,
         };
+        // With additive ownership, compare the declaration merged into the existing values, and keep the unmerged
+        // one for the inputs.
         let owned = |declared: DeclaredProperties<'a>| match subject.ownership {
             Ownership::Additive => (grown(&subject, declared.clone()), Some(declared)),
             _ => (declared, None),
@@ -173,13 +180,16 @@ impl<'a> PlanDraft<'_, 'a> {
         if marked.is_some() {
             verdict = case.judge(&subject, &bag);
         }
-        let verdict = self.apart_from_marking(case, &subject, &bag, verdict);
+        // A value that only becomes secret, or ceases to be, must not cause a replacement.
+        let verdict = self.without_secrecy_changes(case, &subject, &bag, verdict);
+        // From here on, `bag` has the last sent values at ignored paths, and `declared` has the original, if any.
         let declared =
             case.as_sent(&bag, subject.object).map(|compared| std::mem::replace(&mut bag, compared));
         let mut verdict = case.until_ready(self.consult(case, &subject, &bag, verdict), object);
         if verdict == ChangeDecision::NoOp && marked.is_some() {
             verdict = ChangeDecision::Record;
         }
+        // Some objects are written although nothing differs, such as a grant that must cover a new table.
         if matches!(verdict, ChangeDecision::NoOp | ChangeDecision::Record)
             && (case.resource().handling.rewrites || self.gains_coverage(case, object))
         {
@@ -313,6 +323,7 @@ impl<'a> PlanDraft<'_, 'a> {
             Condition::RefChanged(self.awaited(case, waits_for))
         };
         let protects = case.policy_for(change.object) == DeletionPolicy::Protect;
+        // Selects the changes that wait for a reference: the create-only ones, or the others.
         let of = |immutable| {
             move |change: &&PatchOp| change.immutable == immutable && !unknown_refs(change).is_empty()
         };
@@ -366,9 +377,11 @@ impl<'a> PlanDraft<'_, 'a> {
         step.patch = settled_patch(case, patch);
         let object = change.object;
         change.fill(case, &mut step);
+        // A generator that draws no new value keeps its outputs. Other types have no such outputs.
         if !generator::draws_again(&step) {
             step.unchanged.extend(generator::outputs(&step.type_name).iter().map(|name| Path::of([*name])));
         }
+        // For such a type, only the provider's response shows whether the update has replaced the object.
         let discovered = case.capabilities.replacement == Replacement::Discovered
             && !can_rename(case.schema, case.capabilities);
         let identity = if discovered || case.is_resolving() {
@@ -528,6 +541,7 @@ impl<'a> PlanDraft<'_, 'a> {
         let mut step = blank_step(stack, &resource.label, row, type_name, target_of(case), action);
         step.deletion_policy = resource.deletion_policy;
         step.after_steps = self.after(case.index);
+        // It follows the resource's own earlier step, such as a rename or an adoption.
         if let Some(before) = self.planned_outcomes[case.index as usize] {
             step.after_steps.push(before.step);
         }
@@ -590,7 +604,7 @@ pub(crate) fn settled_patch(case: &DeclaredResource<'_, '_>, patch: Vec<PatchOp>
 }
 
 /// The deletion policy for a replaced object. A protected one is retained.
-pub(crate) fn disposal(policy: DeletionPolicy) -> DeletionPolicy {
+pub(crate) fn disposal_policy(policy: DeletionPolicy) -> DeletionPolicy {
     match policy {
         DeletionPolicy::Protect => DeletionPolicy::Retain,
         policy => policy,

@@ -1,6 +1,11 @@
 //! Orders the deletes of undeclared rows and deposed objects. An object is deleted before the objects that it refers
 //! to. Otherwise rows are deleted in reverse order of declaration, and deposed objects after them (before them in a
 //! destroy).
+//!
+//! A *deposed* object has been replaced, but not yet deleted. The steps of a stack run in *waves*: writes, then
+//! deletes, then the cleanups of deposed objects. A *row* is the state's record of one resource. A *node* is a declared
+//! resource. An *open intent* is an earlier provider call whose outcome is unknown. `world` is the indexed plan
+//! request.
 
 use super::cleanup::{CLEANUPS, deposed_id};
 use super::draft::{CleanupDraft, PlanDraft};
@@ -88,7 +93,7 @@ impl PlanDraft<'_, '_> {
         before
     }
 
-    /// Orders by the ledger's references: a row is deleted before the rows that it refers to. It also
+    /// Orders by the stored references: a row is deleted before the rows that it refers to. It also
     /// precedes a deposed object of such a row if it still mentions that object's id.
     ///
     /// Returns the `attachesTo` edges separately, as pairs of a removal and one that should precede it.
@@ -230,6 +235,7 @@ fn sent_by(row: &Row) -> Vec<Json> {
     current.into_iter().chain(called).map(Stored::comparable).collect()
 }
 
+/// Whether any string in the value contains `id`.
 fn mentions(value: &Json, id: &str) -> bool {
     let mut found = false;
     for_each_text(value, &mut |text| found |= text.contains(id));
@@ -246,7 +252,7 @@ fn for_each_text(value: &Json, visit: &mut impl FnMut(&str)) {
 }
 
 /// Sorts the indices topologically: each comes after those in its `before` list, and otherwise in ascending
-/// order. A cycle, which only a damaged ledger contains, is broken at the lowest remaining index.
+/// order. A cycle, which only a damaged state contains, is broken at the lowest remaining index.
 pub(super) fn topological_order(before: &[Vec<usize>]) -> Vec<usize> {
     let count = before.len();
     let mut waiting: Vec<usize> = before.iter().map(Vec::len).collect();

@@ -1,7 +1,7 @@
 //! A plan under construction. The other modules of `planning` add their steps to it.
 //!
 //! A *node* is the index of a declared resource, and a *row* is the state's record of a resource. A *base* is the
-//! revision of a row that a step was planned against.
+//! revision of a row that a step was planned against. `world` is the indexed plan request.
 
 use super::consult::Consultation;
 use super::links::Links;
@@ -65,7 +65,7 @@ pub(crate) struct Slots {
 }
 
 impl Slots {
-    /// The slot of a secret.
+    /// Stores a secret's plaintext, unless it is there already, and returns its slot.
     pub(crate) fn keep(&mut self, digest: Digest, plaintext: impl FnOnce() -> Secret<Json>) -> SlotId {
         let slot = SlotId::new(digest.short());
         self.secrets.entry(slot.clone()).or_insert_with(plaintext);
@@ -159,7 +159,7 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         id
     }
 
-    /// Pins a type, once.
+    /// Copies a type's schema and capabilities into the plan (*pins* it), once. `kind` is the type's index.
     pub(crate) fn pin(&mut self, kind: usize) {
         if !self.pinned.insert(kind) {
             return;

@@ -5,6 +5,9 @@
 //! Deletes normally wait for all creates and updates. These cannot, because a provider does not delete an object that
 //! is in use. The ordering rules can conflict, so each wait has a [`WaitReason`]. If the waits form a cycle, one wait with
 //! the weakest reason in that cycle is dropped.
+//!
+//! The steps of a stack run in *waves*: each waits for all steps of the lower waves. A *late* step is one after the
+//! first wave. A *row* is the state's record of one resource. `world` is the indexed plan request.
 
 use super::delete_order::topological_order;
 use super::edges::{Bond, bond};
@@ -85,8 +88,10 @@ struct Waits<'w, 'a> {
 }
 
 impl Waits<'_, '_> {
+    /// All waits, grouped by reason: those from stored references, and those that the steps have already.
     fn by_reason(&self) -> BTreeMap<WaitReason, Vec<Wait>> {
         let mut waits: BTreeMap<WaitReason, Vec<Wait>> = BTreeMap::new();
+        // `follows` marks the steps that the delete of a delete-first replacement waits for.
         let mut follows = vec![false; self.steps.len()];
         for (reason, (at, on)) in self.of_references() {
             follows[on] |= is_delete_first(&self.steps[at]);
@@ -118,7 +123,7 @@ impl Waits<'_, '_> {
         }
     }
 
-    /// The waits from the ledger's references: a delete waits for the steps of the rows that refer to its
+    /// The waits from the stored references: a delete waits for the steps of the rows that refer to its
     /// row.
     fn of_references(&self) -> Vec<(WaitReason, Wait)> {
         let mut deletions: FxHashMap<&RowId, Vec<&Step>> = FxHashMap::default();
@@ -163,6 +168,7 @@ impl Waits<'_, '_> {
             let bond = self.bond(referrer, named);
             return (bond != WaitReason::Named || !is_leftover(referrer)).then_some(bond);
         }
+        // Wait for an update, replacement or move after which the referrer does not use the object.
         let drops_reference = is_late(named) || !referrer.references.contains(&named.row);
         let changes =
             matches!(referrer.action, Action::Update | Action::Replace) || referrer.move_source().is_some();
@@ -268,10 +274,12 @@ fn is_late(step: &Step) -> bool {
     step.wave > 0
 }
 
+/// Whether a step is the delete of a delete-first replacement, or is in a wave of deletes or cleanups.
 fn is_removal(step: &Step) -> bool {
     is_delete_first(step) || is_late(step)
 }
 
+/// Whether a step deletes an object at its provider. A cleanup that retains its object does not.
 fn deletes(step: &Step) -> bool {
     match step.action {
         Action::Delete { .. } => true,

@@ -1,4 +1,8 @@
 //! The ordering rules of each edge kind, in addition to the rule that a referenced resource comes first.
+//!
+//! An *edge* is a reference from one resource to another. With a *runtime dependency*, the resource also waits for the
+//! children of the other. With `attachesTo`, the other is deleted first. A *row* is the state's record of one resource.
+//! A *node* is a declared resource. `world` is the indexed plan request.
 
 use super::links::for_each_ref;
 use super::request_index::{Referent, RequestIndex};
@@ -125,6 +129,8 @@ pub(crate) fn reached_through(world: &RequestIndex<'_>, row: usize) -> FxHashSet
             runs_on.insert(to);
         }
     });
+    // The reversed order does not apply to a row that is also referred to in another way, or that is a child
+    // of a runtime dependency.
     let is_used = |row: usize| runs_on.iter().any(|whole| is_child(world, row, *whole));
     through.retain(|to| !others.contains(to) && !is_used(*to));
     through
@@ -183,7 +189,7 @@ pub(super) fn bond(world: &RequestIndex<'_>, type_name: &TypeName, sent: &Stored
 }
 
 /// The rows that a row is bound to by parent or create-only references, directly or indirectly.
-pub(super) fn held_by(world: &RequestIndex<'_>, row: usize) -> FxHashSet<usize> {
+pub(super) fn rows_bound_to(world: &RequestIndex<'_>, row: usize) -> FxHashSet<usize> {
     let rows = world.request.rows;
     let mut held = FxHashSet::default();
     let mut open = vec![row];

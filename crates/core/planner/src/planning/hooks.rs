@@ -1,4 +1,7 @@
 //! Gives each step the hooks that it runs. They can depend on the whole plan, so this pass comes last.
+//!
+//! A *hook* is a job that a step runs besides its own change, such as a Helm `pre-upgrade` hook. A *row* is the state's
+//! record of one resource. `world` is the indexed plan request.
 
 use super::request_index::{ReadResult, RequestIndex};
 use formwork_core_model::{
@@ -7,7 +10,8 @@ use formwork_core_model::{
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 
-/// Asks the type of each step. `announced` has the answers of dry runs.
+/// Sets the hooks of each step, as its type reports them. `announced` has the hooks that dry runs named, by
+/// row.
 pub(crate) fn add_hooks(world: &RequestIndex<'_>, plan: &mut Plan, announced: &FxHashMap<RowRef, Json>) {
     set_hooks(plan, |plan, step| {
         let rules = world.kind(world.kind_of(&step.type_name)?).rules.as_deref()?;
@@ -21,7 +25,8 @@ pub(crate) fn add_hooks(world: &RequestIndex<'_>, plan: &mut Plan, announced: &F
     });
 }
 
-/// Finds the hooks of a plan with facts that the planner lacked: that it is a restore, further rows, or later reads.
+/// Recomputes the hooks of a plan with facts that the planner lacked: that it is a restore, further rows,
+/// or later reads.
 pub fn name_hooks_again(
     plan: &mut Plan,
     catalog: &dyn Catalog,
@@ -36,12 +41,13 @@ pub fn name_hooks_again(
         };
         let query = HookQuery { plan, rows, step, observed, announced: None };
         let hooks = catalog.get(&step.type_name)?.hooks(&query)?;
-        // An object that is gone runs none.
+        // No hooks run for an object that is gone.
         let is_gone = matches!(observation, Some(Observation::Gone { .. }));
         Some(if is_gone { StepHooks { leaves_objects: true, ..StepHooks::default() } } else { hooks })
     });
 }
 
+/// Stores the result of `hooks_of` in each step that changes an object at a provider.
 fn set_hooks(plan: &mut Plan, hooks_of: impl Fn(&Plan, &Step) -> Option<StepHooks>) {
     for index in 0..plan.steps.len() {
         let step = &plan.steps[index];

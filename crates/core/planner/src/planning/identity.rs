@@ -1,5 +1,8 @@
 //! Rejects secrets in identifying properties, because ids and labels are stored, listed and shown in
 //! plaintext, and in the strings of a target's configuration.
+//!
+//! A *node* is a declared resource. A *bag* is the resolved declared properties. `world` is the indexed plan request.
+//! `case` is the resource that is being planned.
 
 use super::case::DeclaredResource;
 use super::draft::PlanDraft;
@@ -133,18 +136,21 @@ impl RequestIndex<'_> {
                 }
                 Referent::Node(_) | Referent::Nothing | Referent::Several => continue,
             };
+            // Secret by its type: a secret property, or a credential output.
             let mut is_secret = rules.is_some_and(|rules| {
                 Secrecy::of_type(&*rules).hides_strings(&path)
                     || rules.capabilities().credential_outputs.contains(name)
             });
             let type_name =
                 node.map(|node| &node.resource.type_name).or(object.map(|(object, _)| &object.type_name));
+            // A checksum is secret if the content that it is computed from is.
             let mut sources = vec![path.clone()];
             for content in type_name.into_iter().flat_map(|name| self.request.hints.contents(name)) {
                 if content.checksum_paths().contains(&path) {
                     sources.extend(content.spelling_paths());
                 }
             }
+            // Secret by its declaration. References in the declaration are followed in turn.
             let mut is_kept = node.is_none();
             if let Some(node) = node {
                 let mut leaves = leaves_in(&node.resource.properties, &sources);

@@ -1,4 +1,7 @@
 //! Plans a resource with `ignoreChanges`. The rule itself is [`IgnoredChanges`](crate::IgnoredChanges).
+//!
+//! A *row* is the state's record of one resource. A *node* is a declared resource. A *patch* is a list of property
+//! changes. `world` is the indexed plan request. `case` is the resource that is being planned.
 
 use super::case::DeclaredResource;
 use super::cause::declaration_place;
@@ -10,7 +13,8 @@ use formwork_core_model::{
     CHANGED_SECRETS, Certainty, Diagnostic, DiagnosticCode, Object, Ownership, PatchOp, Path, Planned, Stored,
 };
 
-/// The observations that have ignored changes, without those, each with the index of its node.
+/// For each resource whose observation differs at ignored paths: the index of its node, and the observation
+/// with those differences undone.
 pub(super) fn observations_without_ignored(world: &RequestIndex<'_>) -> Vec<(usize, Stored)> {
     let quiet = world.nodes.iter().enumerate().filter_map(|(at, node)| {
         let ignored = node.ignored.as_ref()?;
@@ -57,7 +61,7 @@ impl<'a> DeclaredResource<'_, 'a> {
         )))
     }
 
-    /// The change rule, apart from the ignored paths.
+    /// Decides between an update, a replacement and nothing, disregarding the ignored paths.
     pub(super) fn judge(
         &self,
         subject: &ExistingObject<'_>,
@@ -95,6 +99,7 @@ impl<'a> DeclaredResource<'_, 'a> {
         else {
             return Vec::new();
         };
+        // Add only the properties that the patch lacks. They are neither drift nor a reason for the replacement.
         let is_new = |change: &PatchOp| {
             patch.iter().all(|known| known.path.segments().first() != change.path.segments().first())
         };

@@ -1,4 +1,7 @@
 //! Builds a step's inputs: the declaration with references bound to rows and secrets in slots.
+//!
+//! A *slot* is a named place among the operation's secrets. A *row* is the state's record of one resource. `world` is
+//! the indexed plan request.
 
 use super::draft::Slots;
 use super::request_index::{Referent, RequestIndex};
@@ -12,6 +15,8 @@ use formwork_core_model::{
 use indexmap::IndexMap;
 
 impl Lifted for InputLeaf {
+    /// A resolved reference becomes its value, and a secret with a stored plaintext keeps its slot. Any other
+    /// secret is left to the provider's own copy.
     fn lift(leaf: &StoredLeaf) -> Inputs {
         match leaf {
             StoredLeaf::Resolved { sent, .. } => Inputs::Plain(sent.clone()),
@@ -42,9 +47,11 @@ impl Binder<'_, '_> {
         self.value(expr, &mut Path::root()).unwrap_or_else(Inputs::empty_object)
     }
 
+    /// Converts one value at `path`; `None` if it is dropped.
     fn value(&mut self, expr: &Expr, path: &mut Path) -> Option<Inputs> {
         match expr {
             Expr::Plain(value) => {
+                // A literal can contain values that the schema makes secret.
                 let split =
                     self.secrecy.and_then(|secrecy| secrecy.split(value, path, |secret| self.secret(secret)));
                 split.or_else(|| Some(Inputs::Plain(value.clone())))
@@ -72,6 +79,7 @@ impl Binder<'_, '_> {
         }
     }
 
+    /// Converts a secret, a reference, a computed value, or a value that is kept from the last write.
     fn leaf(&mut self, leaf: &ExprLeaf, path: &mut Path) -> Option<Inputs> {
         match leaf {
             ExprLeaf::Secret(value) => Some(Inputs::Leaf(self.secret(value.expose()))),
@@ -87,6 +95,7 @@ impl Binder<'_, '_> {
                 Some(Inputs::Leaf(InputLeaf::Formula(formula.clone(), operands)))
             }
             ExprLeaf::KeepPrevious => self.previous_at(path).map(|previous| crate::change::lift(&previous)),
+            // `setOnce` keeps the previous value, unless there is none or its plaintext is lost.
             ExprLeaf::Once(value) => match self.previous_at(path) {
                 Some(previous) if !self.secret_source.is_lost(&previous) => {
                     Some(match marked_once(value, &previous) {
@@ -99,6 +108,7 @@ impl Binder<'_, '_> {
         }
     }
 
+    /// Converts one part of a template or formula; `None` for a reference that leads nowhere.
     fn part(&mut self, part: &Part) -> Option<InputPart> {
         match part {
             Part::Text(text) => Some(InputPart::Text(text.clone())),
@@ -110,15 +120,18 @@ impl Binder<'_, '_> {
         }
     }
 
+    /// The value that was last sent at a path.
     fn previous_at(&self, path: &Path) -> Option<Stored> {
         subtree(self.previous?, path.segments())
     }
 
+    /// Stores a secret in a slot, and returns the leaf that stands for it.
     fn secret(&mut self, value: &Json) -> InputLeaf {
         let (slot, digest) = self.slot(value);
         InputLeaf::Secret { slot, digest }
     }
 
+    /// Stores a secret, and returns its slot and digest.
     fn slot(&mut self, value: &Json) -> (formwork_core_model::SlotId, formwork_core_model::Digest) {
         let digest = digest_of(self.world.request.key, value);
         (self.slots.keep(digest, || Secret::new(value.clone())), digest)

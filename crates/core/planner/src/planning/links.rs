@@ -1,4 +1,6 @@
 //! The dependencies between the resources of a request, by reference and by name.
+//!
+//! A *row* is the state's record of one resource. A *node* is a declared resource. `world` is the indexed plan request.
 
 use super::edges::Children;
 use super::request_index::{Referent, RequestIndex};
@@ -63,7 +65,8 @@ impl Links {
         };
         let children = Children::new(world);
         for node in 0..narrow(world.nodes.len()) {
-            linker.node(node);
+            linker.link_dependencies(node);
+            // A runtime dependency on a resource is also a dependency on its children.
             for used in children.used_by(node) {
                 linker.link(node, Referent::Node(used));
             }
@@ -110,7 +113,8 @@ struct Linker<'w, 'a> {
 }
 
 impl Linker<'_, '_> {
-    fn node(&mut self, from: u32) {
+    /// Adds the edges of one resource: for its references, its target and its explicit dependencies.
+    fn link_dependencies(&mut self, from: u32) {
         let world = self.world;
         let node = world.node(from);
         for_each_ref(&node.resource.properties, &mut |reference| {
@@ -164,6 +168,7 @@ impl Linker<'_, '_> {
         }
     }
 
+    /// Reports an invalid reference at the property that contains it.
     fn report_reference(&mut self, from: u32, reference: &Ref, found: Referent) {
         let resource = self.world.node(from).resource;
         let below = path_of_ref(&resource.properties, &|other| other == reference).unwrap_or_default();
@@ -171,6 +176,8 @@ impl Linker<'_, '_> {
         self.report(from, &target_text(&reference.to), missing_in_stack(&reference.to), &path, found);
     }
 
+    /// Reports a dependency on the resource itself, on an ambiguous label, or on nothing. `if_missing` is the
+    /// detail for the last case.
     fn report(
         &mut self,
         from: u32,

@@ -1,7 +1,8 @@
-//! Conceals the existing values of properties that a declaration makes secret.
+//! Conceals the existing values of properties that a declaration makes secret, by replacing them with keyed digests.
 //!
-//! A read conceals only what its row has as a secret. An object that is being imported has no row, and the row of one
-//! whose property is becoming secret has that in the clear.
+//! A read conceals only the values that its *row* (the state's record of the resource) has as secrets. An object that
+//! is being imported has no row yet, and a property that is only becoming secret is still in clear text in its row. A
+//! *node* is a declared resource. `world` is the indexed plan request.
 
 use super::request_index::RequestIndex;
 use crate::moves::in_clear;
@@ -25,7 +26,7 @@ struct DeclaredSecrets {
 }
 
 impl DeclaredSecrets {
-    /// Adds every spelling of secret content, and its checksums.
+    /// If an object's content is secret, adds every property that can hold that content, and its checksums.
     fn with_contents(mut self, contents: &[ContentHint]) -> Self {
         for content in contents {
             let spellings = content.spelling_paths();
@@ -68,6 +69,7 @@ impl DeclaredSecrets {
         copies
     }
 
+    /// Appends the paths of the values that equal a secret declared inside a list, whatever their indices.
     fn find_listed(&self, value: &Json, at: &Path, key: &InstanceKey, found: &mut Vec<Path>) {
         let mut candidates = self.listed.iter().filter(|(path, _)| keys(path).eq(keys(at))).peekable();
         if candidates.peek().is_some() {
@@ -85,6 +87,7 @@ impl DeclaredSecrets {
     }
 }
 
+/// Appends the path of each string that `is_wanted` accepts.
 fn find_texts(value: &Json, at: &Path, is_wanted: &dyn Fn(&str) -> bool, found: &mut Vec<Path>) {
     if value.as_str().is_some_and(is_wanted) {
         found.push(at.clone());
@@ -97,6 +100,7 @@ fn find_texts(value: &Json, at: &Path, is_wanted: &dyn Fn(&str) -> bool, found: 
     }
 }
 
+/// The segments of a path without its list indices.
 fn keys(path: &Path) -> impl Iterator<Item = &Segment> {
     path.segments().iter().filter(|segment| matches!(segment, Segment::Key(_)))
 }
@@ -105,6 +109,7 @@ fn is_in_list(path: &Path) -> bool {
     keys(path).count() < path.segments().len()
 }
 
+/// Replaces the plain value or resolved reference at `path` with its digest. A null stays.
 fn conceal_at(value: &mut Stored, path: &Path, digest: &dyn Fn(&Json) -> Digest) {
     match value.at(path) {
         Some(Stored::Plain(plain)) if !plain.is_null() => {
@@ -148,6 +153,7 @@ pub(super) fn concealed_imports(request: &PlanRequest<'_>) -> Option<Imports> {
             }
         });
         let contents = request.hints.contents(&object.type_name);
+        // Add the declared properties that the schema makes secret.
         if let Some(rules) = &world.kind(node.kind).rules {
             let has_value = |path: &Path| {
                 !matches!(
@@ -168,6 +174,7 @@ pub(super) fn concealed_imports(request: &PlanRequest<'_>) -> Option<Imports> {
     Some(imports)
 }
 
+/// Whether a declared leaf is or contains a secret, or refers to one.
 fn is_secret(world: &RequestIndex<'_>, stack: usize, leaf: &ExprLeaf) -> bool {
     let leads = |reference: &Ref| world.leads_to_secret(stack, std::slice::from_ref(reference));
     match leaf {
@@ -195,6 +202,7 @@ pub(super) fn conceal_old_values(world: &RequestIndex<'_>, steps: &mut [Step]) {
         Action::Record => !world.abilities(&step.type_name).data_source,
         _ => false,
     };
+    // First find the secrets that each row's write declares.
     let mut by_row: BTreeMap<RowRef, DeclaredSecrets> = BTreeMap::new();
     for step in steps.iter().filter(|step| writes(step) && step.before.is_some()) {
         let Some(after) = &step.after else { continue };
@@ -227,6 +235,7 @@ pub(super) fn conceal_old_values(world: &RequestIndex<'_>, steps: &mut [Step]) {
             );
         }
     }
+    // Then conceal their old values in every write and delete of that row.
     for step in steps {
         if !step.deletes_object() && !writes(step) {
             continue;

@@ -1,7 +1,9 @@
 //! Builds a plan from a request.
+//!
+//! A *node* is a declared resource. `world` is the indexed plan request.
 
 use super::ambiguity::reject_possible_renames;
-use super::coverage::covering_last;
+use super::coverage::order_covering_last;
 use super::draft::{PlanDraft, Slots};
 use super::early_deletes::referrers_first;
 use super::hooks::add_hooks;
@@ -12,7 +14,7 @@ use super::live_secrets::{conceal_old_values, concealed_imports};
 use super::move_step::source_stacks;
 use super::request_index::{Referent, RequestIndex};
 use super::resolve::SecretSource;
-use super::tiers::by_tiers;
+use super::tiers::order_by_tiers;
 use crate::graph::unknown_reference;
 use crate::{Opinions, PlanOutput, PlanRequest, Question};
 use formwork_core_model::{
@@ -27,10 +29,12 @@ pub(crate) fn make(
     opinions: &Opinions,
     questions: &mut Vec<Question>,
 ) -> Result<PlanOutput, Diagnostics> {
+    // Replace the secrets of imported objects with digests, before any step can copy them.
     let imports = concealed_imports(request);
     let request = &PlanRequest { imports: imports.as_ref().unwrap_or(request.imports), ..*request };
     let mut found = Diagnostics::default();
     let mut world = RequestIndex::new(request, &mut found);
+    // Hide the changes at `ignoreChanges` paths from everything that follows.
     let quiet = observations_without_ignored(&world);
     world.use_observations(&quiet);
     let links = Links::new(&world, &mut found);
@@ -39,13 +43,15 @@ pub(crate) fn make(
         return Err(found);
     }
     let Some(mut links) = links else { return Err(found) };
-    links.order = covering_last(&world, &links);
+    // A resource such as a grant on all tables is planned after the objects that it covers.
+    links.order = order_covering_last(&world, &links);
     reject_possible_renames(&world, opinions, questions, &mut found);
     if found.has_errors() {
         return Err(found);
     }
     // Each resource is planned after its dependencies, so that their outcomes are known. Removals follow.
     let mut draft = PlanDraft::new(&world, &links, opinions, &mut found);
+    // Settle the earlier calls whose outcome is unknown before anything else.
     draft.add_resolves();
     draft.queue_undeclared_cleanups();
     for node in &links.order {
@@ -54,6 +60,7 @@ pub(crate) fn make(
     questions.append(&mut draft.consultation.questions);
     draft.report_opinions();
     draft.keep_group_reads();
+    // Add the deletes, and the waits that depend on all steps.
     draft.delete_unresolved_children();
     draft.record_gained_policies();
     draft.add_removals();
@@ -61,6 +68,7 @@ pub(crate) fn make(
     draft.warn_of_renames();
     draft.warn_of_unused_aliases();
     draft.warn_of_other_addresses();
+    // Collect the data that is shown beside the plan.
     let partial_texts = draft.partial_texts();
     let provider_values = draft.provider_values();
     let announced = draft.announced_hooks();
@@ -71,7 +79,7 @@ pub(crate) fn make(
     if found.has_errors() {
         return Err(found);
     }
-    let mut steps = by_tiers(&world, steps, &mut bases);
+    let mut steps = order_by_tiers(&world, steps, &mut bases);
     conceal_old_values(&world, &mut steps);
     let mut plan = Plan {
         format: PLAN_FORMAT,

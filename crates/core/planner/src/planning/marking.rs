@@ -1,4 +1,8 @@
 //! Plans a resource in which a value becomes secret, or ceases to be.
+//!
+//! Such a change of secrecy is called *marking*. The state has a secret only as a keyed *digest*. A *node* is a
+//! declared resource. A *bag* is the resolved declared properties. A *patch* is a list of property changes. `world` is
+//! the indexed plan request. `case` is the resource that is being planned.
 
 use super::case::DeclaredResource;
 use super::consult::ReferenceValues;
@@ -52,7 +56,7 @@ impl<'a> PlanDraft<'_, 'a> {
 
     /// The verdict without the changes of create-only values that differ only in their secrecy. Also notes the values that
     /// become secret, for the resources that refer to them.
-    pub(super) fn apart_from_marking(
+    pub(super) fn without_secrecy_changes(
         &mut self,
         case: &DeclaredResource<'_, 'a>,
         subject: &ExistingObject<'_>,
@@ -77,7 +81,9 @@ impl<'a> PlanDraft<'_, 'a> {
             sent = with_fixed_secrecy(case.schema, base, &declared, self.world.request.key)
                 .or(computed.map(|computed| computed.sent));
         }
-        self.note_marking(case, object, &declared, patch);
+        self.note_secrecy_changes(case, object, &declared, patch);
+        // Judge again as if the create-only values had been sent with their new secrecy. If nothing else differs,
+        // the state still has to record that secrecy.
         let Some(sent) = sent else { return verdict };
         let object = Object { sent, ..object.clone() };
         match case.judge(&ExistingObject { object: &object, ..*subject }, bag) {
@@ -86,7 +92,9 @@ impl<'a> PlanDraft<'_, 'a> {
         }
     }
 
-    fn note_marking(
+    /// Records which of a resource's values become secret, and which differ only in their secrecy, for the
+    /// resources that refer to it.
+    fn note_secrecy_changes(
         &mut self,
         case: &DeclaredResource<'_, 'a>,
         object: &Object,

@@ -8,6 +8,9 @@
 //!
 //! Only an alias can claim a row whose object would otherwise stay. A rule that matches several rows claims none. Where the
 //! labels and the names allow two readings, `ambiguity.rs` rejects the plan.
+//!
+//! A *row* is the state's record of one resource. A *node* is a declared resource. An *open intent* is an earlier
+//! provider call whose outcome is unknown. `world` is the indexed plan request.
 
 use super::ambiguity::Parting;
 use super::in_place::name_paths;
@@ -30,7 +33,7 @@ pub(crate) enum UncheckedMove {
     Impossible,
 }
 
-/// A declared value, resolved from the ledger alone.
+/// A declared value, resolved from the state alone.
 pub(super) enum MatchValue {
     Known(Json),
     /// It comes from a resource that has no object, or whose row is not found yet.
@@ -78,11 +81,13 @@ impl<'a> RequestIndex<'a> {
     /// Matches moved resources with their rows, and records which rows change stack or target. Runs after all
     /// other resources are matched.
     pub(super) fn match_moves(&mut self) {
+        // Aliases come first.
         let open = self.without_rows();
         let candidates = if open.is_empty() { Candidates::default() } else { self.candidates() };
         for node in open {
             self.claim(node, self.by_alias(node, &candidates));
         }
+        // Remember the rows that labels and aliases give, to detect where the names decide otherwise.
         let labelled: Vec<Option<usize>> = self.nodes.iter().map(|node| node.row).collect();
         self.match_names();
         if !candidates.is_empty() && self.match_identities(&candidates) {
@@ -95,6 +100,7 @@ impl<'a> RequestIndex<'a> {
                 _ => {}
             }
         }
+        // Record the rows that end up in another stack or on another target.
         for node in 0..self.nodes.len() {
             let Some(at) = self.nodes[node].row else { continue };
             let row = &self.request.rows[at];
@@ -164,6 +170,7 @@ impl<'a> RequestIndex<'a> {
             || stack_key(self, row).is_some_and(|key| prefix.strip_suffix('/') == Some(&*key.name))
     }
 
+    /// The resources that may still take over a moved row.
     fn without_rows(&self) -> Vec<usize> {
         (0..self.nodes.len()).filter(|node| self.lacks_row(*node)).collect()
     }
@@ -203,6 +210,7 @@ impl<'a> RequestIndex<'a> {
                 || self.request.moves.sources.contains(&self.request.rows[row].stack))
     }
 
+    /// Indexes the claimable rows by type, and by label, native id and unique values.
     fn candidates(&self) -> Candidates {
         let mut candidates = Candidates::default();
         for (at, row) in self.request.rows.iter().enumerate() {
@@ -228,6 +236,8 @@ impl<'a> RequestIndex<'a> {
         let stack = self.nodes[node].stack;
         let resource = self.nodes[node].resource;
         let alias = resource.alias.as_ref()?.as_str();
+        // Try the alias as a label in the resource's own stack, then as `stack/label` split at each slash, and
+        // last as the label of any claimable row.
         let qualified = alias.match_indices('/').filter_map(|(at, _)| {
             let key = StackKey::new(self.request.desired.project.clone(), &alias[..at]);
             Some((self.stack_named(&key)?, &alias[at + 1..]))
@@ -308,6 +318,7 @@ impl<'a> RequestIndex<'a> {
             && self.reachable(node, at).unwrap_or(self.unchecked == UncheckedMove::Possible)
     }
 
+    /// Whether a resource's target reaches a row's object; `None` if the caller has not checked that.
     fn reachable(&self, node: usize, row: usize) -> Option<bool> {
         let key = (self.request.rows[row].id.clone(), self.nodes[node].resource.target.clone()?);
         self.request.moves.reachable.get(&key).copied()
@@ -323,6 +334,8 @@ impl<'a> RequestIndex<'a> {
         self.agrees_at(node, row, create_only_paths(rules).chain(unique_paths(rules).iter().cloned()))
     }
 
+    /// Whether no scalar at these paths is known to differ between a declaration and a row. A reference to a
+    /// new resource counts as a difference.
     fn agrees_at(&self, node: usize, row: usize, mut paths: impl Iterator<Item = Path>) -> bool {
         let Some(sent) = sent(&self.request.rows[row]) else { return false };
         let is_scalar = |value: &Json| !(value.is_null() || value.is_array() || value.is_object());
@@ -349,6 +362,7 @@ impl<'a> RequestIndex<'a> {
         }
     }
 
+    /// The value of a string with references, or of a formula, computed from the stored rows.
     fn templated(&self, stack: usize, leaf: &ExprLeaf, parts: &[Part]) -> MatchValue {
         let row = |reference: &Ref| self.row_of(self.find(stack, &reference.to)).filter(|row| row.is_live());
         let operand =
@@ -366,6 +380,7 @@ impl<'a> RequestIndex<'a> {
         parts.iter().find_map(obstacle).unwrap_or(MatchValue::Hidden)
     }
 
+    /// The value of a reference, taken from the stored rows.
     fn referred(&self, stack: usize, reference: &Ref) -> MatchValue {
         let Some(row) = self.row_of(self.find(stack, &reference.to)).filter(|row| row.is_live()) else {
             return MatchValue::New;
@@ -379,6 +394,7 @@ fn create_only_paths(rules: &dyn TypeRules) -> impl Iterator<Item = Path> {
     properties.filter(|(_, property)| property.hint.create_only).map(|(name, _)| Path::of([name]))
 }
 
+/// The candidate rows of a type that have this key.
 fn lookup<'c>(
     candidates: &'c Candidates,
     type_name: &TypeName,

@@ -1,4 +1,7 @@
 //! The step that moves a row to another stack or target. It calls no provider, and the row's other steps follow it.
+//!
+//! A *row* is the state's record of one resource. A *node* is a declared resource. `world` is the indexed plan request.
+//! `case` is the resource that is being planned.
 
 use super::case::DeclaredResource;
 use super::cause::cause_about;
@@ -56,11 +59,13 @@ impl PlanDraft<'_, '_> {
         true
     }
 
-    /// Warns if objects are assumed to exist at a target's new address. A copy of a server may report the
-    /// scope of its original, and then the objects at the old address are orphaned.
+    /// Warns if objects are assumed to exist at a target's new address. A copy of a server may report the same
+    /// *scope* (the id of the place behind a target) as its original, and the objects at the old address are
+    /// then orphaned.
     pub(crate) fn warn_of_other_addresses(&mut self) {
         let world = self.world;
         for ((old, new), keys) in &world.request.moves.other_addresses {
+            // Two different targets are worth a warning only if a row moves between them.
             let crosses = |row: &usize| {
                 world.request.rows[*row].target() == Some(old) && world.new_target(*row) == Some(new)
             };

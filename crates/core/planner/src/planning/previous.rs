@@ -1,4 +1,7 @@
 //! Rejects an object that lacks a previous value or a required property.
+//!
+//! A declaration can ask to keep the *previous* value of a property: the one that was last sent. `world` is the indexed
+//! plan request. `case` is the resource that is being planned.
 
 use super::case::DeclaredResource;
 use super::cause::declaration_place;
@@ -57,7 +60,8 @@ impl PlanDraft<'_, '_> {
         }
     }
 
-    /// Rejects an update that removes a content which its object cannot be without. The provider would leave it.
+    /// Rejects an update that removes an object's required content, such as a file's text. The provider would
+    /// leave the content as it is.
     pub(super) fn reject_removed_content(
         &mut self,
         case: &DeclaredResource<'_, '_>,

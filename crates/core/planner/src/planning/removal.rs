@@ -1,7 +1,8 @@
 //! Plans the removal of *rows* (the state's records of resources) that are not declared. The object is deleted, or the
 //! row is only *forgotten* and the object left alone.
 //!
-//! Also plans the steps that resolve *open intents*: calls of earlier operations whose outcome is unknown.
+//! Also plans the steps that resolve *open intents*: calls of earlier operations whose outcome is unknown. A *node* is
+//! a declared resource. `world` is the indexed plan request.
 
 use super::case::baseline;
 use super::cleanup::DELETES;
@@ -40,6 +41,8 @@ impl PlanDraft<'_, '_> {
             step.cause = Cause::of(text, None);
             let id = self.push(step, Some(at));
             self.resolving.insert(at, id);
+            // An unresolved create beside a current object is a replacement. If it took effect, the old object must be
+            // cleaned up.
             if let (IntentKind::Create, Some(object)) = (intent.kind, &row.current) {
                 let declared =
                     self.world.row_nodes[at].map(|node| self.world.node(node).resource.deletion_policy);
@@ -67,7 +70,7 @@ impl PlanDraft<'_, '_> {
                 native_id: Some(object.native_id.clone()),
                 type_name: object.type_name.clone(),
                 target: object.target.clone(),
-                policy: super::declare::disposal(stricter(object.deletion_policy, declared)),
+                policy: super::declare::disposal_policy(stricter(object.deletion_policy, declared)),
                 when: Condition::Always,
                 before: Some(object.sent.clone()),
                 cause: Cause::of(format!("`{}` was replaced by an earlier operation", row.label), None),
@@ -127,6 +130,7 @@ impl PlanDraft<'_, '_> {
     pub(crate) fn removal(&mut self, at: usize) -> Option<Step> {
         let row = &self.world.request.rows[at];
         let seen = self.world.seen[at];
+        // A reaped target has stayed unreachable, so no call is made to it.
         if let Some(target) = row.target().filter(|target| self.world.is_reaped_target(target)) {
             let why = format!("is at the reaped target `{target}`: if it is still there, it stays");
             return Some(self.forget(row, &row.type_name, DeletionPolicy::Retain, &why));
@@ -152,6 +156,7 @@ impl PlanDraft<'_, '_> {
         }
     }
 
+    /// The step that deletes a row's current object. Warns if its type is unknown or its read failed.
     fn delete(&mut self, at: usize, row: &Row, object: &Object) -> Step {
         let known = self.pin_name(&object.type_name);
         let path = Path::of(["resources"]).key(row.label.as_str());
@@ -176,6 +181,7 @@ impl PlanDraft<'_, '_> {
         let mut step =
             self.removal_step(row, &object.type_name, &object.target, Action::Delete { replacing: false });
         step.before = Some(observed.unwrap_or(&object.sent).clone());
+        // Resolving an open intent may change the object, so no guard can be planned.
         if row.intent.is_some() {
             step.patch = Patch::AtRuntime;
         } else {
@@ -213,6 +219,8 @@ impl PlanDraft<'_, '_> {
         Some(step)
     }
 
+    /// The step that drops a row from the state without calling its provider. `why` continues a sentence that
+    /// begins with the label.
     fn forget(&mut self, row: &Row, type_name: &TypeName, policy: DeletionPolicy, why: &str) -> Step {
         self.pin_name(type_name);
         let target = row.current.as_ref().map(|object| object.target.clone()).unwrap_or_default();
@@ -227,6 +235,7 @@ impl PlanDraft<'_, '_> {
         step
     }
 
+    /// A bare removal step. It runs after the stack's creates and updates, if the operation can have any.
     fn removal_step(&self, row: &Row, type_name: &TypeName, target: &TargetRev, action: Action) -> Step {
         let type_name = type_name.clone();
         let target = target.clone();
@@ -236,10 +245,12 @@ impl PlanDraft<'_, '_> {
         step
     }
 
+    /// Whether the request is a destroy that names this row.
     fn is_destroyed(&self, row: &Row) -> bool {
         self.world.request.kind == OperationKind::Delete && self.world.request.going.contains(&row.id)
     }
 
+    /// The explanation of why a row is removed.
     fn removal_cause(&self, row: &Row) -> Cause {
         let text = match self.world.request.kind {
             _ if self.is_destroyed(row) => format!("`{}` is destroyed", row.label),
@@ -252,6 +263,7 @@ impl PlanDraft<'_, '_> {
         Cause::of(text, None)
     }
 
+    /// Reports that a protected row would have to be deleted.
     fn reject_deletion(&mut self, row: &Row) {
         let path = Path::of(["resources"]).key(row.label.as_str());
         let text = format!("`{}` is protected and would have to be deleted", row.label);
@@ -259,6 +271,7 @@ impl PlanDraft<'_, '_> {
         self.found.push(error.hint("deploy it with the deletion policy `delete` or `retain` first"));
     }
 
+    /// Whether the objects of a type can be read.
     fn readable(&self, type_name: &TypeName) -> bool {
         let kind = self.world.kind_of(type_name);
         kind.and_then(|kind| self.world.kind(kind).capabilities())
@@ -281,13 +294,14 @@ fn replaced_before(
         native_id: Some(object.native_id.clone()),
         type_name: object.type_name.clone(),
         target: object.target.clone(),
-        policy: super::declare::disposal(policy),
+        policy: super::declare::disposal_policy(policy),
         when: Condition::Replaced(resolve),
         before: Some(object.sent.clone()),
         cause: Cause::of(text, None),
     }
 }
 
+/// The noun for a kind of call, for messages.
 fn effect(kind: IntentKind) -> &'static str {
     match kind {
         IntentKind::Create => "creation",

@@ -1,4 +1,6 @@
 //! Warns of likely renames, where the plan deletes one resource and creates another with the same name.
+//!
+//! A *row* is the state's record of one resource. A *node* is a declared resource. `world` is the indexed plan request.
 
 use super::cause::declaration_place;
 use super::draft::PlanDraft;
@@ -70,13 +72,15 @@ impl PlanDraft<'_, '_> {
         }
     }
 
-    /// Only templates match by label alone, and they write an alias in their own syntax.
+    /// The hint to set an alias to the deleted resource's label, in the syntax of a template or of a forma.
+    /// Only templates match by label alone.
     fn alias_hint(&self, gone: &Step) -> String {
         let is_template =
             self.world.request.desired.stacks.iter().all(|stack| stack.matching == Matching::Label);
         format!("if this is a rename, set `alias{} \"{}\"`", if is_template { ":" } else { " =" }, gone.label)
     }
 
+    /// The properties that were last sent to the current object of a step's row.
     fn sent(&self, step: &Step) -> Option<&formwork_core_model::Stored> {
         let id = step.row.existing()?;
         let row = &self.world.request.rows[*self.world.row_index.get(id)?];

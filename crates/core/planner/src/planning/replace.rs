@@ -1,11 +1,15 @@
 //! Plans the replacement of an object, either create-first with a final cleanup, or delete-first.
+//!
+//! A *row* is the state's record of one resource. A *node* is a declared resource. An *open intent* is an earlier
+//! provider call whose outcome is unknown. A *bag* is the resolved declared properties. A *patch* is a list of property
+//! changes. `world` is the indexed plan request. `case` is the resource that is being planned.
 
 use super::case::DeclaredResource;
 use super::cause::{declaration_place, link};
 use super::containment::has_natural_key;
-use super::declare::{PendingChange, disposal, existing, kept_paths, settled_patch};
+use super::declare::{PendingChange, disposal_policy, existing, kept_paths, settled_patch};
 use super::draft::{CleanupDraft, NativeIdEffect, PlanDraft, PlannedOutcome, blank_step};
-use super::edges::held_by;
+use super::edges::rows_bound_to;
 use super::links::for_each_ref;
 use super::request_index::Referent;
 use super::resolve::{SecretSource, unavailable};
@@ -84,6 +88,7 @@ impl<'a> PlanDraft<'_, 'a> {
     ) {
         let resource = case.resource();
         let no_longer_ignored = case.stop_ignoring(&mut change, &patch);
+        // Report each reason why the object may not be replaced. Planning goes on, to find further errors.
         if resource.import.is_some() {
             self.reject_replacing(case, &patch);
         }
@@ -107,6 +112,7 @@ impl<'a> PlanDraft<'_, 'a> {
                 None,
             ));
         }
+        // Add the delete if it comes first, then the create. Otherwise a cleanup deletes the old object last.
         let row = change.row;
         let object = change.object;
         let may_delete = policy == DeletionPolicy::Delete;
@@ -127,6 +133,7 @@ impl<'a> PlanDraft<'_, 'a> {
             && !takes_another_id(case, &patch)
             && !self.names_another_object(case, &change);
         patch.extend(no_longer_ignored);
+        // A group's patch lists the inner objects that its provider would create.
         if case.is_group() {
             patch = self.consult_create(case, &change.bag, Some(&object.sent));
         }
@@ -147,7 +154,8 @@ impl<'a> PlanDraft<'_, 'a> {
         }
     }
 
-    /// Like [`takes_another_id`], for a type whose id consists of several properties.
+    /// Whether the declaration gives the new object another id than the old one has. This is
+    /// [`takes_another_id`] for a type whose id consists of several properties.
     fn names_another_object(&self, case: &DeclaredResource<'_, '_>, change: &PendingChange<'_>) -> bool {
         let Some(rules) = self.world.kind(case.node.kind).rules.as_deref() else { return false };
         let object = change.object;
@@ -187,6 +195,7 @@ impl<'a> PlanDraft<'_, 'a> {
             return;
         }
         let Some(follows) = case.row else { return };
+        // Collect the dependencies that the rebuilt declaration shows. Any other was embedded in a string.
         let mut referents = Vec::new();
         for_each_ref(&resource.properties, &mut |reference| {
             referents.push(self.world.find(case.node.stack, &reference.to));
@@ -254,6 +263,8 @@ impl<'a> PlanDraft<'_, 'a> {
         }
     }
 
+    /// Adds a delete before a resource's create, if an unresolved earlier create may have left its object
+    /// inside a parent that is replaced delete-first.
     fn delete_unresolved_child(&mut self, index: u32) {
         let world = self.world;
         let node = world.node(index);
@@ -297,6 +308,7 @@ impl<'a> PlanDraft<'_, 'a> {
         planned_outcome.is_some_and(|planned_outcome| planned_outcome.goes_first && planned_outcome.replaced)
     }
 
+    /// Reports that a protected object would have to be replaced.
     fn reject_protected(&mut self, case: &DeclaredResource<'_, '_>) {
         let resource = case.resource();
         let text = format!("`{}` is protected and would have to be replaced", resource.label);
@@ -312,6 +324,7 @@ impl<'a> PlanDraft<'_, 'a> {
         self.found.push(error);
     }
 
+    /// The explanation of a replacement: `why` if it is given, and otherwise the changes that force it.
     fn replace_cause(
         &self,
         case: &DeclaredResource<'_, '_>,
@@ -389,7 +402,7 @@ impl<'a> PlanDraft<'_, 'a> {
             native_id,
             type_name: object.type_name.clone(),
             target: object.target.clone(),
-            policy: disposal(policy),
+            policy: disposal_policy(policy),
             when: Condition::Replaced(step),
             before: Some(object.sent.clone()),
             cause: Cause(std::iter::once(first).chain(cause).collect()),
@@ -436,7 +449,7 @@ impl<'a> PlanDraft<'_, 'a> {
     /// Whether the old object is bound to one that is replaced delete-first, while the new object depends on
     /// that replacement, either directly or indirectly. Create-first would then deadlock.
     fn create_first_would_deadlock(&self, case: &DeclaredResource<'_, '_>) -> bool {
-        let held = case.node.row.into_iter().flat_map(|row| held_by(self.world, row));
+        let held = case.node.row.into_iter().flat_map(|row| rows_bound_to(self.world, row));
         let goes_first = |node: &u32| {
             self.planned_outcomes[*node as usize].is_some_and(|planned_outcome| planned_outcome.goes_first)
         };

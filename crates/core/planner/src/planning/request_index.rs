@@ -1,6 +1,9 @@
 //! Indexes a plan request: numbers the declared resources and the rows, and matches them with each other.
 //!
 //! A *node* is a declared resource, a *row* is the state's record of a resource, and a *kind* is the index of a type.
+//!
+//! A *tombstone* is the row of a deleted resource. A *parting* is a declaration that matching by name has separated
+//! from the row with its label. `world` is the indexed plan request.
 
 use super::ambiguity::Parting;
 use super::matching::UncheckedMove;
@@ -148,6 +151,7 @@ impl<'a> LabelIndex<'a> {
         chains
     }
 
+    /// The indices of the entries with this stack and label, in order.
     fn of(&self, stack: usize, label: &str) -> impl Iterator<Item = usize> {
         let first = self.first.get(&(stack, label)).copied();
         std::iter::successors(first, |at| self.next[*at as usize]).map(|at| at as usize)
@@ -160,6 +164,7 @@ impl<'a> RequestIndex<'a> {
         Self::assuming(request, UncheckedMove::Impossible, found)
     }
 
+    /// Like [`new`](Self::new), with an assumption about the changes of target that the caller has not checked.
     pub(super) fn assuming(
         request: &'a PlanRequest<'a>,
         unchecked: UncheckedMove,
@@ -174,10 +179,12 @@ impl<'a> RequestIndex<'a> {
             return world;
         }
         found.extend(renames.iter().map(|parting| world.ambiguous_parting(*parting)));
-        // A caller that leaves out a part of the edit then leaves out the rows with those labels.
+        // Index again with the ambiguous declarations on the rows with their labels. A caller that leaves those
+        // declarations out of the plan then leaves out those rows too.
         Self::build(request, unchecked, renames.iter().map(|parting| parting.node).collect())
     }
 
+    /// Builds the index without reporting anything. The nodes in `staying` keep the rows with their labels.
     pub(super) fn build(
         request: &'a PlanRequest<'a>,
         unchecked: UncheckedMove,
@@ -223,6 +230,8 @@ impl<'a> RequestIndex<'a> {
         world
     }
 
+    /// Creates a node for each declared resource, and matches it with a row: by label, by alias, and then as a
+    /// move.
     fn add_nodes(&mut self) {
         let desired = self.request.desired;
         for (stack, declared) in desired.stacks.iter().enumerate() {
@@ -241,6 +250,7 @@ impl<'a> RequestIndex<'a> {
                     _ if resource.handling.unordered => 0,
                     _ => narrow(position),
                 };
+                // A placeholder until `name_rows` runs.
                 let name = RowRef::New(node);
                 let abilities = self.types[kind].abilities();
                 let ignored = IgnoredChanges::of(&resource.metadata);
@@ -369,6 +379,7 @@ impl<'a> RequestIndex<'a> {
         }
     }
 
+    /// The index of a type. The first call for a type looks it up in the catalog.
     fn intern(&mut self, name: &TypeName) -> usize {
         if let Some(at) = self.type_index.get(name) {
             return *at;
@@ -556,10 +567,12 @@ impl<'a> RequestIndex<'a> {
     }
 }
 
+/// The name of the stack that holds the project's shared targets.
 fn target_stack(request: &PlanRequest<'_>) -> StackKey {
     StackKey::new(request.desired.project.clone(), TARGET_STACK)
 }
 
+/// Whether a row with the right label also has the type and target that the matching rule demands.
 fn matches(matching: Matching, row: &Row, resource: &ResourceDesired) -> bool {
     let same_type = row.type_name == resource.type_name;
     match matching {

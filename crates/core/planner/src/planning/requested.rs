@@ -1,4 +1,6 @@
 //! Replacing an object because the user asks for it, whether or not anything changed.
+//!
+//! A *patch* is a list of property changes. `case` is the resource that is being planned.
 
 use super::case::DeclaredResource;
 use super::cause::declaration_place;
@@ -21,7 +23,8 @@ pub(crate) fn is_requested(handling: &PlanOverrides) -> bool {
     handling.fixed.iter().any(Path::is_root)
 }
 
-/// Whether a replacement keeps the old object, and leaves the properties as they are that no two objects share.
+/// Whether the new object would collide with the old one: the old one is retained, and its unique
+/// properties do not change.
 fn collides_with_retained(case: &DeclaredResource<'_, '_>, object: &Object, patch: &[PatchOp]) -> bool {
     let unique = match &case.capabilities.lookup {
         LookupRule::ByNativeId(path) => std::slice::from_ref(path),
@@ -41,6 +44,7 @@ fn collides_with_retained(case: &DeclaredResource<'_, '_>, object: &Object, patc
 }
 
 impl<'a> PlanDraft<'_, 'a> {
+    /// Reports a replacement whose new object would have the same name as the retained old one.
     pub(super) fn reject_name_of_retained(&mut self, case: &DeclaredResource<'_, '_>) {
         let resource = case.resource();
         let text = format!(

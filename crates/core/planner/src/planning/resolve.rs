@@ -1,4 +1,8 @@
 //! Resolves a declaration's values as far as they are known at plan time.
+//!
+//! A secret resolves to its keyed *digest*. `answered` is an object's latest properties from its provider. A resource
+//! is *settled* if the plan leaves its properties as they are. A *row* is the state's record of one resource. A *node*
+//! is a declared resource. `world` is the indexed plan request.
 
 mod computed;
 mod dangling;
@@ -28,7 +32,7 @@ use indexmap::IndexMap;
 use rustc_hash::FxHashMap;
 use std::borrow::Cow;
 
-/// The source of a secret that the ledger stores only as a digest.
+/// The source of a secret that the state stores only as a digest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SecretSource {
     /// The provider: it keeps its own copy.
@@ -140,6 +144,7 @@ impl<'a> Resolver<'_, 'a> {
         Planned::Leaf(self.secret_leaf(value))
     }
 
+    /// The digest leaf for a secret. Its plaintext is noted if a question to the provider needs it.
     fn secret_leaf(&self, value: &Json) -> PlannedLeaf {
         let digest = digest_of(self.world.request.key, value);
         self.note_source(digest, || Some(vec![Piece::Value(Secret::new(value.clone()))]));
@@ -173,6 +178,7 @@ impl<'a> Resolver<'_, 'a> {
         }
     }
 
+    /// Resolves a secret, a reference, a computed value, or a value that is kept from the last write.
     fn leaf(&mut self, leaf: &'a ExprLeaf, path: &mut Path) -> Option<Planned> {
         match leaf {
             ExprLeaf::Secret(value) => Some(self.secret(value.expose())),
@@ -186,6 +192,7 @@ impl<'a> Resolver<'_, 'a> {
                 }
                 Some(kept(&previous))
             }
+            // `setOnce` keeps the previous value, unless that must be sent and its plaintext is lost.
             ExprLeaf::Once(value) => match self.previous_at(path) {
                 Some(previous)
                     if self.secret_source != SecretSource::MustSend
@@ -304,6 +311,8 @@ impl<'a> Resolver<'_, 'a> {
     /// Resolves a reference as far as is possible at plan time.
     fn known(&self, reference: &Ref) -> RefValue {
         let referent = self.world.find(self.stack, &reference.to);
+        // Find the referenced object, the plan's effect on its id, and whether the referenced value stays. The
+        // provider's own prediction takes precedence.
         let (there, identity, settled) = match referent {
             Referent::Node(node) => match self.outcome(node) {
                 Some(mut planned_outcome) => {
@@ -336,6 +345,7 @@ impl<'a> Resolver<'_, 'a> {
             Referent::Row(row) => (self.world.row_object(row), NativeIdEffect::Stays, true),
             Referent::Nothing | Referent::Several => return RefValue::Unknown,
         };
+        // Take the value from the object as it is, provided that it stays.
         let Some((object, answered)) = there else { return RefValue::Unknown };
         let part = match &reference.path {
             RefPath::NativeId if identity == NativeIdEffect::Stays => {
@@ -345,6 +355,7 @@ impl<'a> Resolver<'_, 'a> {
             RefPath::Output(name) if settled => View::of(answered).member(name),
             _ => None,
         };
+        // A value that this plan makes secret is already compared by its digest.
         if !matches!(part, None | Some(View::Digest(_) | View::Json(Json::Null)))
             && let Some(digest) = self.marked_digest(referent, reference, answered)
         {
@@ -422,6 +433,7 @@ impl<'a> Resolver<'_, 'a> {
         matches!(value, Some(View::Json(Json::String(text))) if *text == *object.native_id.as_str())
     }
 
+    /// Whether the referenced property is create-only in its type's schema.
     fn is_declared_fixed(&self, node: u32, asked: &RefPath) -> bool {
         let name = match asked {
             RefPath::Property(path) => match path.segments().first() {
@@ -467,7 +479,7 @@ impl<'a> Resolver<'_, 'a> {
         part.map_or(whole, |part| digest_of_part(self.world.request.key, whole, part))
     }
 
-    /// Resolves a reference to its previously sent value, if its resource is unchanged and the ledger lacks
+    /// Resolves a reference to its previously sent value, if its resource is unchanged and the state lacks
     /// the property.
     fn as_sent(&self, reference: &Ref, path: &Path) -> RefValue {
         let settled = match self.world.find(self.stack, &reference.to) {
@@ -525,6 +537,7 @@ fn kept(value: &Stored) -> Planned {
 }
 
 impl RefValue {
+    /// This value, or the result of `other` if this one is unknown.
     fn or_else(self, other: impl FnOnce() -> Self) -> Self {
         if matches!(self, Self::Unknown) { other() } else { self }
     }
@@ -557,6 +570,7 @@ pub(crate) fn subtree(stored: &Stored, segments: &[Segment]) -> Option<Stored> {
     }
 }
 
+/// The value at a path. In a list, a numeric key counts as an index.
 fn descend<'v>(view: View<'v, StoredLeaf>, segments: &[Segment]) -> Option<View<'v, StoredLeaf>> {
     segments.iter().try_fold(view, |view, segment| match segment {
         Segment::Key(name) if view.item_count().is_none() => view.member(name),
@@ -564,6 +578,7 @@ fn descend<'v>(view: View<'v, StoredLeaf>, segments: &[Segment]) -> Option<View<
     })
 }
 
+/// Like [`select_part`]; a missing part is unknown.
 fn select(value: Json, part: Option<&Path>) -> RefValue {
     select_part(value, part).map_or(RefValue::Unknown, RefValue::Value)
 }

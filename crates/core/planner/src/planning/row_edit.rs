@@ -1,4 +1,6 @@
 //! The steps of a state edit that rewrites objects. They have no declaration, and call no provider.
+//!
+//! A *row* is the state's record of one resource.
 
 use super::draft::blank_step;
 use crate::graph::narrow;

@@ -1,4 +1,7 @@
 //! The deletion policy that a delete or a replacement obeys: the stricter of the stored and the declared one.
+//!
+//! A *safeguard* is the policy `protect` or `retain`. A *row* is the state's record of one resource. A *node* is a
+//! declared resource. `world` is the indexed plan request.
 
 use super::case::DeclaredResource;
 use super::declare::existing;
@@ -15,8 +18,10 @@ impl DeclaredResource<'_, '_> {
         stricter(object.deletion_policy, self.resource().deletion_policy)
     }
 
-    /// The policy for the object that a replacement leaves. Every apply replaces the remains of a failed create, so no
-    /// apply of its own could lift their safeguard.
+    /// The deletion policy for the old object of a replacement.
+    ///
+    /// For the remains of a failed create, only the declared policy counts. Every apply replaces such an
+    /// object, so no separate apply could lift its stored safeguard first.
     pub(crate) fn replacement_policy(&self, object: &Object) -> DeletionPolicy {
         if self.certainty() == Certainty::Tainted {
             self.resource().deletion_policy
@@ -37,6 +42,7 @@ impl RequestIndex<'_> {
                 *known = stricter(*known, policy);
             }
         };
+        // A stack's new safeguard applies to each row that the plan removes from it.
         for (row, stack) in self.row_stacks.iter().enumerate() {
             if let Some(stack) = stack {
                 raise(row, self.stack(*stack).gained.policy);
@@ -45,11 +51,13 @@ impl RequestIndex<'_> {
         for parting in self.guessed_partings() {
             let node = &self.nodes[parting.node];
             let taken = node.row.and_then(|row| self.request.rows[row].current.as_ref());
-            // A safeguard that the other object has already has come along with its name.
+            // The declaration has left the row with its label. Its policy applies to that row too, unless the object
+            // that it takes instead has this policy already.
             if taken.is_none_or(|object| object.deletion_policy != node.resource.deletion_policy) {
                 raise(parting.row, node.resource.deletion_policy);
             }
         }
+        // A resource without an object passes its policy to the removed rows with its label.
         for node in &self.nodes {
             if !node.row.is_some_and(|row| self.request.rows[row].is_live()) {
                 for row in self.rows_named(node.stack, node.resource.label.as_str()) {
@@ -87,6 +95,7 @@ impl PlanDraft<'_, '_> {
                 self.push(policy_record(row, object, policy), Some(at));
             }
         }
+        // These rows are not in the request, so their steps and bases are added directly.
         for (row, policy) in world.request.desired.stacks.iter().flat_map(|stack| &stack.gained.excluded) {
             let Some(object) = &row.current else { continue };
             if let Some(rules) = world.request.catalog.get(&object.type_name) {

@@ -1,6 +1,8 @@
 //! Recognises a list whose labels are positions, and to which an edit only adds items or from which it only removes some.
 //!
 //! Such labels say nothing about an object, so they suggest no other reading than the names do.
+//!
+//! A *row* is the state's record of one resource. A *node* is a declared resource.
 
 use super::ambiguity::Parting;
 use super::matching::MatchValue;
@@ -49,6 +51,8 @@ impl RequestIndex<'_> {
         shifted
     }
 
+    /// Whether the labels count up without gaps both before and after the edit, and the edit only adds or only
+    /// removes objects.
     fn is_shifted(&self, list: &List) -> bool {
         let counts_from = |first: usize| {
             [&list.rows, &list.nodes]

@@ -3,6 +3,8 @@
 //!
 //! These waits are only a convention of the target, so they come last, and one that would close a cycle is dropped. A write
 //! [only follows](formwork_core_model::Plan::only_follows) an earlier write; a delete needs the steps that it waits for to succeed.
+//!
+//! A *row* is the state's record of one resource. `world` is the indexed plan request.
 
 use super::delete_order::topological_order;
 use super::early_deletes::{awaited, renumbered};
@@ -31,7 +33,11 @@ struct RowSteps {
 type Turns = BTreeMap<u8, Vec<RowSteps>>;
 
 /// Adds the waits between tiers, and sorts the steps again.
-pub(crate) fn by_tiers(world: &RequestIndex<'_>, mut steps: Vec<Step>, bases: &mut [BaseRow]) -> Vec<Step> {
+pub(crate) fn order_by_tiers(
+    world: &RequestIndex<'_>,
+    mut steps: Vec<Step>,
+    bases: &mut [BaseRow],
+) -> Vec<Step> {
     let tiers: Vec<(usize, Tier)> =
         steps.iter().enumerate().filter_map(|(at, step)| Some((at, tier_of(world, step)?))).collect();
     if tiers.len() < 2 {
@@ -46,6 +52,7 @@ pub(crate) fn by_tiers(world: &RequestIndex<'_>, mut steps: Vec<Step>, bases: &m
     if waits.is_empty() {
         return steps;
     }
+    // Add the existing waits first, so that only a wait between tiers can be dropped for a cycle.
     let drafted = steps.iter().enumerate().flat_map(|(at, step)| awaited(step).map(move |on| (at, on)));
     let mut graph = Acyclic::new(steps.len());
     graph.extend(&drafted.collect::<Vec<_>>());
@@ -106,7 +113,8 @@ fn write_orders(steps: &[Step], writes: &[(usize, Tier)]) -> Vec<Turns> {
         ends[at] = ends[at].max(if tier.is_awaited { tier.rank } else { u8::MAX });
         let first = *first.entry(&step.row).or_insert(at);
         if at == last {
-            // An object that refers to a later one, such as a load balancer's address, would hold up what that needs.
+            // Nothing waits for a write that itself needs a higher rank, such as a load balancer's address. It would
+            // hold up the objects of that rank.
             let member = RowSteps { first, last: (ends[at] == tier.rank).then_some(at) };
             let write = Write { member, at, tier, is_free: starts[at] <= tier.rank };
             groups.entry((&step.stack, &step.target.name)).or_default().push(write);
@@ -115,8 +123,11 @@ fn write_orders(steps: &[Step], writes: &[(usize, Tier)]) -> Vec<Turns> {
     groups.values().flat_map(|group| orders_of(group)).collect()
 }
 
-/// Every write comes after the awaited ones of lower ranks. An awaited one, which may guard its target as an admission
-/// webhook does, is also sent after the others of lower ranks: it could keep out the very objects that serve it.
+/// The orders among the writes of one stack and target.
+///
+/// Every write comes after the awaited writes of lower ranks. An awaited write also comes after the other
+/// writes of lower ranks: like an admission webhook, its object could reject the very objects that serve
+/// it.
 fn orders_of(writes: &[Write]) -> Vec<Turns> {
     let mut all = Turns::new();
     for write in writes {
@@ -155,6 +166,7 @@ fn delete_orders(steps: &[Step], deletes: &[(usize, Tier)]) -> Vec<Turns> {
 fn add_waits(turns: &Turns, waits: &mut Vec<Wait>) {
     let mut earlier: Vec<RowSteps> = Vec::new();
     for members in turns.values() {
+        // To limit the number of waits, one earlier step waits for the rest, and stands in for them.
         if earlier.len() * members.len() > MAX_WAITS
             && let Some(gate) = earlier.pop()
         {

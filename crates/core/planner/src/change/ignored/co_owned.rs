@@ -21,6 +21,7 @@ use std::sync::Arc;
 /// that none has is left out.
 pub fn without_foreign<'p>(schema: &Schema, properties: &'p Stored, claims: &[&Stored]) -> Cow<'p, Stored> {
     rewritten(schema, properties, claims, &mut |found| {
+        // The counterparts are this collection in each claim.
         let first = found.counterparts.iter().flatten().next()?;
         let Some(value) = found.value.clone() else {
             // A provider may leave out a collection whose last member has gone.
@@ -64,6 +65,7 @@ pub fn with_foreign(
         if view.member_count().or(view.item_count()).is_none_or(|count| count == 0) {
             return Some(own);
         }
+        // A secret is only a digest here, so the merged collection could not be sent.
         if view.has_secret() || matches!(View::of(&own), View::Digest(_)) {
             concealed = Some(found.collection.keys.join("."));
         }
@@ -92,6 +94,7 @@ pub(in crate::change) fn own_parts(
     if CoOwned::all_in(schema).is_empty() {
         return None;
     }
+    // Convert the declaration to a stored value, so that it can claim members as `object.sent` does.
     let Ok(declared) = declared().try_map::<_, Infallible>(&mut |_, leaf| {
         Ok(Some(match leaf {
             PlannedLeaf::Unknown { .. } => Stored::Plain(Json::Null),
@@ -138,6 +141,7 @@ impl Occurrence<'_> {
         })
     }
 
+    /// The value of an element's index field as text; `None` unless the collection is an entity set.
     fn index_of(&self, element: &Stored) -> Option<String> {
         let UpdateMethod::EntitySet(index) = &self.place.hint?.update_method else { return None };
         Some(as_text(&at(element, &index.0)?.comparable()))
@@ -186,12 +190,14 @@ fn rewritten<'p>(
     result
 }
 
-/// Follows `keys` from a value to the collections below it.
+/// Follows `keys` from a value to the collections below it, and returns the value with those rewritten.
+/// `None` removes the value.
 fn walk(here: Occurrence<'_>, keys: &[String], rewrite: &mut Rewrite<'_>) -> Option<Stored> {
     let Some((key, rest)) = keys.split_first() else { return rewrite(&here) };
     let Occurrence { collection, place, value, counterparts } = here;
     let value = value?;
     if View::of(&value).item_count().is_some() {
+        // The keys have no indices, so they apply to each element of a list.
         let elements = items(value);
         let mut partners: Vec<_> =
             counterparts.into_iter().map(|other| partners_of(place, &elements, other).into_iter()).collect();

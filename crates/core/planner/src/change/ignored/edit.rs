@@ -8,7 +8,8 @@ use std::sync::Arc;
 /// The value for a path; `None` removes it.
 pub(in crate::change) type Edit<L> = (Path, Option<Tree<L>>);
 
-/// A tree with edits, whose paths are in order and are those before any edit.
+/// Applies edits to a copy of a tree. The edits must be sorted by path, and their paths refer to the
+/// unedited tree.
 pub(in crate::change) fn edited<L: ComparableLeaf>(tree: &Tree<L>, edits: Vec<Edit<L>>) -> Tree<L> {
     let (puts, removals): (Vec<_>, Vec<_>) = edits.into_iter().partition(|(_, value)| value.is_some());
     let mut tree = tree.clone();
@@ -19,6 +20,8 @@ pub(in crate::change) fn edited<L: ComparableLeaf>(tree: &Tree<L>, edits: Vec<Ed
     tree
 }
 
+/// Sets the value at `segments`, or removes it if `value` is `None`. Missing objects and arrays on the way
+/// are created.
 fn put<L: ComparableLeaf>(
     tree: Option<Tree<L>>,
     segments: &[Segment],
@@ -45,7 +48,7 @@ fn put<L: ComparableLeaf>(
     })
 }
 
-/// A reference as its value; anything else as it is.
+/// Replaces a resolved reference with its value, and returns any other tree unchanged.
 fn opened<L: ComparableLeaf>(tree: Tree<L>) -> Tree<L> {
     if let Tree::Leaf(leaf) = &tree
         && let LeafView::Json(value) = leaf.as_view()

@@ -1,4 +1,7 @@
 //! Replaces an ignored value with the live one, as far as a read shows it.
+//!
+//! This is part of `ignoreChanges`. The *live* value is the one that the provider has, and `own` is the one that would
+//! be sent.
 
 use super::edit::{items, members};
 use super::pairs::PathHints;
@@ -27,12 +30,14 @@ impl Merge {
         if place.is_private {
             return own;
         }
+        // The live value is a secret, which cannot be sent from its digest. Keep `own`, and tell the caller.
         if let Some(View::Digest(digest)) = live_view {
             if own.is_some() {
                 self.concealed.push((path.clone(), digest));
             }
             return own;
         }
+        // Keep `own` if it is a secret, or equals the live value.
         let is_same = own_view.and_then(View::comparable).zip(live_view.and_then(View::comparable));
         if matches!(own_view, Some(View::Digest(_))) || is_same.is_some_and(|(own, live)| same(&own, &live)) {
             return own;

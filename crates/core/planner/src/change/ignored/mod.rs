@@ -40,19 +40,20 @@ impl IgnoredChanges {
         (!patterns.is_empty()).then_some(Self { patterns, is_loose })
     }
 
-    /// Those in the metadata of a declaration, a step or a row.
+    /// The ignored paths in the metadata of a declaration, a step or a row; `None` if there are none.
     pub fn of(metadata: &Metadata) -> Option<Self> {
         Self::new(metadata.lifecycle().ignore_changes.clone(), false)
     }
 
-    /// Those that a provider is sent in [`Lifecycle::PROPERTY`](formwork_core_model::Lifecycle::PROPERTY).
+    /// Parses the ignored paths that a provider is sent in
+    /// [`Lifecycle::PROPERTY`](formwork_core_model::Lifecycle::PROPERTY).
     pub fn of_provider(paths: &Json) -> Option<Self> {
         let texts = paths.as_array()?.iter().filter_map(Json::as_str);
         let texts = texts.map(|text| if text == PathPattern::ALL { "*" } else { text });
         Self::new(texts.filter_map(|text| text.parse().ok()).collect(), true)
     }
 
-    /// Those that a guard's [`baseline`](Self::baseline) leaves out.
+    /// Parses the ignored paths at the end of a guard's [`baseline`](Self::baseline).
     pub fn of_guard(guard: &Guard) -> Option<Self> {
         let Guard::Unchanged { baseline: Some(baseline), .. } = guard else { return None };
         let texts: Vec<String> = serde_json::from_str(baseline.split_once(' ')?.1).ok()?;
@@ -85,6 +86,7 @@ impl IgnoredChanges {
             let outputs = echo.members().into_iter().flatten().filter(|(name, _)| is_output(name));
             edits.extend(outputs.map(|(name, value)| (Path::root().key(name), Some(value))));
         }
+        // Drop the ignored paths from the provider's report of changed secrets.
         let report = Path::of([formwork_core_model::CHANGED_SECRETS]);
         if let Some(changed) = observed.at(&report) {
             edits.push((report, Some(self.removed_from(&changed))));
@@ -108,8 +110,8 @@ impl IgnoredChanges {
         )
     }
 
-    /// The same for the resolved properties of a step. An earlier value is no longer a reference, since the declaration
-    /// may now refer to something else.
+    /// Like [`planned_as_sent`](Self::planned_as_sent), for the resolved properties of a step. An earlier
+    /// reference becomes a plain value, since the declaration may refer to something else by then.
     pub fn stored_as_sent(&self, schema: &Schema, resolved: &Stored, sent: &Stored) -> Stored {
         let Ok(sent) = sent.try_map::<_, Infallible>(&mut |_, leaf| {
             Ok(Some(match leaf {
@@ -139,6 +141,7 @@ impl IgnoredChanges {
         if secrets.is_empty() {
             return found;
         }
+        // For each declared secret below an ignored path, look for its counterpart in clear text in `sent`.
         for Pair { own, other, .. } in self.pairs(Some(schema), declared, sent) {
             let Some((value, other)) = other.and_then(|other| Some((at(sent, &other)?, other))) else {
                 continue;
@@ -183,11 +186,12 @@ impl IgnoredChanges {
         self.merged(schema, properties, live)
     }
 
-    /// The same for planned properties.
+    /// Like [`with_live`](Self::with_live), for planned properties.
     pub fn planned_with_live(&self, schema: &Schema, properties: &Planned, live: &Stored) -> Planned {
         self.merged(schema, properties, live).0
     }
 
+    /// Puts the live values at the ignored paths. Also returns the values that the read shows only as digests.
     fn merged<L: ComparableLeaf>(
         &self,
         schema: &Schema,
@@ -241,6 +245,7 @@ impl IgnoredChanges {
         differing.collect()
     }
 
+    /// The ignored values of `own`, each with the path of its counterpart in `other`.
     fn pairs<'s, A: ComparableLeaf, B: ComparableLeaf>(
         &self,
         schema: Option<&'s Schema>,

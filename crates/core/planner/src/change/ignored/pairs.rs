@@ -1,4 +1,7 @@
 //! Finds the values that patterns select in one version of an object, and their counterparts in another.
+//!
+//! The patterns are those of `ignoreChanges`. Each is a list of *selectors*, one for each step of a path, and `rests`
+//! are the selectors that remain at the current depth.
 
 use crate::change::compare_hinted::MAX_PAIRED;
 use crate::change::rule::is_private;
@@ -36,6 +39,7 @@ impl<'s> PathHints<'s> {
         Self { schema: Some(schema), ..Self::default() }
     }
 
+    /// The hints of a member.
     pub(super) fn key(self, name: &str) -> Self {
         let (hint, within) = match (self.schema.and_then(|schema| schema.property(name)), self.within) {
             (Some(property), _) => (Some(&property.hint), property.within.as_deref()),
@@ -80,6 +84,7 @@ impl<'s> PathHints<'s> {
             }
             return partners;
         }
+        // Two elements are alike if they agree in every scalar member that is not ignored.
         let resembles = |at: usize, partner: usize| {
             own[at].members().filter(|(name, _)| !is_ignored(name)).all(|(name, member)| {
                 let there = other[partner].member(name).and_then(scalar);
@@ -110,6 +115,7 @@ impl<'s> PathHints<'s> {
     }
 }
 
+/// The value, if it is plain JSON and neither an object nor an array.
 fn scalar<L: ComparableLeaf>(value: View<'_, L>) -> Option<&Json> {
     match value {
         View::Json(value) if !value.is_object() && !value.is_array() => Some(value),
@@ -126,6 +132,7 @@ pub(super) fn pairs<'s, A: ComparableLeaf, B: ComparableLeaf>(
     own: View<'_, A>,
     other: View<'_, B>,
 ) -> Vec<Pair<'s>> {
+    // An empty pattern selects every property.
     const EACH: &[Selector] = &[Selector::Each];
     let rests: RemainingSelectors<'_> = patterns
         .iter()
@@ -145,6 +152,7 @@ struct Walk<'s> {
 }
 
 impl<'s> Walk<'s> {
+    /// Runs `work` with both current paths extended by one segment.
     fn enter(&mut self, own: Segment, other: Segment, work: impl FnOnce(&mut Self)) {
         self.own.push(own);
         self.other.push(other);
@@ -153,6 +161,7 @@ impl<'s> Walk<'s> {
         self.other.pop();
     }
 
+    /// Records the current position as a selected value.
     fn select(&mut self, place: PathHints<'s>, is_in_other: bool) {
         self.found.push(Pair {
             own: self.own.clone(),
@@ -179,6 +188,7 @@ impl<'s> Walk<'s> {
         }
     }
 
+    /// Walks each member of either version of an object that a pattern leads into.
     fn objects<A: ComparableLeaf, B: ComparableLeaf>(
         &mut self,
         rests: &[&[Selector]],
@@ -247,8 +257,10 @@ impl<'s> Walk<'s> {
                 })
     }
 
-    /// The patterns without the index that a provider's block of one element has in paths, but not in properties. `[*]`
-    /// is such an index unless the object may be a mapping of objects.
+    /// Removes a leading `[0]` or `[*]` from the patterns where it stands for a single object.
+    ///
+    /// Terraform's paths index a block of one element, but properties have that block as a plain object. `[*]`
+    /// is kept if the object may be a mapping of objects.
     fn without_index<'p, A: ComparableLeaf, B: ComparableLeaf>(
         &self,
         rests: &[&'p [Selector]],
@@ -308,6 +320,7 @@ impl<'s> Walk<'s> {
             .map(|(at, item)| element(rests, Some(at), place.identity(*item).as_deref()))
             .collect();
         // A pattern that names an element relies on its name, so only the others can ignore that.
+        // Only a pattern that does not pick its element by name can ignore the member that holds the name.
         let unnamed: RemainingSelectors<'_> = (rests.iter().copied())
             .filter_map(|rest| match rest {
                 [Selector::Each | Selector::Index(_), after @ ..] => Some(after),
@@ -330,6 +343,7 @@ impl<'s> Walk<'s> {
                 None => {}
             }
         }
+        // An element that only `other` has is selected if a pattern names it. It would be appended to `own`.
         let taken: FxHashSet<usize> = partners.into_iter().flatten().collect();
         let missing = (0..other.len()).filter(|at| !taken.contains(at));
         let named = missing.filter(|at| ends(&element(rests, None, place.identity(other[*at]).as_deref())));

@@ -1,4 +1,7 @@
 //! Resolves a formula as far as its operands are known at plan time.
+//!
+//! A *formula* is a computation, such as `split`, on references and secrets. A secret is known here only by its keyed
+//! *digest*. A *node* is a declared resource. `world` is the indexed plan request.
 
 use super::foreseen::{Prediction, property};
 use super::{RefValue, Resolver, descend, subtree};
@@ -22,6 +25,8 @@ struct Operands {
 }
 
 impl Resolver<'_, '_> {
+    /// The planned value of a formula: its result, the digest of a secret result, or unknown. Reports a formula
+    /// that fails.
     pub(super) fn computed(&mut self, formula: &Formula, parts: &[Part], path: &Path) -> Planned {
         let Operands { values, digests, unknown, is_secret } = self.operands(parts);
         let is_hidden = is_secret || self.secrecy.hides_template(path, None);
@@ -41,6 +46,7 @@ impl Resolver<'_, '_> {
                 subject()
             )),
             Ok(Some(value)) => Ok(self.computed_value(value, is_secret, path)),
+            // The result depends on secret operands, so it is planned as a digest.
             Ok(None) => {
                 formula.digest(self.world.request.key, &values, &digests).map_err(failed).map(|digest| {
                     let digest = self.stated_digest(formula, parts, digest).unwrap_or(digest);
@@ -58,8 +64,11 @@ impl Resolver<'_, '_> {
         })
     }
 
-    /// The digest of the value of a formula whose operands are all secrets of the source. Without its marks it is a literal,
-    /// which only that digest recognises. A value that was stored with the digest of its parts keeps that.
+    /// The digest of a formula's result, if all its operands are secrets that the source states.
+    ///
+    /// If those operands cease to be secret, the formula becomes a literal, and only this digest shows that the
+    /// value is the same. Returns `None` if the value was stored with `of_parts`, the digest of its parts,
+    /// which it then keeps.
     fn stated_digest(&self, formula: &Formula, parts: &[Part], of_parts: Digest) -> Option<Digest> {
         let operand = |part: &Part| match part {
             Part::Secret(secret) => Some(Operand::Known(secret.expose().clone())),
@@ -76,6 +85,7 @@ impl Resolver<'_, '_> {
         Some(digest_of(self.world.request.key, &formula.evaluate(&operands).ok()??))
     }
 
+    /// A formula's result, as a digest if an operand or the property at `path` is secret.
     fn computed_value(&self, value: Json, is_secret: bool, path: &Path) -> Planned {
         let is_hidden = match &value {
             Json::Null => false,
@@ -85,6 +95,7 @@ impl Resolver<'_, '_> {
         if is_hidden { self.secret(&value) } else { Planned::Plain(value) }
     }
 
+    /// Resolves each operand to a known value, a pending one (secret or not yet known), or a missing one.
     fn operands(&self, parts: &[Part]) -> Operands {
         let mut found = Operands::default();
         for part in parts {
@@ -139,6 +150,7 @@ impl Resolver<'_, '_> {
             Some(View::Json(_)) => true,
             Some(_) => false,
             None => {
+                // It is missing unless it was sent, or may lie inside a secret.
                 there.is_none_or(|(object, _)| subtree(&object.sent, segments).is_none())
                     && !(1..segments.len()).any(|end| matches!(at(end), Some(View::Digest(_))))
             }

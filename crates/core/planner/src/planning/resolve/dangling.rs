@@ -1,6 +1,8 @@
 //! Rejects a reference to an element or a member that its resource is known to lack.
 //!
 //! A whole property may be missing because no response has it, so only a part of one that is there counts.
+//!
+//! A *row* is the state's record of one resource. A *node* is a declared resource. `world` is the indexed plan request.
 
 use super::foreseen::{Prediction, property};
 use super::{RefValue, Resolver, descend, subtree};
@@ -63,6 +65,7 @@ impl RequestIndex<'_> {
         self.unreported(stack, reference).is_some()
     }
 
+    /// The content that a reference asks about, if the resource gives it in the secret property of its type.
     fn unreported(&self, stack: usize, reference: &Ref) -> Option<Unreported<'_>> {
         let asked = property(reference)?;
         let find = |type_name, is_given: &dyn Fn(&Path) -> bool| {
@@ -108,6 +111,7 @@ impl Resolver<'_, '_> {
         RefValue::Unknown
     }
 
+    /// The reason why a reference into a property has no value; `None` if it has or may get one.
     fn gap_of(&self, reference: &Ref) -> Option<Gap> {
         let path = property(reference).filter(|path| path.segments().len() > 1)?;
         let (object, answered) = match self.world.find(self.stack, &reference.to) {

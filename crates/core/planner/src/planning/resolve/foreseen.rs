@@ -1,4 +1,7 @@
 //! Resolves references from providers' opinions, and records the sources of the secrets in a question.
+//!
+//! An *opinion* is a provider's answer to a *question*: its own plan for one resource, or the values of a data source.
+//! A *row* is the state's record of one resource. A *node* is a declared resource. `world` is the indexed plan request.
 
 use super::{RefValue, Resolver, descend, select, subtree};
 use crate::change::View;
@@ -39,6 +42,7 @@ impl Resolver<'_, '_> {
     pub(super) fn foresee(&self, node: u32, reference: &Ref) -> Prediction {
         let Some(opinion) = self.foreseen.get(&node) else { return Prediction::Nothing };
         let json = reference.json.as_ref();
+        // A data source was read while planning, so its values are known.
         if let Some(values) = &opinion.values {
             let Some(path) = property(reference) else {
                 return Prediction::Value(select(data_id(values).as_str().into(), json));
@@ -51,6 +55,7 @@ impl Resolver<'_, '_> {
                 None => RefValue::Unknown,
             });
         }
+        // Otherwise the opinion is a plan. It counts for an update in place, and for the outputs of a new group.
         let stays = self.planned_outcomes[node as usize]
             .is_some_and(|outcome| outcome.identity == NativeIdEffect::Stays);
         let Some(path) = property(reference) else { return Prediction::Nothing };
@@ -119,6 +124,7 @@ impl Resolver<'_, '_> {
         if is_null { RefValue::Value(Json::Null) } else { RefValue::Unknown }
     }
 
+    /// Records how to obtain the plaintext of the secret with this digest, if sources are being collected.
     pub(super) fn note_source(&self, digest: Digest, pieces: impl FnOnce() -> Option<Vec<Piece>>) {
         if let Some(sources) = self.sources
             && let Some(pieces) = pieces()
@@ -143,7 +149,7 @@ impl Resolver<'_, '_> {
         pieces.chain([value(Json::from(""))]).collect()
     }
 
-    /// The secret of another resource that a reference names.
+    /// Describes where the referenced secret of another resource can be fetched.
     pub(super) fn lent(&self, reference: &Ref) -> Option<Piece> {
         let world = self.world;
         let path = property(reference)?;
@@ -163,6 +169,7 @@ impl Resolver<'_, '_> {
             }
             _ => row.map(|row| (&row.stack, &row.label, row.current.as_ref(), None))?,
         };
+        // A data source that was just read is addressed by the id of its new values.
         let (type_name, native_id, target) = match read {
             Some((resource, id)) => (resource.type_name.clone(), id, resource.target.clone()?),
             None => object.map(|object| {

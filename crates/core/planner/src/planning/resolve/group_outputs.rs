@@ -1,5 +1,8 @@
 //! The outputs that a group's plan knows before its step has run: those of a new group, secret ones, and those that it knows
 //! in part.
+//!
+//! A *row* is the state's record of one resource. A *node* is a declared resource. A *group* is a resource that stands
+//! for many objects, such as a module call. `world` is the indexed plan request.
 
 use super::foreseen::property;
 use super::{Resolver, subtree};
@@ -42,6 +45,7 @@ impl Resolver<'_, '_> {
         let within: Path = within.iter().cloned().collect();
         let value = within.get(&output["value"]).filter(|value| !value.is_null())?;
 
+        // Compute the digest from a copy of the row, with the mark that the group will report after its update.
         let mut row = self.world.row_of(Referent::Node(node))?.clone();
         let object = row.current.as_mut()?;
         object.echo = json!({ secret_marks_property(&object.type_name): { &**name: output["mark"] } }).into();
@@ -85,6 +89,7 @@ impl Resolver<'_, '_> {
                 value = Some(Planned::Plain(plain));
             }
         }
+        // Apply the planned changes to the stored value.
         let mut has_unknown = false;
         for change in opinion.changes.iter().filter(|change| is_within(&change.path, &path)) {
             let within = &change.path.segments()[path.segments().len()..];

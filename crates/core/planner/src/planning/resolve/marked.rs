@@ -1,4 +1,7 @@
 //! Resolves references to a resource in which a value becomes secret, and recognises the values that only follow that.
+//!
+//! Such a change of secrecy is called *marking*. The state has a secret only as a keyed *digest*. A *node* is a
+//! declared resource. `world` is the indexed plan request.
 
 use super::foreseen::property;
 use super::{RefValue, Resolver, select_part, subtree};
@@ -17,6 +20,7 @@ impl Resolver<'_, '_> {
         let Some((path, (object, answered))) = property(reference).zip(self.world.object_of(node)) else {
             return false;
         };
+        // A checksum stays if the content that it is computed from does.
         let content = marking.checksums.iter().find(|(checksum, _)| *checksum == path);
         let path = content.map_or(path, |(_, content)| content.clone());
         let [sent, answered] = [&object.sent, answered].map(|value| subtree(value, path.segments()));
@@ -70,7 +74,7 @@ impl Resolver<'_, '_> {
         })
     }
 
-    /// An operand; `None` if it is not known yet.
+    /// Resolves one part of a text or formula to an operand; `None` if it is not known yet.
     fn ingredient(&self, part: &Part) -> Option<DerivationOperand> {
         let key = self.world.request.key;
         let reference = match part {

@@ -3,6 +3,8 @@
 //! If a string is only unknown, its text is safe to show: it will be shown in full once it is known. If it is secret, its
 //! text may be the secret itself: a forma can declare a whole string secret, and that leaves no trace in its parts. A
 //! template cannot, so the text of its `sub` is shown unless the property is secret.
+//!
+//! A *row* is the state's record of one resource. A *node* is a declared resource. `world` is the indexed plan request.
 
 use super::{RefValue, Resolver, SecretSource};
 use crate::planning::case::DeclaredResource;
@@ -32,6 +34,7 @@ impl PlanDraft<'_, '_> {
         texts
     }
 
+    /// Appends the partly known strings among the inputs of one resource's step.
     fn add_partial_texts(&self, index: u32, step: &Step, texts: &mut Vec<PartialText>) {
         let Some(inputs) = &step.inputs else { return };
         let Some(after) = &step.after else { return };
@@ -100,6 +103,7 @@ impl Resolver<'_, '_> {
         (!is_secret || shown.iter().any(|part| matches!(part, TextPart::Secret(_)))).then_some(shown)
     }
 
+    /// One part of a string for display: its text, or the reference that gives an unknown or secret value.
     fn shown_part(&self, part: &InputPart, awaited: &[Ref]) -> TextPart {
         let reference: &Ref = match part {
             InputPart::Text(text) => return TextPart::Text(text.to_string()),
@@ -127,6 +131,8 @@ impl Resolver<'_, '_> {
             RefValue::Unknown => Operand::Missing,
         };
         let operands: Vec<Operand> = references.iter().map(operand).collect();
+        // The preview has `GAP`, a number and `GAP` for each unknown part. Splitting it at `GAP` therefore gives
+        // text and numbers in turn.
         let gaps = RefCell::new(Vec::new());
         let mark = |description: &str| {
             let mut gaps = gaps.borrow_mut();
