@@ -60,6 +60,7 @@ pub fn rewrite(path: &Path, contents: &[u8]) -> io::Result<()> {
 pub fn overwrite(path: &Path, contents: &[u8]) -> io::Result<()> {
     let mut file = File::create(path)?;
     file.write_all(contents)?;
+    // Only a regular file can be flushed.
     if !file.metadata()?.is_file() {
         return Ok(());
     }
@@ -100,7 +101,7 @@ pub fn flush_tree(directory: &Path) -> io::Result<()> {
     directories.iter().try_for_each(|path| unless_impossible(flush_file(&File::open(path)?)))
 }
 
-/// Each directory comes after those that it contains.
+/// Collects the files and directories of a tree. Each directory comes after those that it contains.
 fn list_tree(directory: &Path, files: &mut Vec<PathBuf>, directories: &mut Vec<PathBuf>) -> io::Result<()> {
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
@@ -115,6 +116,7 @@ fn list_tree(directory: &Path, files: &mut Vec<PathBuf>, directories: &mut Vec<P
     Ok(())
 }
 
+/// Ignores the errors which mean that a directory cannot be flushed at all.
 fn unless_impossible(flushed_directory: io::Result<()>) -> io::Result<()> {
     use io::ErrorKind::{InvalidInput, PermissionDenied, Unsupported};
     match flushed_directory {
@@ -129,6 +131,7 @@ fn flush_file(file: &File) -> io::Result<()> {
     file.sync_all()
 }
 
+/// The directory that contains a path; `.` for a bare file name.
 fn directory_of(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }

@@ -50,6 +50,7 @@ pub enum Amend {
 /// Applies amendments to a value. One whose path does not exist is skipped.
 pub fn amend(value: &mut Json, amendments: &[Amendment]) {
     let mut ordered: Vec<&Amendment> = amendments.iter().collect();
+    // At one path, an insertion sorts first, so that it is applied after the edit of the element there.
     ordered.sort_by_key(|amendment| (&amendment.path, !matches!(amendment.op, Amend::Add(_))));
     // From the end, so that the indices of those to come still hold.
     for Amendment { path, op } in ordered.into_iter().rev() {

@@ -68,6 +68,7 @@ pub fn read_stored<T: DeserializeOwned>(text: &str) -> Result<T, Unreadable> {
     Ok(value)
 }
 
+/// The nesting depth of a JSON text, found by counting the brackets outside strings.
 fn depth_of_text(text: &str) -> usize {
     let mut depth = 0_usize;
     let mut deepest = 0;

@@ -195,7 +195,7 @@ impl Diagnostics {
         self.list.iter().filter(|diagnostic| diagnostic.severity == Severity::Warning)
     }
 
-    /// Fills in missing places by `locate`.
+    /// Gives each diagnostic that has no source location the one that `locate` returns.
     pub fn locate(&mut self, mut locate: impl FnMut(&Diagnostic) -> Option<Place>) {
         for diagnostic in &mut self.list {
             if diagnostic.place.is_none() {

@@ -89,6 +89,7 @@ pub fn is_action(path: &Path) -> bool {
 
 /// The resource type in an address: `aws_s3_bucket` in `module.logs.aws_s3_bucket.this[0]`.
 pub fn type_in(address: &str) -> &str {
+    // Split at the dots outside quoted keys, and then skip each `module.NAME` pair.
     let mut is_quoted = false;
     let mut is_escaped = false;
     let mut parts = address.split(|character: char| {
@@ -121,7 +122,7 @@ pub struct Decided {
 }
 
 impl Decided {
-    /// Whether they settle the object at an address.
+    /// Whether the user has decided what happens to the unsaved object at an address.
     pub fn covers(&self, address: &str) -> bool {
         self.discards || self.adopted.contains_key(address)
     }

@@ -2,6 +2,8 @@
 //!
 //! A move is a step with [`Action::Rename`] whose patch names the old stack or target. The step's own stack, label and
 //! target are the new ones.
+//!
+//! A *row* is the state's record of one resource, and a *patch* is a step's list of property changes.
 
 use crate::{
     Action, Digest, InstanceKey, Json, Patch, PatchOp, Path, Planned, Row, Step, Stored, TargetName,
@@ -100,6 +102,7 @@ impl Row {
         }
     }
 
+    /// The target that the row had before its first move, if it has moved.
     fn first_target(&self) -> Option<&str> {
         self.metadata.as_ref()?.get(FIRST_TARGET)?.as_str()
     }

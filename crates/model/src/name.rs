@@ -54,6 +54,8 @@ pub fn name_problem(name: &str) -> Option<NameProblem> {
     None
 }
 
+/// Whether a zero-width joiner may stand next to this character: it is neither ASCII, white space nor
+/// another joiner.
 fn is_joined(letter: Option<char>) -> bool {
     letter.is_some_and(|letter| !letter.is_ascii() && !letter.is_whitespace() && !is_joiner(letter))
 }

@@ -83,6 +83,7 @@ impl FromStr for PathPattern {
             selectors.push(selector);
             rest = after;
         }
+        // A pattern includes everything below it, so a trailing `*` adds nothing.
         while selectors.last() == Some(&Selector::Each) {
             selectors.pop();
         }

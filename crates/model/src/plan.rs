@@ -396,8 +396,10 @@ impl Plan {
         self.steps.get(id.index())
     }
 
-    /// The first step whose row has changed since it was planned. `rows` returns the current rows of a stack.
-    /// Tombstones count, because a plan that missed one would create a second row for the same resource.
+    /// Detects a stale plan: returns the first step whose row has changed since it was planned.
+    ///
+    /// `rows` returns the current rows of a stack. Tombstones (the rows of deleted resources) count, because a
+    /// plan that missed one would create a second row for the same resource.
     ///
     /// # Errors
     /// Those of `rows`.
@@ -422,6 +424,7 @@ impl Plan {
                     unknown.insert((revisions, labels))
                 }
             };
+            // An existing row must have the same revision. For a new row, no other may have taken its label since.
             let holds = match &base.row {
                 Some((row, revision)) => revisions.get(row) == Some(revision),
                 None => labels.get(&base.label).into_iter().flatten().all(|row| base.beside.contains(row)),
@@ -433,12 +436,13 @@ impl Plan {
         Ok(first)
     }
 
-    /// Whether carrying it out would do nothing: no step has an effect or changes the ledger.
+    /// Whether carrying it out would do nothing: no step has an effect or changes the state.
     pub fn is_no_op(&self) -> bool {
         self.steps.iter().all(|step| matches!(step.action, Action::NoOp | Action::Read))
     }
 }
 
+/// Feeds written bytes to a hasher, so that a plan is hashed without holding its JSON in memory.
 struct HashWriter(sha2::Sha256);
 
 impl std::io::Write for HashWriter {

@@ -19,7 +19,7 @@ impl Failure {
         stated.unwrap_or(self.code == Self::NOT_READY)
     }
 
-    /// The same failure, of an object that may still become ready.
+    /// Marks the failure as that of an object which may still become ready.
     #[must_use]
     pub fn waiting_again(mut self) -> Self {
         if !self.waits_again() {

@@ -28,6 +28,7 @@ impl Failure {
         self.advice(Self::NO_EFFECT).and_then(Json::as_bool).unwrap_or(false)
     }
 
+    /// The member of the failure's `meta` with this name.
     fn advice(&self, name: &str) -> Option<&Json> {
         self.meta.as_ref()?.get(name)
     }

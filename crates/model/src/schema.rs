@@ -198,6 +198,7 @@ impl NestedHints {
         key.hint = hint;
     }
 
+    /// The hints of a key, which are added with their defaults if it has none.
     fn entry(&mut self, name: &str) -> &mut NestedKey {
         let new = || NestedKey::plain().clone();
         match name {
@@ -206,7 +207,7 @@ impl NestedHints {
         }
     }
 
-    /// Whether any hint is of this kind.
+    /// Whether the hint of any key, at any depth, satisfies a predicate.
     pub fn has(&self, is: &impl Fn(&FieldHint) -> bool) -> bool {
         let mut keys = self.named.values().chain(self.any.as_deref());
         keys.any(|key| is(&key.hint) || key.within.has(is))
@@ -241,7 +242,7 @@ impl Schema {
         kind
     }
 
-    /// Whether references anywhere in it are of this kind.
+    /// Whether any property or nested key gives its references this edge kind.
     pub fn has_edges(&self, kind: EdgeKind) -> bool {
         let is = |hint: &FieldHint| hint.edge_kind == kind;
         let mut properties = self.properties.values();

@@ -146,6 +146,7 @@ impl SourceMap {
         )
     }
 
+    /// The node at a path, or its deepest ancestor that exists.
     fn nearest(&self, path: &Path) -> &SourceNode {
         let mut node = &self.root;
         for segment in path.segments() {

@@ -7,7 +7,7 @@ use crate::{Action, Inputs, Json, Planned, Step, Tree, string_bytes};
 use serde::Serializer;
 use std::borrow::Cow;
 
-/// The bytes of strings from which inputs are left out.
+/// Inputs are left out if their strings have at least this many bytes.
 const LARGE: usize = 64 << 10;
 
 impl Step {
@@ -55,10 +55,12 @@ impl Step {
     }
 }
 
+/// Serialises steps with their omitted inputs put back.
 pub(crate) fn serialize_whole<S: Serializer>(steps: &[Step], serializer: S) -> Result<S::Ok, S::Error> {
     serializer.collect_seq(steps.iter().map(Step::whole))
 }
 
+/// The total length of the strings in `inputs`, not counting references and secrets.
 fn plain_bytes(inputs: &Inputs) -> usize {
     match inputs {
         Tree::Plain(value) => string_bytes(value),

@@ -35,6 +35,7 @@ impl Suggest {
         let mut best: Option<(usize, &str)> = None;
         for candidate in candidates {
             self.budget = self.budget.checked_sub(1)?;
+            // Comparing lengths rules out most candidates without computing a distance.
             if candidate.len().abs_diff(wrong.len()) > most + 2 || candidate.len() > LONGEST {
                 continue;
             }

@@ -12,7 +12,8 @@ pub type TextAt<'a> = &'a dyn Fn(&Path) -> Option<String>;
 pub struct Tier {
     /// The rank.
     pub rank: u8,
-    /// Whether any step may wait for this object to become ready. None may if it can need one of a higher rank for that.
+    /// Whether other steps may wait for this object to become ready. They may not if its readiness can depend
+    /// on an object of a higher rank.
     pub is_awaited: bool,
 }
 
@@ -29,8 +30,11 @@ impl Tier {
 }
 
 impl Plan {
-    /// Whether a step waits for one of its [`after_steps`](Step::after_steps) only because of their tiers, both being
-    /// writes. It does not depend on that step: it starts once the provider has accepted that, or that has ended in any way.
+    /// Whether `step` waits for `on`, one of its [`after_steps`](Step::after_steps), only because both are
+    /// writes that their types order by tier.
+    ///
+    /// Such a step does not depend on `on`: it starts once the provider has accepted `on`, or `on` has ended in
+    /// any way.
     pub fn only_follows(&self, step: &Step, on: &Step) -> bool {
         let is_tiered_write = |step: &Step| {
             matches!(step.action, Action::Create | Action::Update | Action::Replace)

@@ -131,7 +131,7 @@ impl<L> Tree<L> {
         }
     }
 
-    /// Plain data as a node whose children can be replaced.
+    /// Turns a plain object or array into a node of plain children, so that one of them can be replaced.
     fn open(&mut self) {
         match self {
             Self::Plain(Json::Object(members)) => {
@@ -208,6 +208,7 @@ impl<L: Clone> Tree<L> {
         self.map_at(&mut Path::root(), map)
     }
 
+    /// [`try_map`](Self::try_map) for the subtree at `path`.
     fn map_at<M, E>(
         &self,
         path: &mut Path,

@@ -117,7 +117,7 @@ pub struct CheckContext<'a> {
 }
 
 impl CheckContext<'_> {
-    /// Reports a problem at a path below the properties.
+    /// Adds the diagnostic that `build` makes from the full source path of `at`, a path below the properties.
     pub fn report(&mut self, at: &Path, build: impl FnOnce(Path) -> Diagnostic) {
         let path = self.base.join(at);
         self.found.push(build(path));
@@ -342,9 +342,9 @@ pub enum ImmutableRule {
 #[serde(rename_all = "snake_case")]
 pub enum SecretKeeping {
     /// The type keeps its own copy and can be told to keep it ("kept" paths of an update); the
-    /// ledger needs only a digest.
+    /// state needs only a digest.
     Provider,
-    /// The ledger keeps it sealed, since an update must send it again.
+    /// The state keeps it encrypted, since an update must send it again.
     Ledger,
 }
 

@@ -1,4 +1,7 @@
 //! Values by phase: declared, planned, sent, stored.
+//!
+//! A *digest* is the keyed hash by which secrets are compared, and *sealed* means encrypted with the instance key. A
+//! *row* is the state's record of one resource.
 
 use crate::{Digest, Json, Leaf, Path, Ref, RowId, RowRef, Secret, SlotId, Tree};
 use formwork_secret::InstanceKey;
@@ -264,7 +267,7 @@ pub enum TextPiece {
     Secret(Digest),
 }
 
-/// The digest that such a text compares as.
+/// The digest of a text that consists of plain pieces and secrets. Adjacent plain pieces count as one.
 pub fn digest_of_text(key: &InstanceKey, pieces: impl IntoIterator<Item = TextPiece>) -> Digest {
     let mut shape: Vec<Json> = Vec::new();
     for piece in pieces {

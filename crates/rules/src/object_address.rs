@@ -1,4 +1,6 @@
 //! The address of objects inside a group, in Terraform's syntax: `module.net["eu"].aws_subnet.public[0]`.
+//!
+//! A *group* is a resource that stands for many objects, such as a module call.
 
 use std::fmt::{self, Write as _};
 
@@ -92,6 +94,7 @@ impl ObjectAddress {
     /// a module and the other is not, or if `new` has a key and this stands for instances that have keys of their own.
     pub fn moved(&self, object: &Self, new: &Self) -> Option<Self> {
         let renamed = |old: &AddressPart, own: &AddressPart, new: &AddressPart| {
+            // An address without a key moves all instances, and each keeps its own key.
             let keeps_key = old.key.is_none() && own.key.is_some();
             if keeps_key && new.key.is_some() {
                 return None;
@@ -145,6 +148,7 @@ fn key(rest: &mut &str) -> Option<AddressKey> {
         }
     }
     *rest = characters.as_str().strip_prefix(']')?;
+    // HCL escapes the start of an interpolation or a directive by doubling its first character.
     Some(AddressKey::Name(name.replace("$${", "${").replace("%%{", "%{")))
 }
 

@@ -1,4 +1,6 @@
 //! The forms of native ids, as far as they show whether two resources have one object.
+//!
+//! A *native id* is the provider's id of an object.
 
 /// How many hexadecimal digits follow the `~` in an id that a plugin made unique.
 pub const ID_SUFFIX_DIGITS: usize = 8;
@@ -33,6 +35,7 @@ pub fn ends_id(value: &str, id: &str) -> bool {
     !value.is_empty() && id.strip_suffix(value).is_some_and(|rest| !rest.ends_with(is_in_word))
 }
 
+/// Whether a character belongs to a part of an id, rather than separating two parts.
 fn is_in_word(character: char) -> bool {
     character.is_alphanumeric() || matches!(character, '-' | '_')
 }

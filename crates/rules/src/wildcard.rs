@@ -37,6 +37,7 @@ pub fn matches_parts(parts: &[String], text: &str) -> bool {
 
 /// Matches the parts between the stars. In a part, `any` stands for any one character.
 fn matches<'p>(mut parts: impl DoubleEndedIterator<Item = &'p str>, text: &str, any: Option<char>) -> bool {
+    // The first part must match at the start and the last at the end. Those in between may match anywhere.
     let Some(rest) = parts.next().and_then(|first| after_prefix(first, text, any)) else { return false };
     let Some(last) = parts.next_back() else { return rest.is_empty() };
     parts
@@ -44,11 +45,13 @@ fn matches<'p>(mut parts: impl DoubleEndedIterator<Item = &'p str>, text: &str, 
         .is_some_and(|rest| consume(last.chars().rev(), &mut rest.chars().rev(), any))
 }
 
+/// The rest of the text, if it begins with `part`.
 fn after_prefix<'t>(part: &str, text: &'t str, any: Option<char>) -> Option<&'t str> {
     let mut rest = text.chars();
     consume(part.chars(), &mut rest, any).then_some(rest.as_str())
 }
 
+/// The text after the first occurrence of `part`.
 fn after_first_match<'t>(part: &str, text: &'t str, any: Option<char>) -> Option<&'t str> {
     if any.is_some_and(|any| part.contains(any)) {
         text.char_indices().find_map(|(start, _)| after_prefix(part, &text[start..], any))

@@ -54,6 +54,7 @@ impl InstanceKey {
         Self::of(root, id, lineage)
     }
 
+    /// Builds a key from its root, and derives the subkeys that are not inherited.
     fn of(root: Zeroizing<[u8; KEY_LENGTH]>, id: KeyId, lineage: Lineage) -> Self {
         Self(Arc::new(Keys {
             id,
@@ -65,6 +66,7 @@ impl InstanceKey {
         }))
     }
 
+    /// The same key with the subkeys that it inherits from its predecessors.
     pub(crate) fn with_lineage(&self, lineage: Lineage) -> Self {
         Self::of(self.0.root.clone(), self.0.id, lineage)
     }
@@ -125,10 +127,12 @@ impl InstanceKey {
         mac.finalize().into_bytes().into()
     }
 
+    /// The subkey that encrypts values.
     pub(crate) fn sealing_key(&self) -> &[u8; KEY_LENGTH] {
         &self.0.seal
     }
 
+    /// The subkey that encrypts a predecessor's encrypted values once more, in a key rotation.
     pub(crate) fn wrapping_key(&self) -> &[u8; KEY_LENGTH] {
         &self.0.wrap
     }
@@ -149,6 +153,7 @@ fn subkey(root: &[u8; KEY_LENGTH], label: &[u8]) -> Zeroizing<[u8; KEY_LENGTH]> 
     Zeroizing::new(mac.finalize().into_bytes().into())
 }
 
+/// HMAC-SHA-256 over the parts, each preceded by its length.
 fn mac_of_parts(key: &[u8; KEY_LENGTH], parts: &[&[u8]]) -> [u8; 32] {
     let mut mac = mac_under(key);
     for part in parts {

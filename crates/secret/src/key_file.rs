@@ -107,6 +107,7 @@ impl InstanceKey {
     }
 }
 
+/// Reads a key file, and rejects one that other users can access.
 fn load(path: &Path) -> Result<Option<InstanceKey>, KeyError> {
     let read_error = |source| KeyError::Read { path: path.to_owned(), source };
     let file = match File::open(path) {

@@ -85,6 +85,7 @@ impl Redactor {
         }
         let mut redacted = String::new();
         let mut copied = 0;
+        // The range of the current run of overlapping matches. It is replaced once a match starts after it.
         let mut found: Option<(usize, usize)> = None;
         for (start, _) in text.char_indices() {
             let Some(length) = self.longest_at(&text.as_bytes()[start..]) else { continue };
@@ -107,11 +108,13 @@ impl Redactor {
         Cow::Owned(redacted)
     }
 
+    /// Searches for a text both with and without the white space around it.
     fn add_text(&mut self, text: &str) {
         self.add_exactly(text);
         self.add_exactly(text.trim());
     }
 
+    /// Indexes every encoding of a text, unless the text is too short or already known.
     fn add_exactly(&mut self, text: &str) {
         if text.len() < SHORTEST || self.values.iter().any(|known| known.expose() == text) {
             return;

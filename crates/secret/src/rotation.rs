@@ -18,6 +18,7 @@ impl InstanceKey {
         let Lineage { digest_id, digest, token, earlier } = self.lineage();
         let own = (self.id(), self.sealing_key());
         let sealing: Vec<_> = earlier.iter().map(|(id, key)| (*id, &**key)).chain([own]).collect();
+        // The layout is the token subkey, and then pairs of id and subkey: first for digests, then for sealing.
         let size = KEY_LENGTH + (1 + sealing.len()) * (KeyId::LENGTH + KEY_LENGTH);
         let mut bytes = Zeroizing::new(Vec::with_capacity(size));
         bytes.extend_from_slice(&**token);
@@ -28,8 +29,8 @@ impl InstanceKey {
         successor.seal(INHERITANCE, &bytes)
     }
 
-    /// This key with what its predecessor [bequeathed](Self::bequeath) to it. It makes the same digests and tokens as
-    /// its predecessor, and opens the values that were [rewrapped](Self::rewrap) for it.
+    /// This key with the subkeys that its predecessor [encrypted for it](Self::bequeath). It makes the same
+    /// digests and tokens as its predecessor, and opens the values that were [rewrapped](Self::rewrap) for it.
     ///
     /// # Errors
     /// The inheritance is for another key, or damaged.
@@ -81,6 +82,7 @@ impl InstanceKey {
     }
 }
 
+/// Reads one key id and its subkey from the front of the bytes.
 fn take_subkey(bytes: &mut &[u8]) -> Result<(KeyId, Zeroizing<[u8; KEY_LENGTH]>), OpenError> {
     let (id, rest) = bytes.split_first_chunk().ok_or(OpenError::Corrupt)?;
     let (key, rest) = rest.split_first_chunk().ok_or(OpenError::Corrupt)?;

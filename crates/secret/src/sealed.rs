@@ -1,5 +1,6 @@
-//! Encrypts secrets for storage.¶A *sealed* value is encrypted with the instance key and bound to the record that it
-//! belongs to.
+//! Encrypts secrets for storage.
+//!
+//! A *sealed* value is encrypted with the instance key and bound to the record that it belongs to.
 
 use std::fmt;
 
@@ -61,6 +62,7 @@ impl Sealed {
         &self.0
     }
 
+    /// Encrypts a plaintext under a subkey, with a random nonce. The header and `aad` are authenticated too.
     pub(crate) fn new(id: KeyId, key: &[u8; KEY_LENGTH], aad: &[u8], plaintext: &[u8]) -> Self {
         let header = format!("v{VERSION}.{id}.");
         let nonce = random_bytes::<NONCE_LENGTH>();
@@ -72,6 +74,7 @@ impl Sealed {
         Self(header + &body)
     }
 
+    /// Decrypts the value with a subkey of the key `id`, and verifies its header and `aad`.
     pub(crate) fn open(
         &self,
         id: KeyId,

@@ -24,7 +24,7 @@ impl CoOwned {
         lists.filter_map(|list| Vec::<Self>::deserialize(list).ok()).flatten().collect()
     }
 
-    /// Lists it in its property.
+    /// Appends this collection to the `x-co-owned` list in the shape of its property.
     pub fn add_to(&self, property: &mut PropertySchema) {
         let shape = property.shape.get_or_insert_with(|| serde_json::json!({}));
         let mut list = shape[KEYWORD].as_array().cloned().unwrap_or_default();

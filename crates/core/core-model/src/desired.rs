@@ -1,6 +1,9 @@
 //! The desired state: the output of both front ends (Pkl formas and templates), and the planner's input.
 //!
 //! A *stack* is a group of resources that are applied together. A *row* is the state's record of one resource.
+//!
+//! A *group* is a resource that stands for many objects, such as a module call. A *generator* is a resource whose
+//! secret value Formwork generates at random (*draws*).
 
 use crate::{
     DeletionPolicy, EdgeKind, Expr, GainedSafeguard, Label, Matching, Metadata, Mode, NativeId, OnFailure,
@@ -42,7 +45,7 @@ pub struct StackDesired {
     pub outputs: IndexMap<Arc<str>, Expr>,
     /// Metadata to resolve once all is done.
     pub metadata: Option<Expr>,
-    /// The safeguard that it did not have before.
+    /// The stricter deletion policy that the stack gains with this plan.
     pub gained: GainedSafeguard,
 }
 

@@ -88,7 +88,7 @@ impl Diagnostic {
         self
     }
 
-    /// Whether a confinement, and not the source, is the cause.
+    /// Whether the cause is a restriction on the evaluation (a *confinement*), and not a mistake in the source.
     pub fn is_refusal(&self) -> bool {
         use DiagnosticDetail::{Refused, RefusedEnvironmentVariable, RefusedOutputs};
         matches!(self.detail, Some(Refused | RefusedEnvironmentVariable | RefusedOutputs))
@@ -232,7 +232,7 @@ impl Diagnostics {
         self.list.iter().filter(|diagnostic| diagnostic.severity == Severity::Warning)
     }
 
-    /// Fills in missing places by `locate`.
+    /// Gives each diagnostic that has no source location the one that `locate` returns.
     pub fn locate(&mut self, mut locate: impl FnMut(&Diagnostic) -> Option<Place>) {
         for diagnostic in &mut self.list {
             if diagnostic.place.is_none() {

@@ -1,4 +1,7 @@
 //! The facts of a diagnostic that other code acts on.
+//!
+//! A *forma* is a Pkl file that declares resources. A *confinement* restricts which files, downloads, programs and
+//! environment variables its evaluation may use.
 
 use std::sync::Arc;
 
@@ -26,7 +29,7 @@ pub enum DiagnosticDetail {
     },
     /// A value of Pkl has another type than the declared one.
     WrongType,
-    /// Either of those two errors, about a null.
+    /// An [`UnknownName`](Self::UnknownName) or a [`WrongType`](Self::WrongType) that is about a null.
     UnexpectedNull,
     /// Code of Pkl is wrong for every value of its types, as is a call with too few arguments.
     InvalidCode,

@@ -1,4 +1,4 @@
-//! Declared values.
+//! Declared values: JSON in which references, secrets and computations stand for values that are resolved later.
 
 use crate::{Formula, Json, Leaf, Operand, Ref, Secret, Tree, as_text};
 use std::sync::Arc;

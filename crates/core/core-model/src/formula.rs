@@ -19,6 +19,7 @@ impl Formula {
         formwork_model::Formula::new(term).map(Self::of)
     }
 
+    /// Wraps a released formula, and caches its stored text.
     fn of(parsed: formwork_model::Formula) -> Self {
         let [_, program] = parsed.header();
         Self { parsed: Arc::new(parsed), program }
@@ -27,6 +28,7 @@ impl Formula {
     /// The formula of a stored program. One that cannot be read keeps its text, and fails when it is evaluated.
     pub(crate) fn read(program: Arc<str>) -> Self {
         let readable = read_stored(&program).ok().and_then(formwork_model::Formula::new);
+        // No operand has this index, so evaluating the term is an error.
         let failing = || formwork_model::Formula::new(Term::Operand(usize::MAX));
         let Some(parsed) = readable.or_else(failing) else { unreachable!("an operand is not nested") };
         Self { parsed: Arc::new(parsed), program }

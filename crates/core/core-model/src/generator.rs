@@ -1,6 +1,8 @@
 //! Generators: resources without a target, whose secret values Formwork generates at random (*draws*) and stores.
 //!
 //! A generator draws exactly when its [`GENERATION`] changes. Users do not declare that property: the front end does.
+//!
+//! A *row* is the state's record of one resource, and a *slot* is a named place in the store of secrets.
 
 use crate::{
     Action, Digest, Json, Metadata, Object, Path, Row, RowId, SlotId, Step, StoredLeaf, TargetRev, Tree,
@@ -61,15 +63,17 @@ pub fn draws_again(step: &Step) -> bool {
         }
 }
 
-/// The slot in which a row that uses a generated value keeps the declarations of its strings with references. Its
-/// properties have only the digest of a secret one, from which no rotation could build it again.
+/// The slot with a row's *texts*: the declarations of its strings that contain references.
+///
+/// A row that uses a generated value keeps them, because its properties have only the digest of a secret
+/// string. A rotation could not build the string again from that digest.
 pub fn texts_slot(metadata: &Metadata) -> Option<SlotId> {
     let digest = metadata.annotations()?.get(TEXTS)?.as_str()?;
     // The prefix keeps the slot from counting as a secret to redact: it also has labels and names of types.
     Some(SlotId::new(format!("private:texts:{digest}")))
 }
 
-/// The same metadata, which names the [texts](texts_slot) with this digest, or none.
+/// Copies the metadata, and sets the digest that names its [texts](texts_slot). `None` removes the digest.
 pub fn with_texts(metadata: &Metadata, digest: Option<Digest>) -> Metadata {
     let mut members = metadata.annotations().and_then(Json::as_object).cloned().unwrap_or_default();
     members.shift_remove(TEXTS);
@@ -81,7 +85,8 @@ pub fn with_texts(metadata: &Metadata, digest: Option<Digest>) -> Metadata {
 }
 
 impl Object {
-    /// Whether other resources can be sent its secrets. The platform's credentials never leave it.
+    /// Whether its secrets may be sent to other resources. That excludes the built-in platform types, which
+    /// have no target, and whose credentials never leave the platform.
     pub fn lends_secrets(&self) -> bool {
         self.target != TargetRev::default() || is_generator(&self.type_name)
     }

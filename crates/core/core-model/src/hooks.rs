@@ -18,16 +18,16 @@ pub struct Hook {
 /// order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StepHooks {
-    /// Those that the step runs, in order.
+    /// The hooks that the step runs, in order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub run: Vec<Hook>,
-    /// Those that its undo or its restore would run, in order.
+    /// The hooks that its undo or its restore would run, in order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub on_failure: Vec<Hook>,
-    /// Whether its delete or its undo must run none, because objects that they would act on stay.
+    /// Whether its delete or its undo must run no hooks, because objects that they would act on stay.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub leaves_objects: bool,
-    /// The warning that says so.
+    /// The warning that those hooks are not run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,
 }

@@ -1,4 +1,6 @@
 //! The values that a step will send.
+//!
+//! A *row* is the state's record of one resource. A *slot* is a named place among the operation's secrets.
 
 use crate::{Digest, Formula, Leaf, Ref, RowRef, SlotId, Tree};
 use serde::ser::SerializeSeq as _;
@@ -78,6 +80,7 @@ enum StoredPart {
     Secret { slot: SlotId, digest: Digest },
 }
 
+/// Writes a formula as a list of template parts: its program, followed by its operands.
 fn serialize_formula<S: Serializer>(
     formula: &Formula,
     operands: &[InputPart],

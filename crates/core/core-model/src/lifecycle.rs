@@ -63,8 +63,10 @@ fn texts(patterns: &[PathPattern]) -> Vec<String> {
 }
 
 impl ResourceDesired {
-    /// Gives it its options. Set its properties and metadata first.
+    /// Stores `dependsOn` and `ignoreChanges` in the resource's metadata. Set its properties and metadata
+    /// first.
     pub fn set_lifecycle(&mut self, mut lifecycle: Lifecycle, rules: Option<&dyn TypeRules>) {
+        // A provider that ignores the paths itself gets them as a property, and the metadata does not keep them.
         if !lifecycle.ignore_changes.is_empty() && rules.is_some_and(Lifecycle::is_left_to_provider) {
             self.send_ignored(&std::mem::take(&mut lifecycle.ignore_changes));
         }
@@ -74,7 +76,7 @@ impl ResourceDesired {
         self.metadata = Metadata::new(self.metadata.annotations().cloned(), lifecycle);
     }
 
-    /// Adds paths to those that its provider is sent.
+    /// Appends ignored paths to the resource's `lifecycle` property, which is sent to its provider.
     fn send_ignored(&mut self, patterns: &[PathPattern]) {
         let Some(members) = self.properties.members() else { return };
         let mut members: indexmap::IndexMap<Arc<str>, Expr> = members.into_iter().collect();
@@ -88,7 +90,7 @@ impl ResourceDesired {
         self.properties = Expr::object(members);
     }
 
-    /// All that it explicitly depends on, by label or by its full name, each with its path in the source map.
+    /// The resource's explicit dependencies, by label or by full name, each with its path in the source map.
     pub fn dependencies(&self) -> impl Iterator<Item = (RefTarget, Path)> {
         let by_label = self.depends_on.iter().map(|dependency| {
             (
@@ -103,8 +105,8 @@ impl ResourceDesired {
     }
 }
 
-/// Makes a secret of each part of a secret that the selectors lead into. A secret is compared only as a whole, so one of
-/// its parts could not be ignored otherwise.
+/// Splits each secret object or array along the selectors into one secret for each member. A secret is
+/// compared only as a whole, so one of its parts could not be ignored otherwise.
 fn split_secrets(value: &mut Expr, selectors: &[Selector]) {
     let Some((first, rest)) = selectors.split_first() else { return };
     if let Expr::Leaf(ExprLeaf::Secret(whole)) = &*value {
@@ -127,6 +129,7 @@ fn split_secrets(value: &mut Expr, selectors: &[Selector]) {
             members.values_mut().for_each(|member| split_secrets(member, rest));
         }
         (Expr::Array(items), _) => {
+            // A name applies to each element of a list. Any other selector stands for the elements themselves.
             let within = if matches!(first, Selector::Name(_)) { selectors } else { rest };
             for item in items {
                 split_secrets(item, within);

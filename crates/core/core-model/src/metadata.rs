@@ -3,6 +3,9 @@
 //! It is stored as one JSON value: the annotations, followed by a reserved member for each fact that the core adds. A
 //! template's author can write such a member too. One that the core would have written differently stays among the
 //! annotations, so that the value keeps its bytes.
+//!
+//! A *row* is the state's record of one resource. *Annotations* are free-form JSON, and the *options* are `dependsOn`
+//! and `ignoreChanges`.
 
 use crate::{Json, Lifecycle, PathPattern, RefTarget, TargetName};
 use serde::ser::SerializeMap as _;
@@ -68,6 +71,7 @@ impl Metadata {
             return self.annotations.serialize(serializer);
         }
         let own = self.annotations.as_ref().and_then(Json::as_object);
+        // An annotation with a reserved name takes precedence, so that no key is written twice.
         let is_free = |key| own.is_none_or(|own| !own.contains_key(key));
         let mut members = serializer.serialize_map(None)?;
         for (key, value) in own.into_iter().flatten() {
@@ -106,6 +110,7 @@ impl From<Option<Json>> for Metadata {
             depends_on: depends_on.unwrap_or_default(),
             ignore_changes: ignored.filter_map(|text| text.as_str()?.parse().ok()).collect(),
         };
+        // The reserved members are removed in the reverse of the order in which `write` appends them.
         if !lifecycle.ignore_changes.is_empty() {
             remove_last(&mut annotations, IGNORE_CHANGES, &texts(&lifecycle.ignore_changes));
         }

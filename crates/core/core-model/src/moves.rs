@@ -2,6 +2,8 @@
 //!
 //! A move is a step with [`Action::Rename`] whose patch names the old stack or target. The step's own stack, label and
 //! target are the new ones.
+//!
+//! A *row* is the state's record of one resource, and a *patch* is a step's list of property changes.
 
 use crate::{
     Action, Digest, InstanceKey, Metadata, Patch, PatchOp, Path, Planned, Row, RowMetadata, Step, Stored,
@@ -58,6 +60,7 @@ impl Row {
                 target.clone_from(to);
             }
         }
+        // Remember the target from before the first move, from which `secret_mark` is computed.
         let RowMetadata { declared, first_target, is_provisional } = std::mem::take(&mut self.metadata);
         self.metadata = RowMetadata::new(declared, first_target.or_else(|| Some(from.into())));
         self.metadata.is_provisional = is_provisional;

@@ -19,6 +19,7 @@ pub fn secret_paths_of(properties: &Stored) -> Vec<Path> {
     let mut paths = Vec::new();
     properties.for_each_leaf(&mut |path, leaf| {
         if leaf.digest().is_some() {
+            // A stand-in lies below the key `OMITTED_SECRETS`, which is not part of the secret's own path.
             let skipped = usize::from(omitted.contains(path));
             paths.push(path.segments().iter().skip(skipped).cloned().collect());
         }
@@ -32,6 +33,7 @@ pub fn secret_digest_at(response: &Stored, path: &Path, key: &InstanceKey) -> Op
     if let Some(Stored::Leaf(leaf)) = response.at(path) {
         return leaf.digest();
     }
+    // The value is not one secret by itself, so the digest covers both its returned and its omitted parts.
     let shown = secret_part(response, path);
     let omitted = omitted_secrets(response).and_then(|omitted| secret_part(&omitted, path).cloned());
     if shown.is_none() && omitted.is_none() {

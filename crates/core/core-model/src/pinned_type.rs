@@ -1,4 +1,6 @@
-//! Types as a plan pins them.
+//! Pinned types: the copy of each resource type's schema and capabilities that a plan carries.
+//!
+//! *Abilities* are the optional calls that a type answers. A *tier* is an object's place in the order of its target.
 //!
 //! The abilities and tiers of a type are stored as the last property of its schema, under a name that no property has.
 
@@ -44,7 +46,8 @@ impl PinnedType {
         }
     }
 
-    /// The type that these rules describe. Where the provider has a say in plans, tokens or the order, that is pinned too.
+    /// Pins the type that these rules describe, including its abilities or tiers if they affect plans,
+    /// idempotency tokens or the order of steps.
     pub fn of(rules: &dyn TypeRules) -> Self {
         let mut pinned = Self::new(Arc::clone(rules.schema()), rules.capabilities().clone());
         if let Some(parent) = rules.parent() {

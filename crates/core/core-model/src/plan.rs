@@ -484,8 +484,10 @@ impl Plan {
         step.ownership.or_else(of_stack).unwrap_or_default()
     }
 
-    /// The first step whose row has changed since it was planned. `rows` returns the current rows of a stack.
-    /// Tombstones count, because a plan that missed one would create a second row for the same resource.
+    /// Detects a stale plan: returns the first step whose row has changed since it was planned.
+    ///
+    /// `rows` returns the current rows of a stack. Tombstones (the rows of deleted resources) count, because a
+    /// plan that missed one would create a second row for the same resource.
     ///
     /// # Errors
     /// Those of `rows`.
@@ -510,6 +512,7 @@ impl Plan {
                     unknown.insert((revisions, labels))
                 }
             };
+            // An existing row must have the same revision. For a new row, no other may have taken its label since.
             let holds = match &base.row {
                 Some((row, revision)) => revisions.get(row) == Some(revision),
                 None => labels.get(&base.label).into_iter().flatten().all(|row| base.beside.contains(row)),
@@ -521,8 +524,11 @@ impl Plan {
         Ok(first)
     }
 
-    /// Whether a step waits for one of its [`after_steps`](Step::after_steps) only because of their tiers, both being
-    /// writes. It does not depend on that step: it starts once the provider has accepted that, or that has ended in any way.
+    /// Whether `step` waits for `on`, one of its [`after_steps`](Step::after_steps), only because both are
+    /// writes that their types order by tier.
+    ///
+    /// Such a step does not depend on `on`: it starts once the provider has accepted `on`, or `on` has ended in
+    /// any way.
     pub fn only_follows(&self, step: &Step, on: &Step) -> bool {
         let is_tiered_write = |step: &Step| {
             matches!(step.action, Action::Create | Action::Update | Action::Replace)
@@ -535,7 +541,7 @@ impl Plan {
             && !step.references.contains(&on.row)
     }
 
-    /// Whether carrying it out would do nothing: no step has an effect or changes the ledger.
+    /// Whether carrying it out would do nothing: no step has an effect or changes the state.
     pub fn is_no_op(&self) -> bool {
         self.steps.iter().all(|step| matches!(step.action, Action::NoOp | Action::Read))
     }

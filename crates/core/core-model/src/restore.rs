@@ -1,5 +1,7 @@
 //! The facts about `--on-failure restore` that the planner, the engine and plugins share. A restore is an operation of its
 //! own, which is planned after an apply has failed.
+//!
+//! A *row* is the state's record of one resource. A *deposed* object has been replaced, but not yet deleted.
 
 use crate::{NativeId, Object, OperationId, Plan, Row, RowId, StackId, Step, TargetName, TypeName};
 use serde::{Deserialize, Serialize};
@@ -86,6 +88,8 @@ impl LastSteps {
         if plan.restore.is_none() {
             return Self::default();
         }
+        // Start with all stacks, and drop each one whose later waves a step outside the set waits for. Dropping a
+        // stack puts more steps outside the set, so repeat until nothing changes.
         let mut last = Self { stacks: plan.stacks.iter().map(|stack| stack.id.clone()).collect() };
         loop {
             let others = plan.steps.iter().filter(|step| !last.contains(step));
@@ -95,7 +99,7 @@ impl LastSteps {
         }
     }
 
-    /// Whether a step is one of them.
+    /// Whether a step waits until all others have succeeded.
     pub fn contains(&self, step: &Step) -> bool {
         step.wave > 0 && self.stacks.contains(&step.stack)
     }

@@ -100,6 +100,7 @@ impl Object {
             }
             _ => None,
         };
+        // A kept mark hides a change in which a sent value only became secret, or ceased to be.
         if let (None, Some(kept)) = (&version, self.kept_marks.get(&path.pointer())) {
             return *kept;
         }
@@ -222,7 +223,7 @@ impl Row {
         }
     }
 
-    /// Whether anything of it may exist at a provider.
+    /// Whether the row has an object, current or deposed, or an unsettled call that may have created one.
     pub fn is_live(&self) -> bool {
         self.current.is_some() || !self.deposed.is_empty() || self.intent.is_some()
     }
@@ -235,7 +236,8 @@ impl Row {
         target.map(|target| &target.name)
     }
 
-    /// Whether it is a target that is [reaped](crate::REAPED).
+    /// Whether the row is that of a [reaped](crate::REAPED) target: one that stayed unreachable, and whose
+    /// resources are not managed any more.
     pub fn is_reaped(&self) -> bool {
         self.type_name.as_str() == crate::TARGET_TYPE
             && self
@@ -251,8 +253,8 @@ impl Row {
             && Law::Unread.is_enforced()
     }
 
-    /// The objects that are its own: the one that it stands for, those that it still has to clean up,
-    /// and the one that an open intent acts on or has half made.
+    /// The type and id of each object of the row: the current one, the deposed ones, and the one that an
+    /// unsettled call acts on or has partly created.
     pub fn objects(&self) -> impl Iterator<Item = (&TypeName, &NativeId)> {
         let had = self.current.iter().chain(&self.deposed);
         let had = had.map(|object| (&object.type_name, &object.native_id));

@@ -134,7 +134,7 @@ pub struct CheckContext<'a> {
 }
 
 impl CheckContext<'_> {
-    /// Reports a problem at a path below the properties.
+    /// Adds the diagnostic that `build` makes from the full source path of `at`, a path below the properties.
     pub fn report(&mut self, at: &Path, build: impl FnOnce(Path) -> Diagnostic) {
         let path = self.base.join(at);
         self.found.push(build(path));

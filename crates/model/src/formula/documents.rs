@@ -15,6 +15,7 @@ const MAX_SIMPLE_KEY: usize = 200;
 /// The words that YAML 1.1 or 1.2 does not read as strings.
 const RESERVED: [&str; 9] = ["y", "n", "yes", "no", "on", "off", "true", "false", "null"];
 
+/// Writes compact JSON with sorted keys.
 pub(super) fn json(value: &Json) -> String {
     match value {
         Json::Null | Json::Bool(_) => value.to_string(),
@@ -46,6 +47,7 @@ pub(super) fn html_safe_json(value: &Json) -> String {
     }
 }
 
+/// Escapes the content of a JSON string as Go does, which includes `<`, `>` and `&`.
 pub(super) fn html_safe(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for letter in text.chars() {
@@ -66,11 +68,12 @@ pub(super) fn html_safe(text: &str) -> String {
     out
 }
 
+/// Writes block-style YAML with sorted keys and a final newline.
 pub(super) fn yaml(value: &Json) -> String {
     block(value, "") + "\n"
 }
 
-/// A value whose first line is already indented.
+/// Writes a value as YAML. Every line but the first begins with `indent`.
 fn block(value: &Json, indent: &str) -> String {
     let inner = format!("{indent}  ");
     let lines: Vec<String> = match value {
@@ -88,6 +91,7 @@ fn block(value: &Json, indent: &str) -> String {
     lines.join(&format!("\n{indent}"))
 }
 
+/// Whether a value takes lines of its own in YAML, as a collection that is not empty does.
 fn is_block(value: &Json) -> bool {
     match value {
         Json::Array(items) => !items.is_empty(),
@@ -96,6 +100,7 @@ fn is_block(value: &Json) -> bool {
     }
 }
 
+/// Writes a YAML key, quoted unless it is certain to be read as a string.
 fn key(name: &str, indent: &str) -> String {
     let is_plain = name.starts_with(|letter: char| letter.is_ascii_alphabetic())
         && name
@@ -118,6 +123,7 @@ pub(super) fn quoted(text: &str) -> String {
     format!("\"{}\"", escaped(text))
 }
 
+/// Escapes the content of a string literal so that it is valid in both JSON and YAML.
 pub(super) fn escaped(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for letter in text.chars() {

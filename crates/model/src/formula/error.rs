@@ -88,6 +88,7 @@ impl FormulaError {
         references.into_iter().map(|reference| reference.map(ToString::to_string)).collect()
     }
 
+    /// The part of the message that says what went wrong. With `is_secret`, it names no key, index or length.
     fn reason(&self, names: &[Option<String>], is_secret: bool) -> String {
         match &self.0 {
             Problem::Missing(at) => match names.get(*at) {

@@ -1,4 +1,6 @@
 //! The functions of a formula, on known values.
+//!
+//! A *formula* is a computation on references and secrets.
 
 use super::error::Problem;
 use super::{Function, documents, patterns};
@@ -34,6 +36,7 @@ pub(super) fn apply(function: Function, mut arguments: Vec<Json>, budget: usize)
             let separator = pattern(function, separator)?;
             fits(text.matches(separator).count(), size_of::<Json>())?;
             let mut parts: Vec<&str> = text.split(separator).collect();
+            // Like Pkl's `split`, this drops empty trailing parts.
             while !text.is_empty() && parts.last() == Some(&"") {
                 parts.pop();
             }
@@ -77,6 +80,7 @@ pub(super) fn apply(function: Function, mut arguments: Vec<Json>, budget: usize)
             let regex = patterns::compiled(function, string(function, old)?)?;
             let new = string(function, new)?;
             fits(regex.find_iter(text).count(), new.len())?;
+            // Each `$` in the replacement can copy up to the whole text.
             fits(new.matches('$').count(), text.len())?;
             regex.replace_all(text, new).into_owned().into()
         }
@@ -101,6 +105,7 @@ pub(super) fn apply(function: Function, mut arguments: Vec<Json>, budget: usize)
     })
 }
 
+/// The elements of an argument that must be a list.
 fn items(function: Function, value: &mut Json) -> Result<&mut [Json], Problem> {
     match value {
         Json::Array(items) => Ok(items.as_mut_slice()),
@@ -124,6 +129,7 @@ fn whole_number(function: Function, value: &Json) -> Result<usize, Problem> {
     number.ok_or_else(|| Problem::wrong_type(function, "a whole number that is not negative", value))
 }
 
+/// Takes the element at an index, which wraps around at the end of the list.
 fn element(items: &mut [Json], index: &Json) -> Result<Json, Problem> {
     let position = whole_number(Function::Element, index)?.checked_rem(items.len());
     let position = position.ok_or(Problem::NoElement { index: 0, length: 0 })?;
@@ -153,6 +159,7 @@ fn url_encoded(text: &str) -> String {
     encoded
 }
 
+/// Parses JSON that is nested no deeper than an input may be.
 fn parsed(text: &str) -> Result<Json, Problem> {
     // The parser's message could quote a secret.
     let invalid =
@@ -165,11 +172,13 @@ fn string(function: Function, value: &Json) -> Result<&str, Problem> {
     value.as_str().ok_or_else(|| Problem::wrong_type(function, "a string", value))
 }
 
+/// The text of an argument that must be a non-empty string to search for.
 fn pattern(function: Function, value: &Json) -> Result<&str, Problem> {
     let text = value.as_str().filter(|text| !text.is_empty());
     text.ok_or_else(|| Problem::wrong_type(function, "a string to search for", value))
 }
 
+/// Builds an object from alternating keys and values.
 pub(super) fn object(members: &mut [Json]) -> Result<Json, Problem> {
     let member = |pair: &mut [Json]| match pair {
         [Json::String(key), value] => Ok((std::mem::take(key), value.take())),
@@ -178,6 +187,7 @@ pub(super) fn object(members: &mut [Json]) -> Result<Json, Problem> {
     members.chunks_mut(2).map(member).collect::<Result<_, _>>().map(Json::Object)
 }
 
+/// Takes an element of a list by its index, or a member of an object by its key.
 fn at(value: &mut Json, key: &Json) -> Result<Json, Problem> {
     match value {
         Json::Array(items) => {

@@ -208,11 +208,13 @@ impl Formula {
         [Arc::default(), self.program().into()]
     }
 
+    /// The term as JSON, which is the form that is stored.
     fn program(&self) -> String {
         serde_json::to_string(&self.0).unwrap_or_default()
     }
 
-    /// A program that cannot be read becomes one that fails, so that it is never sent as text.
+    /// Parses a stored program. One that cannot be read becomes a formula that fails, so that it is never sent
+    /// as text.
     fn read(program: &str) -> Self {
         Self(read_stored(program).unwrap_or(Term::Operand(usize::MAX)))
     }
@@ -255,6 +257,7 @@ impl Formula {
         operands: &[Operand],
         secrets: &[Digest],
     ) -> Result<Digest, FormulaError> {
+        // The unevaluated rest of a term as JSON, with the digest of each secret operand in its place.
         fn shape(term: &Term, digests: &[Option<&Digest>]) -> Json {
             match term {
                 Term::Literal(value) => serde_json::json!({ "literal": value }),
@@ -288,6 +291,7 @@ struct Reducer<'a> {
 }
 
 impl Reducer<'_> {
+    /// Returns a literal if the term can be evaluated, and otherwise the term with its known parts evaluated.
     fn reduce(&mut self, term: &Term) -> Result<Term, FormulaError> {
         match term {
             Term::Literal(_) => Ok(term.clone()),
@@ -318,6 +322,7 @@ impl Reducer<'_> {
         }
     }
 
+    /// Reduces `orElse`: its first argument, or its second if the first is null or missing.
     fn or_else(&mut self, arguments: &[Term]) -> Result<Term, FormulaError> {
         let [value, fallback] = arguments else { return Err(Problem::Malformed.into()) };
         match self.reduce(value) {

@@ -23,6 +23,8 @@ struct Preview<'a> {
 }
 
 impl Preview<'_> {
+    /// Evaluates the documents and strings of a term, with a mark in place of each operand and method call that
+    /// is not known.
     fn value(&self, term: &Term) -> Json {
         let (function, arguments) = match term {
             Term::Literal(value) => return value.clone(),

@@ -26,6 +26,7 @@ pub(super) fn split(parts: &[InputPart]) -> Option<(&Arc<str>, &[InputPart])> {
     }
 }
 
+/// Writes a template's parts. The two header texts of a formula become one `formula` part.
 pub(crate) fn serialize<S: Serializer>(parts: &[InputPart], serializer: S) -> Result<S::Ok, S::Error> {
     let Some((program, operands)) = split(parts) else { return parts.serialize(serializer) };
     let operands = operands.iter().cloned().map(|part| match part {
@@ -36,6 +37,7 @@ pub(crate) fn serialize<S: Serializer>(parts: &[InputPart], serializer: S) -> Re
     serializer.collect_seq(std::iter::once(StoredPart::Formula(Arc::clone(program))).chain(operands))
 }
 
+/// Reads a template's parts, and expands a `formula` part into the two header texts.
 pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<InputPart>, D::Error> {
     let mut parts = Vec::new();
     for part in Vec::<StoredPart>::deserialize(deserializer)? {

@@ -20,7 +20,8 @@ struct Tracer<'a> {
 }
 
 impl Tracer<'_> {
-    /// `None` if a term has no secret. `is_indexed` says that only one of its elements is used.
+    /// The strings that reveal a secret in a term; `None` if the term has no secret. `is_indexed` says that
+    /// only one element of its result is used.
     fn traces(&self, term: &Term, is_indexed: bool) -> Option<BTreeSet<String>> {
         let (function, arguments) = match term {
             Term::Literal(_) => return None,
@@ -68,6 +69,7 @@ impl Tracer<'_> {
         Some(found)
     }
 
+    /// The strings in a term's value; none if it cannot be evaluated.
     fn strings(&self, term: &Term) -> BTreeSet<String> {
         let mut found = BTreeSet::new();
         if let Ok(Term::Literal(value)) = reduce(term, self.operands) {

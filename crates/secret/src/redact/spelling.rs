@@ -141,6 +141,7 @@ fn unicode_escape(bytes: &[u8]) -> Option<(char, usize)> {
     Some((character, 12))
 }
 
+/// The code unit of the `\uXXXX` escape at the beginning of the bytes.
 fn utf16_unit(bytes: &[u8]) -> Option<u16> {
     let digits = bytes.strip_prefix(b"\\u")?.first_chunk::<4>()?;
     digits.iter().try_fold(0, |unit, &digit| Some(unit << 4 | u16::from(digit_value(digit)?)))

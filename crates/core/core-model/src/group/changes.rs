@@ -2,6 +2,9 @@
 //!
 //! The step's patch has them below [`RESOURCES`], with reserved keys beside each object's attributes, so
 //! the plan's hash covers them. Only this file reads those keys.
+//!
+//! A *group* is a resource that stands for many objects, such as a module call. A *patch* is a step's list of property
+//! changes.
 
 use super::{InnerAction, RESOURCES, UNSAVED, inner_path};
 use crate::{Action, Json, Patch, PatchOp, Path, Plan, Planned, Segment, Step, Stored, Tree};
@@ -125,7 +128,8 @@ impl<'a> GroupChanges<'a> {
 }
 
 impl<'a> ObjectChange<'a> {
-    /// The entries of a patch that say this about an object whose attributes stay as they are.
+    /// Encodes the action, the old address and the existing attributes as patch entries. Changes of attributes
+    /// are not encoded.
     pub fn to_patch(&self) -> Vec<PatchOp> {
         let entries = [
             (ACTION, Some(Planned::Plain(serde_json::json!(self.action)))),
@@ -168,6 +172,8 @@ impl<'a> ObjectChange<'a> {
         Some(Self::new(address, action))
     }
 
+    /// Decodes one patch entry of this object: a reserved key sets its field, and any other path is an
+    /// attribute change.
     fn add(&mut self, path: &'a [Segment], operation: &'a PatchOp) {
         let plain = operation.after.as_ref().and_then(Planned::as_plain);
         match path.first() {
@@ -193,6 +199,7 @@ pub fn destroyed_objects<L: Clone>(properties: &Tree<L>) -> Vec<(String, InnerAc
         |name: &str| properties.at(&Path::of([name])).and_then(|all| all.members()).unwrap_or_default();
     let mut all: IndexMap<String, InnerAction> =
         members(RESOURCES).iter().map(|(address, _)| (address.to_string(), InnerAction::Delete)).collect();
+    // Every object is deleted, unless the group names another action for it.
     for (address, action) in members(ON_DESTROY) {
         if let Some(action) = action.as_plain().and_then(|action| InnerAction::deserialize(action).ok()) {
             all.insert(address.to_string(), action);

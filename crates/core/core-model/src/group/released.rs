@@ -4,6 +4,8 @@
 //! must be protected even where its plugin is not loaded. New ones are stored in the same form, so that their hashes match.
 //!
 //! **Architecture invariant:** no other file of the core knows this name.
+//!
+//! A *group* is a resource that stands for many objects. The type in question is the call of a Terraform module.
 
 use crate::{TypeAbilities, TypeName};
 use formwork_model::module_call::{MODULE_TYPE, SECRET_MARKS};

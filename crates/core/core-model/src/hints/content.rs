@@ -1,4 +1,7 @@
 //! The content of an object, and the attributes that reveal it.
+//!
+//! The *content* is an object's payload, such as the text of a file. A *spelling* is one property that can hold it,
+//! such as plain text or Base64.
 
 use crate::{Path, Stored};
 use serde::{Deserialize, Serialize};
@@ -85,6 +88,8 @@ pub struct ContentNames {
 }
 
 impl ContentNames {
+    /// Builds a hint from the properties that begin with the prefix, and the attributes that are named like
+    /// checksums.
     pub(super) fn guess(&self, properties: &[&str], attributes: &[&str]) -> ContentHint {
         let mut content = ContentHint::default();
         for name in properties.iter().filter(|name| name.starts_with(self.prefix)) {

@@ -4,6 +4,8 @@
 //!
 //! **Architecture invariant:** no plan pins a hint, and contents and host settings come from files alone. They therefore hold for
 //! an operation that an earlier release planned, and for a plugin that does not start.
+//!
+//! A *namespace* is the prefix of one plugin's types, such as `POSTGRES`. A *target* is a provider configuration.
 
 mod content;
 mod coverage;
@@ -32,7 +34,7 @@ pub struct PluginHints {
 }
 
 impl PluginHints {
-    /// Adds a content of a type.
+    /// Records which properties hold the content of a type's objects. A duplicate is ignored.
     pub fn add_content(&mut self, type_name: TypeName, content: ContentHint) {
         let contents = self.contents.entry(type_name).or_default();
         if !contents.contains(&content) {
@@ -45,7 +47,7 @@ impl PluginHints {
         self.content_names.push(names);
     }
 
-    /// Adds objects that those of a type cover.
+    /// Records that objects of a type apply to all objects of another type, as a grant on all tables does.
     pub fn add_coverage(&mut self, type_name: TypeName, coverage: CoverageHint) {
         self.coverage.entry(type_name).or_default().push(coverage);
     }
@@ -94,7 +96,7 @@ impl PluginHints {
         self.contents.get(type_name).map_or(&[], Vec::as_slice)
     }
 
-    /// The objects that those of a type cover.
+    /// The [coverage hints](Self::add_coverage) of a type.
     pub fn coverage(&self, type_name: &TypeName) -> &[CoverageHint] {
         self.coverage.get(type_name).map_or(&[], Vec::as_slice)
     }
