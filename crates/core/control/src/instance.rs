@@ -1,5 +1,7 @@
 //! Ties a store to its instance key. The store records the key's id, so that a lost or wrong key is detected before
 //! anything is encrypted with another one.
+//!
+//! A *restore* is the operation that undoes a failed apply. The *instance key* encrypts all secrets in the store.
 
 use crate::ControlError;
 use crate::attendance::Attendance;
@@ -254,6 +256,7 @@ async fn first_to_claim(store: &dyn Store, id: KeyId) -> Result<KeyId, ControlEr
     Ok(key_of_store(&*store.reader()).await?.unwrap_or(id))
 }
 
+/// The id of the key in the store's instance record.
 fn key_id_in(object: &StoredObject) -> Result<KeyId, UnreadableRecord> {
     let record = InstanceRecord::from_document(ID, &object.doc)?;
     record.key_id.parse().map_err(|_| UnreadableRecord::at(object, "key_id"))

@@ -2,6 +2,9 @@
 //!
 //! An environment reads the stacks that it may change without `--take-over`: those that no other environment and no other
 //! project owns. Naming a stack of another project reaches it. Naming one of another environment is an error.
+//!
+//! A *formation* is one named deployment of a YAML or JSON template. A *project* here is a directory of Pkl files, and
+//! an *environment* is one of its sets of variables, such as `prod`.
 
 use crate::access::operations::stacks_of;
 use crate::access::stacks::{LIST, stack_request};
@@ -38,6 +41,7 @@ impl Owner {
         self.environment.as_deref().filter(|name| *name != selection.environment)
     }
 
+    /// Whether it belongs to neither another project nor another environment.
     pub(crate) fn is_in(&self, selection: &EnvironmentSelection) -> bool {
         !self.is_other_project(selection) && self.other_environment(selection).is_none()
     }
@@ -145,6 +149,8 @@ pub(crate) struct SelectedOperations<'a> {
 }
 
 impl<'a> SelectedOperations<'a> {
+    /// Loads the owners of a tenant's stacks and formations, if the request selects an environment.
+    ///
     /// # Errors
     /// `VALIDATION_FAILED` if the request names a stack or a formation of another environment.
     pub(crate) async fn load(
@@ -159,6 +165,7 @@ impl<'a> SelectedOperations<'a> {
         if selection.is_some() {
             for stack in all_stacks(reader, project).await? {
                 if access::may(p, &stack_request(LIST, project, &stack.doc.label)) {
+                    // Called only for its error, which must not reveal a stack that the caller may not list.
                     covers_stack(p, &stack.doc, &in_query)?;
                 }
                 owners.insert(stack.id, stack.doc.owner());
@@ -171,6 +178,7 @@ impl<'a> SelectedOperations<'a> {
         Ok(Self { reader, selection, in_query, owners })
     }
 
+    /// Whether an operation belongs to the selection, or to another project whose stack the request names.
     pub(crate) async fn covers(&self, record: &OperationRecord) -> Result<bool, ControlError> {
         let Some(selection) = self.selection else { return Ok(true) };
         let has_named = stacks_of(record).any(|name| is_named(selection, &self.in_query, name));
@@ -194,6 +202,7 @@ impl<'a> SelectedOperations<'a> {
         Ok(covered)
     }
 
+    /// The owners of an operation's stacks or, if those are gone, the one that it was started in.
     async fn owners_of(&self, record: &OperationRecord) -> Result<Vec<Owner>, ControlError> {
         let owners: Vec<Owner> = record.stacks.iter().filter_map(|id| self.owners.get(id)).cloned().collect();
         if !owners.is_empty() {

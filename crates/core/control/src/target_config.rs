@@ -23,6 +23,7 @@ pub(crate) fn misconfigured(target: &TargetConfig<'_>, shapes: &[ConfigShape]) -
     problems.min_by_key(Vec::len).unwrap_or_default()
 }
 
+/// The unknown keys, wrong types and missing keys of a configuration, by one shape of its schema.
 fn shape_mismatches(
     target: &TargetConfig<'_>,
     members: &[(Arc<str>, Expr)],
@@ -34,6 +35,7 @@ fn shape_mismatches(
     let of_target = format!("of the target `{}`, by the schema of `{}`", target.label, target.namespace);
     let mut found = Vec::new();
     for (name, value) in members {
+        // A key that selects the API version is allowed even if the schema lacks it.
         if VERSION_KEYS.contains(&&**name) && !names().any(|known| known == &**name) {
             continue;
         }

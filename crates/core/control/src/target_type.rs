@@ -70,6 +70,7 @@ impl TypeRules for TargetRules {
         &self.capabilities
     }
 
+    /// Reports an invalid namespace, a declared `reaped`, and each string with an embedded secret.
     fn check(&self, properties: &Expr, context: &mut CheckContext<'_>) {
         let namespace = properties.at(&Path::of(["namespace"]));
         if let Some(Expr::Plain(Json::String(text))) = namespace
@@ -165,6 +166,7 @@ pub(crate) trait TargetGuard: Send + Sync {
 pub(crate) struct TargetPlugin(pub(crate) Option<Box<dyn TargetGuard>>);
 
 impl TargetPlugin {
+    /// The failed result of a create or an update, if the guard objects to the configuration.
     async fn refusal(
         &self,
         operation: Operation,

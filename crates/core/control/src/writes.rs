@@ -1,4 +1,4 @@
-//! Carries out prepared writes of objects in a transaction of their own.
+//! Carries out prepared writes of objects in the caller's transaction.
 
 use formwork_store_core::{DomainError, DomainTx, ObjectWrite};
 

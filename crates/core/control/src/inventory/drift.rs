@@ -1,4 +1,7 @@
 //! Drift reports for a stack, a formation or a whole project. Nothing is changed or stored.
+//!
+//! A *formation* is one named deployment of a YAML or JSON template. A *reaped* target stayed unreachable, so its
+//! resources are not managed. *Drift* is a change to an object that was made outside Formwork.
 
 use crate::access::ProjectRecords;
 use crate::background::{StackRef, WatchedStacks};
@@ -203,6 +206,7 @@ impl DriftReports {
         self.pipeline.versions.follow([id.clone()].into()).await?;
         let revision = |row: &Row| (row.id.clone(), row.revision);
         let revisions: Vec<_> = rows.iter().map(revision).collect();
+        // Objects on a reaped target are not read. They are reported as unreadable below.
         let reaped = self.stacks.reaped(project).await?;
         let hidden: Vec<Row> = rows.extract_if(.., |row| reaped.hides(row)).collect();
         let mut all = rows.clone();
@@ -236,6 +240,7 @@ impl DriftReports {
         Ok(StackDrift { stack: name.to_owned(), formation, checked: observed.len(), resources })
     }
 
+    /// The stored resources of a stack. Fails while an operation holds it.
     async fn idle_rows(&self, p: &Principal, stack: &StackId) -> Result<Vec<Row>, ControlError> {
         self.pipeline.locks.ensure_idle(p, stack).await?;
         Ok(progress::during(Phase::LoadingState, self.reader.rows(stack)).await?)

@@ -1,4 +1,7 @@
 //! The dependency graph of a forma.
+//!
+//! A *forma* is a Pkl file that declares stacks, targets and resources. The graph is read from a plan that creates
+//! everything.
 
 use crate::access::ProjectRecords;
 use crate::deploy::Purpose;
@@ -175,6 +178,7 @@ fn graph(plan: &Plan) -> FormaGraph {
     let mut edges: BTreeMap<(usize, usize), FormaEdgeKind> = BTreeMap::new();
     for (from, step) in creates.iter().enumerate() {
         for (to, kind) in references(plan, step, &index_of_row) {
+            // Of several references between two nodes, the one of the highest kind is shown.
             let known = edges.entry((from, to)).or_insert(kind);
             *known = kind.max(*known);
         }

@@ -1,4 +1,7 @@
 //! Lists of the resources, stacks, targets and policies of formae, filtered by a query.
+//!
+//! A *forma* is a Pkl file that declares stacks, targets and resources. A *reaped* target stayed unreachable, so its
+//! resources are not managed.
 
 use super::Inventory;
 use crate::access::stacks::stack_request;
@@ -63,6 +66,7 @@ impl InventoryResource {
         }
     }
 
+    /// An unmanaged resource, from its discovery record.
     fn found(project: &ProjectId, doc: UnmanagedDoc) -> Self {
         Self {
             id: found_id(project, &doc.target, &doc.type_name, &doc.native_id),

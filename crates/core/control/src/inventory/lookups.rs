@@ -101,6 +101,7 @@ impl Lookups {
         })
     }
 
+    /// Answers a lookup of a formation's outputs. Fails unless its last deploy has succeeded.
     async fn read_formation(
         &self,
         p: &Clearance,

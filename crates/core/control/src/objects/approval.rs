@@ -25,6 +25,7 @@ impl Resources {
         Box::pin(async move {
             for id in ids {
                 let Some(object) = self.reader.object(id).await? else { continue };
+                // Skip an object that no guarded stack has.
                 if self.pipeline.approvals.guardian_of(p, &object).await?.is_none() {
                     continue;
                 }

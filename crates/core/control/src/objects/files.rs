@@ -29,7 +29,7 @@ impl Resources {
                 AccessRequest { context: Context::of_properties(&body), ..Self::uploading(&project) };
             let permit = self.authoriser.permit(p, &request, "").await?;
             self.projects.check_project_exists(&project).await?;
-            let platform = self.input(permit, "", Json::Null, &project);
+            let platform = self.platform_for_create(permit, "", Json::Null, &project);
             Ok(platform.rest_upload(&caller(p), &project, body).await?)
         })
     }
@@ -88,7 +88,7 @@ impl Resources {
             self.projects.check_project_exists(project).await?;
             self.check_prices_need_no_approval(p, &request.action, project, &prices).await?;
             let detail = serde_json::json!({ "prices": prices.len() });
-            let platform = self.input(permit, project.as_str(), detail, project);
+            let platform = self.platform_for_create(permit, project.as_str(), detail, project);
             Ok(platform.rest_set_prices(&caller(p), project, prices).await?)
         })
     }

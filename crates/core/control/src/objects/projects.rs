@@ -1,4 +1,6 @@
 //! Creating, listing, changing and deleting projects.
+//!
+//! A *project* is a tenant of the server.
 
 use crate::access::authorise::AccessRequest;
 use crate::access::projects::{Project, ProjectDoc, TYPE, all, missing};
@@ -272,6 +274,7 @@ pub(crate) async fn default_project(store: &dyn Store) -> Result<Project, Contro
     }
 }
 
+/// Stores a new project and its audit record in one transaction, and reads it back.
 async fn insert_project(
     store: &dyn Store,
     object: NewObject,

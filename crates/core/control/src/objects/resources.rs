@@ -61,6 +61,7 @@ impl Resources {
             self.check_inline_tools(p, type_name, project.as_ref(), &body).await?;
             let owner = self.authoriser.owner_of_new_key(p, type_name, &body).await?;
             let record = permit.record("", owner);
+            // The create's own transaction writes the audit record, and checks that the project still exists.
             let decided = WriteCheck { record, made_in: project.clone(), about: None };
             let platform = self.platform.accompanied(Arc::new(decided));
             let made = platform.rest_create(&caller(p), type_name, project.as_ref(), body, None).await?;
@@ -81,7 +82,8 @@ impl Resources {
         })
     }
 
-    /// A tool inside an agent can send the project's secrets anywhere, so it needs the permission to create a tool.
+    /// Requires the permission to create a tool if an agent's body defines one, since a tool can send the project's
+    /// secrets anywhere.
     async fn check_inline_tools(
         &self,
         p: &Principal,
@@ -202,6 +204,8 @@ impl Resources {
         })
     }
 
+    /// One attempt at an action. A denied read looks like a missing resource; a write is authorised again in its
+    /// transaction.
     async fn act_once(
         &self,
         p: &Principal,
@@ -365,6 +369,7 @@ impl Resources {
         })
     }
 
+    /// One attempt at an update. It fails with a version conflict if the object changes after it was authorised.
     async fn change_once(
         &self,
         p: &Principal,
@@ -410,6 +415,7 @@ impl Resources {
         })
     }
 
+    /// One attempt at a delete, after checking the permission and that no approval is needed.
     async fn delete_once(
         &self,
         p: &Principal,
@@ -458,7 +464,13 @@ impl Resources {
 
     /// The platform for one create. Its transaction audits the permit and checks that the project still
     /// exists.
-    pub(crate) fn input(&self, permit: Permit, subject: &str, detail: Json, project: &ProjectId) -> Platform {
+    pub(crate) fn platform_for_create(
+        &self,
+        permit: Permit,
+        subject: &str,
+        detail: Json,
+        project: &ProjectId,
+    ) -> Platform {
         let record = permit.record(subject, detail);
         self.platform.accompanied(Arc::new(WriteCheck {
             record,
@@ -576,6 +588,7 @@ pub(crate) fn within(object: &StoredObject) -> Option<Vec<ProjectId>> {
     object.project.clone().map(|project| vec![project])
 }
 
+/// The principal as the platform knows it: a user, or an API key.
 pub(crate) fn caller(p: &Principal) -> Caller {
     let kind = if p.actor == p.owner { CallerKind::User } else { CallerKind::ApiKey };
     Caller { actor: p.actor.clone(), kind }

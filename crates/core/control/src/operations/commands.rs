@@ -317,6 +317,7 @@ impl Operations {
         })
     }
 
+    /// The one command with this id. Fails if it has ended, unless its restore has not.
     async fn running_by_id(
         &self,
         p: &Principal,
@@ -332,6 +333,7 @@ impl Operations {
         Ok(vec![record])
     }
 
+    /// The running commands that match a query or, without one, the caller's latest. Fails if there is none.
     async fn running_by_query(
         &self,
         p: &Principal,
@@ -364,10 +366,12 @@ impl Operations {
         Ok(running)
     }
 
+    /// Parses a query of commands, in which `client:me` means the caller.
     pub(crate) fn command_query(p: &Principal, asked: &CommandQuery) -> Result<Query, ControlError> {
         Ok(Query::maybe(asked.query.as_deref(), &COMMANDS)?.meaning("client", "me", p.actor.as_str()))
     }
 
+    /// The operations with these ids that exist, newest first.
     async fn operations_named(&self, ids: Vec<&str>) -> Result<Vec<OperationRecord>, ControlError> {
         let mut found = Vec::new();
         for id in BTreeSet::from_iter(ids) {
@@ -437,6 +441,7 @@ fn is_shown(step: &Step) -> bool {
     )
 }
 
+/// The progress of one step's resource, from that step's events.
 fn update(plan: &Plan, step: &Step, events: &[&Event], state: CommandState) -> ResourceUpdate {
     let name = plan.stacks.iter().find(|stack| stack.id == step.stack).map(|stack| &*stack.key.name);
     let last = events.last();
@@ -464,6 +469,7 @@ fn update(plan: &Plan, step: &Step, events: &[&Event], state: CommandState) -> R
     }
 }
 
+/// The state of a step, from its last event and the state of its command.
 fn state_of(last: Option<&Event>, command: CommandState) -> UpdateState {
     let canceled = matches!(command, CommandState::Canceling | CommandState::Canceled);
     match last.map(|event| event.status) {

@@ -1,4 +1,6 @@
 //! Reading, following and canceling operations.
+//!
+//! A *restore* is the operation that undoes a failed apply. An *operation* is one execution of a plan.
 
 mod commands;
 
@@ -221,6 +223,7 @@ impl Operations {
     }
 }
 
+/// Loads an operation's events and plan, with secrets redacted from its failure messages.
 pub(crate) async fn operation_view(
     reader: &dyn Reader,
     secrets: &SecretHistory,

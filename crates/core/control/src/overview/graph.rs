@@ -1,4 +1,6 @@
 //! The graph of the references in a stack's state.
+//!
+//! A *row* is the stored state of one resource.
 
 use super::{Overview, VisibleStack};
 use crate::forma::state::{Listed, find_row};
@@ -121,6 +123,7 @@ impl Overview {
         Ok(near)
     }
 
+    /// The live rows of a stack, each with the stack's name.
     async fn listed(&self, stack: &VisibleStack) -> Result<Vec<Listed>, ControlError> {
         Ok(self.live_rows(stack).await?.into_iter().map(|row| (stack.name.clone(), row)).collect())
     }

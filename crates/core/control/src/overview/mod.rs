@@ -1,4 +1,6 @@
 //! Views of a project for the console. They come from the store alone: no provider is called.
+//!
+//! A *formation* is one named deployment of a YAML or JSON template. A *row* is the stored state of one resource.
 
 mod graph;
 mod resources;
@@ -61,6 +63,7 @@ struct VisibleStack {
 }
 
 impl VisibleStack {
+    /// Whether this is its name or, for a formation, its id.
     fn is_called(&self, name: &str) -> bool {
         self.name == name || self.record.is_none() && self.id.as_str() == name
     }
@@ -177,6 +180,7 @@ impl Overview {
         self.pipeline.describer.recorded_drift(row)
     }
 
+    /// The latest operation on a stack that the caller may follow.
     async fn last_operation(
         &self,
         p: &Principal,

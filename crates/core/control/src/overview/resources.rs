@@ -25,6 +25,7 @@ pub struct ResourceFilter {
     pub drifted: bool,
 }
 
+/// Whether a resource's label, type or native id contains a text, ignoring case.
 fn contains(row: &Row, lowercase: &str) -> bool {
     let id = row.current.as_ref().map_or("", |object| object.native_id.as_str());
     [row.label.as_str(), row.type_name.as_str(), id]
@@ -61,6 +62,7 @@ impl Overview {
                         continue;
                     }
                     let is_on_page = page.total >= offset && page.items.len() < limit;
+                    // Outside the page, drift is computed only if it decides whether the resource counts.
                     if !is_on_page && !filter.drifted {
                         page.total += 1;
                         continue;

@@ -55,6 +55,7 @@ fn position(text: &str, at: usize) -> (u32, u32) {
     (number(before.matches('\n').count()), number(line.chars().count()))
 }
 
+/// Parses terms up to the end of the text, and stops at the first error.
 pub(super) fn parse(text: &str, vocabulary: &'static Vocabulary) -> Result<Query, SyntaxError> {
     if text.len() > MAX_QUERY_BYTES {
         let message =
@@ -102,6 +103,7 @@ impl Parser<'_> {
         }
     }
 
+    /// Parses `field:value`, with an optional sign.
     fn term(&mut self) -> Result<Term, SyntaxError> {
         let sign = match self.peek() {
             Some('-') => Sign::Excluded,
@@ -138,6 +140,7 @@ impl Parser<'_> {
         SyntaxError { note: Some(self.fields_note()), ..error }
     }
 
+    /// Looks a field up by its name. Fails for one that is unknown or cannot be queried.
     fn field(&self, name: &str, at: Range<usize>) -> Result<&'static Field, SyntaxError> {
         if let Some(field) = self.vocabulary.fields.iter().find(|field| field.name == name) {
             return match field.values {

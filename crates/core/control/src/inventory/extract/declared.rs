@@ -24,6 +24,7 @@ impl Extractor {
     ) -> Result<(), ControlError> {
         let imports = |name| self.catalog.get(name).is_some_and(|rules| rules.abilities().imports);
         let stack = target_stack(project);
+        // These objects have no rows, so each request is identified by its position.
         let id = |position: usize| RowId::from(position.to_string());
         let requests = input.resources.iter().enumerate().filter_map(|(position, resource)| {
             let native_id = resource.native_id.clone()?;
@@ -58,6 +59,7 @@ impl Extractor {
         let rows = self.pipeline.locator.rows_of(project).await?;
         let mut former = former_secrets::load(&*self.reader, project).await?;
         former_secrets::add_managed(&mut former, &rows, self.catalog.hints());
+        // Collect the answers by target, since only objects on one target may refer to each other.
         let mut by_target = BTreeMap::<_, (Vec<_>, Vec<_>)>::new();
         for (position, resource) in std::mem::take(&mut input.resources).into_iter().enumerate() {
             let report = |loss, message: &str| resource.report(String::new(), loss, message);

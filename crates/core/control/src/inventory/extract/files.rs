@@ -49,6 +49,7 @@ impl Extractor {
             self.pipeline.observer.observe(p, project, &probes, &self.reader.rows(&stack).await?).await?;
 
         for (position, mut file) in std::mem::take(&mut input.resources).into_iter().enumerate() {
+            // The reason is reported only if the content is still missing after the read.
             let (loss, reason) = match seen.remove(&id(position)) {
                 None => (Loss::LeftOut, NOT_ALLOWED.to_owned()),
                 Some(Observation::Gone { .. }) => (Loss::Gone, "it no longer exists".to_owned()),
@@ -68,6 +69,7 @@ impl Extractor {
     }
 }
 
+/// Whether an unmanaged resource has none of the properties that can hold its required content.
 fn lacks_required_content(resource: &FoundResource, hints: &PluginHints) -> bool {
     let mut required = hints.contents(&resource.type_name).iter().filter(|content| content.required);
     resource.stack.is_none()

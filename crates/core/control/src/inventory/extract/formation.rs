@@ -1,4 +1,6 @@
 //! Extracts a formation as a template that needs no parameter values and whose plan has no changes.
+//!
+//! A *formation* is one named deployment of a YAML or JSON template.
 
 use super::output::one_file;
 use super::template::{Names, secret_parameter};
@@ -75,8 +77,8 @@ impl Extractor {
     }
 }
 
-/// Rewrites a masked template so that its parameters default to their last values and its secrets stay
-/// unchanged.
+/// Rewrites a masked template so that its parameters default to their last values, `given`, and its secrets stay
+/// unchanged. `declared` is the same template without masks. `None` if it is malformed.
 fn standalone(masked: &Json, declared: &Json, given: Option<&Json>) -> Option<(Json, Vec<Report>)> {
     let mut template = masked.as_object()?.clone();
     let mut parameters = template.get("parameters").and_then(Json::as_object).cloned().unwrap_or_default();
@@ -91,6 +93,7 @@ fn standalone(masked: &Json, declared: &Json, given: Option<&Json>) -> Option<(J
         let Some(properties) = resource.get_mut("properties") else { continue };
         replace_masks(properties, &Path::root(), &mut |path| {
             let was = path.get(&declared["resources"][label]["properties"]);
+            // A parameter or a reference reveals nothing, so it stays. A literal secret becomes a new parameter.
             if let Some(expression) = was.filter(|was| is_name(was)) {
                 let parameter = expression["param"].as_str().and_then(|name| parameters.get_mut(name));
                 if let Some(Json::Object(parameter)) = parameter {

@@ -169,6 +169,7 @@ impl Extractor {
             request.validate()?;
             let mut input = ExtractInput::default();
             self.add_managed(p, &project, &query, &mut input).await?;
+            // Unmanaged resources and targets belong to no stack, so they need the right to list all stacks.
             let sees_all = access::may(p, &stack_request("stacks:ListStacks", &project, "*"));
             let mut closed = BTreeSet::new();
             if sees_all {
@@ -267,6 +268,7 @@ impl Extractor {
                     }
                 }
             }
+            // A stack is extracted only if one of its resources is.
             if input.resources.len() > before {
                 let (outputs, unavailable) =
                     self.stacks.declarable_outputs(p, project, stack.doc.outputs).await?;
@@ -386,6 +388,7 @@ fn managed(
     lifecycle: Lifecycle,
 ) -> Option<FoundResource> {
     let object = row.current.as_ref()?;
+    // Formwork sets the generation itself, so the code must not declare it.
     if is_generator(&row.type_name)
         && let Observed::Plain(Json::Object(members)) = &mut properties
     {

@@ -52,6 +52,7 @@ impl Renderer {
         if self.request.format == ExtractFormat::Pkl {
             return self.pkl(&input, &packages);
         }
+        // The other formats are written as one document, from the resources that their types can declare.
         let mut types = self.read(&input, &dispatch, Schemas::types)?;
         if has_platform {
             types.extend(self.writer.platform_types().map_err(internal_error)?);
@@ -68,6 +69,7 @@ impl Renderer {
         one_file(&*self.writer, self.request.format, &written, reports)
     }
 
+    /// Writes the extract in Pkl, with the URIs of its packages if it imports the published ones.
     fn pkl(&self, input: &ExtractInput, shapes: &[PackageShapes]) -> Result<ExtractedForma, ControlError> {
         let packages = PackageShapes::plugin_names(shapes);
         let mut published = BTreeMap::new();
@@ -85,6 +87,7 @@ impl Renderer {
         let Some(rules) = self.catalog.get(&resource.type_name) else {
             return;
         };
+        // Only literals can be in the clear, so replace references and secrets with null.
         let Ok(literals) = resource
             .properties
             .try_map::<(), std::convert::Infallible>(&mut |_, _| Ok(Some(Json::Null.into())));

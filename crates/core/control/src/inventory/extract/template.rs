@@ -23,6 +23,7 @@ pub(super) struct Names {
 }
 
 impl Names {
+    /// Starts with these names reserved.
     pub(super) fn beside(taken: impl Iterator<Item = String>) -> Self {
         Self { taken: taken.collect(), numbers: HashMap::new() }
     }
@@ -174,6 +175,7 @@ impl TemplateWriter<'_> {
         written
     }
 
+    /// Converts each secret and reference in a value to an expression. `at` is the value's path in the resource.
     fn value(&mut self, value: &Observed, at: &Path, of: &mut Declaration<'_>) -> Option<Value> {
         let Ok(value) =
             value.try_map(&mut |path, leaf| Ok::<_, Infallible>(self.leaf(leaf, &at.join(path), of)));
@@ -218,6 +220,7 @@ impl TemplateWriter<'_> {
         *self.ids.get(&[stack, type_name.as_ref()?.as_str(), label.as_str()])?
     }
 
+    /// The logical id of the resource that a reference points to, if it is in the template.
     fn id(&self, reference: &Ref, from: &FoundResource) -> Option<String> {
         self.find(reference, from).map(|(id, _)| id.to_owned())
     }

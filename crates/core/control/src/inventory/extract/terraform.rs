@@ -1,4 +1,6 @@
 //! The forma that declares the objects of a Terraform state. Providers only read and plan, and nothing is stored.
+//!
+//! A *forma* is a Pkl file that declares stacks, targets and resources.
 
 use super::{ExtractForma, ExtractFormat, ExtractInput, ExtractedForma, Extractor};
 use crate::access::stacks::APPLY;
@@ -153,6 +155,7 @@ impl Extractor {
             used.add_use(object.target.as_str());
         }
         p.cover(used).await?;
+        // Add placeholders for the targets that the forma will declare, and authorise those too.
         let stored = targets.len();
         for target in &request.targets {
             let label = &target.label;
@@ -176,6 +179,7 @@ impl Extractor {
             self.pipeline.importer.import_in_place(p, project, asked.collect(), &targets).await?;
         let mut imported = Vec::new();
         let mut problems = BTreeMap::<_, Vec<_>>::new();
+        // A target on which every object is gone is probably misconfigured, which is an error.
         let mut has_any = BTreeMap::new();
         for (position, object) in request.objects.iter().enumerate() {
             let answer = answers.remove(&id(position)).unwrap_or(Ok(None));
@@ -300,7 +304,8 @@ fn extract_input(
     input
 }
 
-/// `positions` has each object's position among those that still exist.
+/// An imported object with its secrets and dependencies, as input for finding references. `positions` has each
+/// object's position among those that still exist.
 fn to_link(object: TerraformObject, imported: Imported, positions: &[Option<usize>]) -> Linkable {
     let TerraformObject { label, type_name, dependencies, instance, .. } = object;
     let mut linkable = super::declared::linkable(label, type_name, imported);
