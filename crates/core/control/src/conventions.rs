@@ -140,7 +140,7 @@ impl FormationNames {
     ) -> Result<Option<String>, ControlError> {
         for record in live_formations(&*self.reader, project).await? {
             if (is_named(&record.doc.name) || is_named(record.id.as_str()))
-                && access::may(p, &record.question("formations:GetFormation"))
+                && access::may(p, &record.access_request("formations:GetFormation"))
             {
                 return Ok(Some(record.doc.name));
             }

@@ -114,7 +114,7 @@ impl Gatekeeper {
                 Gate::UpdateFormation(id) => {
                     let record = self.formation_records.get(p, id).await?;
                     self.authoriser
-                        .permit(p, &record.question("formations:UpdateFormation"), id.as_str())
+                        .permit(p, &record.access_request("formations:UpdateFormation"), id.as_str())
                         .await
                         .map(drop)
                 }

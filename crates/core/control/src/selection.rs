@@ -114,7 +114,7 @@ pub(crate) fn check_formation_environment(
     formation: &FormationRecord,
 ) -> Result<(), ControlError> {
     let Some(selection) = p.via.selection.as_deref() else { return Ok(()) };
-    if !access::may(p, &formation.question("formations:GetFormation")) {
+    if !access::may(p, &formation.access_request("formations:GetFormation")) {
         return Ok(());
     }
     Owner::of_formation(formation).check_environment(selection, "formation", &formation.doc.name)

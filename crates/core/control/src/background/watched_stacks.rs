@@ -89,7 +89,7 @@ fn plannable(
         }
     }
     for formation in formations {
-        if access::may(p, &formation.question("formations:PlanFormation"))
+        if access::may(p, &formation.access_request("formations:PlanFormation"))
             && covers_formation(p, &formation, in_query)?
         {
             found.push(StackRef { id: formation.id, name: formation.doc.name });

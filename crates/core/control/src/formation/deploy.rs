@@ -164,8 +164,10 @@ impl Formations {
         request: UpdateFormation,
     ) -> Result<Deploy, ControlError> {
         let existing = self.formation_records.get(p, id).await?;
-        let permit =
-            self.authoriser.permit(p, &existing.question("formations:UpdateFormation"), id.as_str()).await?;
+        let permit = self
+            .authoriser
+            .permit(p, &existing.access_request("formations:UpdateFormation"), id.as_str())
+            .await?;
         let p = &self
             .clear(p, &existing.project, Purpose::Apply, Some(id))
             .await?

@@ -40,7 +40,7 @@ impl Formations {
             let existing = self.formation_records.get(p, id).await?;
             let permit = self
                 .authoriser
-                .permit(p, &existing.question("formations:DeleteFormation"), id.as_str())
+                .permit(p, &existing.access_request("formations:DeleteFormation"), id.as_str())
                 .await?;
             let p = self.clear(p, &existing.project, Purpose::Destroy, Some(id)).await?;
             let p = &p.with_formation_permit(permit, id.as_str());

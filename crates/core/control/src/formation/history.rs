@@ -116,7 +116,7 @@ impl FormationViews {
     ) -> BoxFuture<'a, Result<Page<RevisionView>, ControlError>> {
         Box::pin(async move {
             let record = self.formation_records.get(p, id).await?;
-            access::check_allowed(p, &record.question("formations:GetFormation"))?;
+            access::check_allowed(p, &record.access_request("formations:GetFormation"))?;
             let numbers = kept(&record.doc);
             let total = numbers.clone().count();
             let mut docs = Vec::new();
@@ -143,7 +143,7 @@ impl FormationViews {
     ) -> BoxFuture<'a, Result<RevisionView, ControlError>> {
         Box::pin(async move {
             let record = self.formation_records.get(p, id).await?;
-            access::check_allowed(p, &record.question("formations:GetFormation"))?;
+            access::check_allowed(p, &record.access_request("formations:GetFormation"))?;
             let doc = self.formation_records.revision(&record, number).await?;
             Ok(self.revision_views(&record, vec![doc], true).await?.remove(0))
         })

@@ -259,7 +259,7 @@ impl Formations {
         if let Some(record) = &existing {
             if options.take_over && is_saved {
                 // The plan keeps this consent for the user who applies it.
-                access::check_allowed(p, &record.question("formations:UpdateFormation"))?;
+                access::check_allowed(p, &record.access_request("formations:UpdateFormation"))?;
             }
             claim(&record.doc, options)?;
         }

@@ -139,7 +139,7 @@ impl FormationRecord {
     }
 
     /// The access request for an action on this formation.
-    pub(crate) fn question<'a>(&'a self, action: &'a str) -> AccessRequest<'a> {
+    pub(crate) fn access_request<'a>(&'a self, action: &'a str) -> AccessRequest<'a> {
         AccessRequest::new(
             action,
             &self.project,

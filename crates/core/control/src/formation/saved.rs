@@ -426,7 +426,9 @@ impl Formations {
         match &request.formation {
             Some(id) => {
                 let existing = self.formation_records.get(p, id).await?;
-                self.authoriser.permit(p, &existing.question("formations:UpdateFormation"), id.as_str()).await
+                self.authoriser
+                    .permit(p, &existing.access_request("formations:UpdateFormation"), id.as_str())
+                    .await
             }
             None => {
                 self.authoriser.permit(p, &Self::creating(&saved.project), name.unwrap_or_default()).await

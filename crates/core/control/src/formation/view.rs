@@ -98,7 +98,7 @@ impl FormationViews {
     ) -> BoxFuture<'a, Result<FormationView, ControlError>> {
         Box::pin(async move {
             let record = self.formation_records.get(p, id).await?;
-            let question = record.question("formations:GetFormation");
+            let question = record.access_request("formations:GetFormation");
             access::check_allowed(p, &question)?;
             self.authoriser.audit_read(p, &question, id.as_str()).await?;
             let rows = self.reader.rows(id).await?;
@@ -203,7 +203,7 @@ impl FormationViews {
             };
             let record = FormationRecord::decode(object)?;
             let is_listed = record.doc.status != FormationStatus::Deleted
-                && access::may(p, &record.question("formations:GetFormation"));
+                && access::may(p, &record.access_request("formations:GetFormation"));
             is_listed.then(|| self.view(record, None)).transpose()
         })
     }
@@ -221,7 +221,7 @@ impl FormationViews {
     ) -> BoxFuture<'a, Result<Page<OperationView>, ControlError>> {
         Box::pin(async move {
             let record = self.formation_records.get(p, id).await?;
-            access::check_allowed(p, &record.question("formations:ListFormationEvents"))?;
+            access::check_allowed(p, &record.access_request("formations:ListFormationEvents"))?;
             let page = self.reader.operations(id, limit, offset).await?;
             let mut items = Vec::with_capacity(page.items.len());
             for record in page.items {

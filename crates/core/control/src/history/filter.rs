@@ -3,7 +3,7 @@
 use super::History;
 use crate::access::stacks::{LIST, stack_request};
 use crate::deploy::history::Subject;
-use crate::forma::state::Listed;
+use crate::forma::state::ListedRow;
 use crate::forma::state::address::{Address, find};
 use crate::operations::{CommandList, CommandQuery};
 use crate::query::Query;
@@ -129,7 +129,7 @@ impl History {
     ) -> Result<Vec<Row>, ControlError> {
         let mut rows = self.rows_like(p, project, stack, name).await?;
         let address =
-            |(stack, row): &Listed| (stack.clone(), row.type_name.to_string(), row.label.to_string());
+            |(stack, row): &ListedRow| (stack.clone(), row.type_name.to_string(), row.label.to_string());
         let distinct: Vec<_> = rows.iter().map(address).collect::<BTreeSet<_>>().into_iter().collect();
         let addresses: Vec<_> =
             distinct.iter().map(|(stack, type_name, label)| Address { stack, type_name, label }).collect();
@@ -145,7 +145,7 @@ impl History {
         project: &ProjectId,
         stack: Option<&str>,
         name: &str,
-    ) -> Result<Vec<Listed>, ControlError> {
+    ) -> Result<Vec<ListedRow>, ControlError> {
         let visible = self.stacks.visible_stacks(p, project, &Query::default(), "stack").await?;
         let mut stacks: BTreeMap<StackId, String> =
             visible.into_iter().map(|record| (record.id, record.doc.label)).collect();
@@ -154,7 +154,7 @@ impl History {
             stacks.insert(stack_id(project, label), label.to_owned());
         }
         for record in crate::formation::live_formations(&*self.reader, project).await? {
-            if access::may(p, &record.question("formations:GetFormation"))
+            if access::may(p, &record.access_request("formations:GetFormation"))
                 && covers_formation(p, &record, &[])?
             {
                 stacks.insert(record.id, record.doc.name);
@@ -164,7 +164,7 @@ impl History {
         let is_named =
             |label: &String| name.strip_prefix(label.as_str()).is_some_and(|rest| rest.starts_with('/'));
         let (named, others): (Vec<_>, Vec<_>) = stacks.into_iter().partition(|(_, label)| is_named(label));
-        let mut all: Vec<Listed> = Vec::new();
+        let mut all: Vec<ListedRow> = Vec::new();
         // The stacks that the name begins with come first. The others are read only if those have no match.
         for group in [named, others] {
             for (id, label) in group {

@@ -2,7 +2,7 @@
 
 use super::Inventory;
 use crate::deploy::describe::attributes::{shown_attributes, shown_properties};
-use crate::forma::state::{Listed, entry, find_row};
+use crate::forma::state::{ListedRow, entry, find_row};
 use crate::formation::Formations;
 use crate::{ControlError, Principal, StateEntry, access};
 use formwork_core_model::{Row, StackId};
@@ -24,7 +24,7 @@ impl Inventory {
         Box::pin(async move {
             let formation = self.formation_views.get(p, id).await?;
             let live = formation.resources.into_iter().flatten().filter(Row::is_live);
-            let mut rows: Vec<Listed> = live.map(|row| (formation.name.clone(), row)).collect();
+            let mut rows: Vec<ListedRow> = live.map(|row| (formation.name.clone(), row)).collect();
             rows.sort_by(|(_, left), (_, right)| left.label.cmp(&right.label));
             let Some(name) = address else { return Ok(rows.iter().map(entry).collect()) };
             let listed @ (_, row) = find_row(name, &rows)?;

@@ -3,7 +3,7 @@
 //! A *row* is the stored state of one resource.
 
 use super::{Overview, VisibleStack};
-use crate::forma::state::{Listed, find_row};
+use crate::forma::state::{ListedRow, find_row};
 use crate::{ControlError, DriftFound, Principal, access};
 use formwork_core_model::{ProjectId, RowId, RowStatus};
 use futures_util::future::BoxFuture;
@@ -96,9 +96,9 @@ impl Overview {
         &self,
         address: &str,
         stack: &VisibleStack,
-        rows: Vec<Listed>,
+        rows: Vec<ListedRow>,
         visible: &[VisibleStack],
-    ) -> Result<Vec<Listed>, ControlError> {
+    ) -> Result<Vec<ListedRow>, ControlError> {
         let centre = find_row(address, &rows)?.clone();
         let id = &centre.1.id;
         let inbound = self.reader.inbound(&stack.id).await?;
@@ -124,13 +124,18 @@ impl Overview {
     }
 
     /// The live rows of a stack, each with the stack's name.
-    async fn listed(&self, stack: &VisibleStack) -> Result<Vec<Listed>, ControlError> {
+    async fn listed(&self, stack: &VisibleStack) -> Result<Vec<ListedRow>, ControlError> {
         Ok(self.live_rows(stack).await?.into_iter().map(|row| (stack.name.clone(), row)).collect())
     }
 }
 
 /// Gives each address a node, or each type, in the order of the rows and up to the limit.
-fn draw(rows: &[Listed], mut drift: HashMap<RowId, DriftFound>, by_type: bool, limit: usize) -> StateGraph {
+fn draw(
+    rows: &[ListedRow],
+    mut drift: HashMap<RowId, DriftFound>,
+    by_type: bool,
+    limit: usize,
+) -> StateGraph {
     let mut nodes = Vec::new();
     let mut omitted = 0;
     let mut by_name = BTreeMap::new();

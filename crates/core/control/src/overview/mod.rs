@@ -140,8 +140,8 @@ impl Overview {
             all.push(VisibleStack { id, name, record: Some(record), may_plan });
         }
         for record in live_formations(&*self.reader, project).await? {
-            if access::may(p, &record.question("formations:GetFormation")) {
-                let may_plan = access::may(p, &record.question("formations:PlanFormation"));
+            if access::may(p, &record.access_request("formations:GetFormation")) {
+                let may_plan = access::may(p, &record.access_request("formations:PlanFormation"));
                 all.push(VisibleStack { id: record.id, name: record.doc.name, record: None, may_plan });
             }
         }

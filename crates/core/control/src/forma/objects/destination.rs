@@ -4,13 +4,13 @@
 
 use crate::ControlError;
 use crate::forma::state::address::{Address, destination, find, is_named};
-use crate::forma::state::{Listed, address};
+use crate::forma::state::{ListedRow, address};
 use formwork_core_model::group::borrowing_type;
 use formwork_rules::ObjectAddress;
 
 /// The names that a destination may use.
 pub(super) struct KnownNames<'a, 'r> {
-    pub(super) groups: &'a [&'r Listed],
+    pub(super) groups: &'a [&'r ListedRow],
     pub(super) stacks: &'a [&'a str],
     /// The source's stack.
     pub(super) own_stack: &'a str,
@@ -21,7 +21,7 @@ pub(super) struct InGroup<'r> {
     pub(super) stack: String,
     pub(super) label: String,
     /// `None` for a new group.
-    pub(super) row: Option<&'r Listed>,
+    pub(super) row: Option<&'r ListedRow>,
     pub(super) address: ObjectAddress,
     /// Whether the text could also be a stack and a label.
     pub(super) is_ambiguous: bool,

@@ -12,7 +12,7 @@ mod show;
 mod steps;
 
 use super::state::address::{Address, find, is_named};
-use super::state::{Listed, address, find_row};
+use super::state::{ListedRow, address, find_row};
 use crate::{ControlError, TypeCatalog};
 use formwork_core_model::{Failure, Object, WireCode};
 use formwork_rules::ObjectAddress;
@@ -22,7 +22,7 @@ pub(super) use show::entry_of;
 /// Objects in the state, by their group and an address in it.
 #[derive(Clone)]
 pub(super) struct NamedObjects<'r> {
-    pub(super) group: &'r Listed,
+    pub(super) group: &'r ListedRow,
     address: ObjectAddress,
 }
 
@@ -50,7 +50,7 @@ fn split(
     }
 }
 
-fn groups_among<'r>(rows: &'r [Listed], catalog: &TypeCatalog) -> Vec<&'r Listed> {
+fn groups_among<'r>(rows: &'r [ListedRow], catalog: &TypeCatalog) -> Vec<&'r ListedRow> {
     rows.iter().filter(|(_, row)| catalog.is_group(&row.type_name)).collect()
 }
 
@@ -60,7 +60,7 @@ fn groups_among<'r>(rows: &'r [Listed], catalog: &TypeCatalog) -> Vec<&'r Listed
 /// As [`split`].
 pub(super) fn find_objects<'r>(
     name: &str,
-    rows: &'r [Listed],
+    rows: &'r [ListedRow],
     catalog: &TypeCatalog,
 ) -> Result<Option<NamedObjects<'r>>, ControlError> {
     if !name.contains('/') || find_row(name, rows).is_ok() {
@@ -73,7 +73,7 @@ pub(super) fn find_objects<'r>(
 }
 
 /// A row's object, unless the outcome of its last call is unknown.
-fn settled_object(listed: &Listed) -> Result<&Object, ControlError> {
+fn settled_object(listed: &ListedRow) -> Result<&Object, ControlError> {
     let row = &listed.1;
     let object = if row.intent.is_none() { row.current.as_ref() } else { None };
     object.ok_or_else(|| {

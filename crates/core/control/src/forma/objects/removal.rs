@@ -7,7 +7,7 @@ use crate::ControlError;
 use crate::deploy::import::group_edits::EditContext;
 use crate::deploy::{Clearance, PreparedPlan};
 use crate::forma::State;
-use crate::forma::state::Listed;
+use crate::forma::state::ListedRow;
 use formwork_core_model::group::{Edit, InnerAction, ObjectChange};
 use formwork_core_model::{EditRole, Patch, RowId};
 use formwork_engine::EditQuestion;
@@ -24,7 +24,7 @@ impl State {
         named: &[NamedObjects<'_>],
         prepared: &mut PreparedPlan,
     ) -> Result<(), ControlError> {
-        let mut by_group: BTreeMap<&RowId, (&Listed, Vec<String>)> = BTreeMap::new();
+        let mut by_group: BTreeMap<&RowId, (&ListedRow, Vec<String>)> = BTreeMap::new();
         for NamedObjects { group, address } in named {
             by_group.entry(&group.1.id).or_insert((*group, Vec::new())).1.push(address.to_string());
         }

@@ -8,7 +8,7 @@ use crate::deploy::describe::attributes::shown_inner_attributes;
 use crate::deploy::import::group_edits::EditContext;
 use crate::deploy::{Effects, Purpose};
 use crate::forma::State;
-use crate::forma::state::{Listed, StateEntry, entry, find_row};
+use crate::forma::state::{ListedRow, StateEntry, entry, find_row};
 use crate::{ControlError, Principal, TypeCatalog, access};
 use formwork_core_model::group::{Edit, RESOURCES};
 use formwork_core_model::{NativeId, Path, ProjectId, Stored, WireCode, mask, omitted_secrets};
@@ -29,7 +29,7 @@ impl State {
         p: &Principal,
         project: &ProjectId,
         name: &str,
-        rows: &mut [Listed],
+        rows: &mut [ListedRow],
     ) -> Result<(), ControlError> {
         let listed = match find_objects(name, rows, &self.catalog)? {
             Some(named) => named.group,

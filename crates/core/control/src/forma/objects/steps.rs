@@ -6,7 +6,7 @@
 use crate::deploy::PreparedPlan;
 use crate::deploy::import::stand_in;
 use crate::forma::stacks::settings::planned_stack;
-use crate::forma::state::Listed;
+use crate::forma::state::ListedRow;
 use crate::{ControlError, TypeCatalog};
 use formwork_core_model::group::RESOURCES;
 use formwork_core_model::{
@@ -68,7 +68,7 @@ impl<'a> EditedRow<'a> {
 }
 
 /// A stand-in for a stored group, for an edit that needs no target.
-pub(super) fn without_target((_, row): &Listed, group: &Object) -> Row {
+pub(super) fn without_target((_, row): &ListedRow, group: &Object) -> Row {
     stand_in(row.id.clone(), &row.stack, &row.type_name, &row.label, &"".into(), group.native_id.clone())
 }
 

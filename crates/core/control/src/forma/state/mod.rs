@@ -71,22 +71,22 @@ pub struct ForgetResources {
 }
 
 /// A live row with the label of its stack.
-pub(crate) type Listed = (String, Row);
+pub(crate) type ListedRow = (String, Row);
 
 /// The stack, type and label of a listed row.
-pub(super) fn address((stack, row): &Listed) -> Address<'_> {
+pub(super) fn address((stack, row): &ListedRow) -> Address<'_> {
     Address { stack, type_name: row.type_name.as_str(), label: row.label.as_str() }
 }
 
 /// The row that an address matches. It may end with `@TARGET`, since a move between targets that stopped halfway leaves
 /// two rows with one address.
-pub(crate) fn find_row<'r>(name: &str, rows: &'r [Listed]) -> Result<&'r Listed, ControlError> {
-    let among = |name: &str, rows: Vec<&'r Listed>| -> Result<&'r Listed, ControlError> {
+pub(crate) fn find_row<'r>(name: &str, rows: &'r [ListedRow]) -> Result<&'r ListedRow, ControlError> {
+    let among = |name: &str, rows: Vec<&'r ListedRow>| -> Result<&'r ListedRow, ControlError> {
         Ok(rows[find(name, &rows.iter().copied().map(address).collect::<Vec<_>>(), "in the state")?])
     };
     among(name, rows.iter().collect()).or_else(|error| {
         let Some((name, target)) = name.rsplit_once('@') else { return Err(error) };
-        let is_there = |(_, row): &&Listed| row.target().is_some_and(|own| own.as_str() == target);
+        let is_there = |(_, row): &&ListedRow| row.target().is_some_and(|own| own.as_str() == target);
         among(name, rows.iter().filter(is_there).collect()).map_err(|_| error)
     })
 }
@@ -97,7 +97,7 @@ fn is_within(address: &str, stack: &str) -> bool {
 }
 
 /// A listed row as an entry of the state, without its properties.
-pub(crate) fn entry(listed @ (stack, row): &Listed) -> StateEntry {
+pub(crate) fn entry(listed @ (stack, row): &ListedRow) -> StateEntry {
     let object = row.current.as_ref();
     StateEntry {
         address: address(listed).full(),
@@ -166,7 +166,7 @@ impl State {
         &self,
         p: &Principal,
         project: &ProjectId,
-    ) -> Result<Vec<Listed>, ControlError> {
+    ) -> Result<Vec<ListedRow>, ControlError> {
         let mut all = Vec::new();
         for record in self.stacks.visible_stacks(p, project, &Query::default(), "stack").await? {
             let mut rows = self.reader.rows(&record.id).await?;
@@ -182,8 +182,8 @@ impl State {
         p: &Principal,
         project: &ProjectId,
         name: &str,
-        rows: &'r [Listed],
-    ) -> Result<&'r Listed, ControlError> {
+        rows: &'r [ListedRow],
+    ) -> Result<&'r ListedRow, ControlError> {
         let found = find_row(name, rows);
         if found.is_err() && !rows.iter().any(|(stack, _)| is_within(name, stack)) {
             self.check_no_formation(p, project, name).await?;

@@ -6,7 +6,7 @@
 //! A *row* is the stored state of one resource.
 
 use super::address::{Address, destination};
-use super::{Listed, address};
+use super::{ListedRow, address};
 use crate::access::stacks::{APPLY, stack_request};
 use crate::deploy::{AssessRequest, Clearance, Effects, FrontEndWarnings, Intent, PreparedPlan, Purpose};
 use crate::forma::State;
@@ -99,7 +99,7 @@ impl State {
         &self,
         p: &Clearance,
         project: &ProjectId,
-        source: &Listed,
+        source: &ListedRow,
         to: Address<'_>,
         origin: &Origin,
     ) -> Result<PreparedPlan, ControlError> {
@@ -191,7 +191,7 @@ impl State {
 }
 
 /// Rejects a move if the outcome of the resource's last call is unknown, or the destination is taken.
-fn check_movable(source: &Listed, to: Address<'_>, neighbours: &[Row]) -> Result<(), ControlError> {
+fn check_movable(source: &ListedRow, to: Address<'_>, neighbours: &[Row]) -> Result<(), ControlError> {
     let from = address(source).full();
     let row = &source.1;
     if row.intent.is_some() {

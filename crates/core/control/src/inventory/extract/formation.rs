@@ -64,7 +64,7 @@ impl Extractor {
             let record = FormationRecord::decode(object)?;
             let passes =
                 |row: &Row| row.is_live() && query.passes(&SearchableRow { stack: &record.doc.name, row });
-            if access::may(p, &record.question("formations:GetFormation"))
+            if access::may(p, &record.access_request("formations:GetFormation"))
                 && self.reader.rows(&record.id).await?.iter().any(passes)
             {
                 found.push(record);

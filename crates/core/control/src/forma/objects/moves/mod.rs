@@ -23,7 +23,7 @@ use crate::forma::stacks::settings;
 use crate::forma::stacks::{NamedStack, RecordChanges};
 use crate::forma::start::show_or_start;
 use crate::forma::state::address::{Address, destination};
-use crate::forma::state::{Listed, find_row};
+use crate::forma::state::{ListedRow, find_row};
 use crate::state_edit::StateEdit;
 use crate::{AppliedForma, ControlError, MoveResource, Principal};
 use formwork_core_model::group::{Edit, InnerAction, ObjectChange, borrowing_type};
@@ -56,7 +56,7 @@ impl Destination<'_> {
 struct ObjectMove<'a> {
     state: &'a State,
     context: EditContext<'a>,
-    source: &'a Listed,
+    source: &'a ListedRow,
     object: &'a Object,
     /// The address in the source, if that is a group.
     address: Option<ObjectAddress>,
@@ -76,7 +76,7 @@ impl State {
         p: &Principal,
         project: &ProjectId,
         request: &MoveResource,
-        listed: &[Listed],
+        listed: &[ListedRow],
         intent: Intent,
     ) -> Result<Option<AppliedForma>, ControlError> {
         let named = find_objects(&request.source, listed, &self.catalog)?;
@@ -130,7 +130,7 @@ impl State {
         let origin = Origin::of(&request.options);
         let mut warnings = origin.check(Mode::Reconcile, &NamedStack::docs(&known), None)?;
         warnings.extend(moving.warnings(&to, &taken));
-        let stays = |(stack, row): &Listed| *stack == source.0 && row.id != source.1.id;
+        let stays = |(stack, row): &ListedRow| *stack == source.0 && row.id != source.1.id;
         let is_last = moving.address.is_none() && to.stack() != source.0 && !listed.iter().any(stays);
         // Outputs cannot follow, since the object has other properties at its destination.
         let ends = [source.0.as_str(), to.stack()].map(|stack| Address { stack, type_name: "", label: "" });
@@ -148,7 +148,7 @@ impl State {
     /// Whether a destination may be the address of a plain resource's object in a group.
     fn may_enter_group(
         &self,
-        (_, row): &Listed,
+        (_, row): &ListedRow,
         text: &str,
         names: &KnownNames<'_, '_>,
         subject: &str,
