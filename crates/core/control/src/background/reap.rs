@@ -128,7 +128,7 @@ impl Reaper {
                 .redeclarer
                 .redeclare(
                     p,
-                    marked_as_reaped(&project, self.stacks.all_following(&project, &due).await?),
+                    marked_as_reaped(&project, self.stacks.rebuild_declarations(&project, &due).await?),
                     &due,
                     &named,
                 )

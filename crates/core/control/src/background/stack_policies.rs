@@ -270,7 +270,7 @@ impl StackPolicies {
         let mut rows = self.reader.rows(&stack.id).await?;
         rows.retain(|row| !reaped.hides(row));
         let own = RequestScope { stacks: BTreeSet::from([stack.id.clone()]), ..RequestScope::default() };
-        let mut resources = self.stacks.all_following(project, &rows).await?;
+        let mut resources = self.stacks.rebuild_declarations(project, &rows).await?;
         own_unset_properties(&mut resources, &rows);
         self.redeclarer
             .redeclare(p, as_declared(project, stack, resources), &rows, &own)

@@ -155,7 +155,7 @@ impl FormaPlanner {
                 });
                 continue;
             };
-            let resource = self.stacks.following(&desired.project, row, &mut known).await?;
+            let resource = self.stacks.rebuild_declaration(&desired.project, row, &mut known).await?;
             let is_new = desired.stacks.iter().all(|stack| stack.id != row.stack);
             let stack = find_or_add_stack(desired, &row.stack, key, on_failure);
             // `protect` and `retain` apply even if the apply that declared them has not succeeded yet.

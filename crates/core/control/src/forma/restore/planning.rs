@@ -98,7 +98,8 @@ impl Restorer {
         let mut reasons = Vec::new();
         for row in &destinations {
             let Some(change) = survey.changes.get(&row.id) else { continue };
-            let Some(mut resource) = self.stacks.following(&survey.plan.project, row, &mut known).await?
+            let Some(mut resource) =
+                self.stacks.rebuild_declaration(&survey.plan.project, row, &mut known).await?
             else {
                 continue;
             };

@@ -46,7 +46,8 @@ impl Restorer {
             }
             let Some(row) = step.row.existing().and_then(|id| rows.get(id).copied()) else { continue };
             let Some(object) = &row.current else { continue };
-            let Some(resource) = self.stacks.following(&plan.project, row, &mut known).await? else {
+            let Some(resource) = self.stacks.rebuild_declaration(&plan.project, row, &mut known).await?
+            else {
                 continue;
             };
             let mut replaced = own_secrets(&resource.properties, &object.sent);

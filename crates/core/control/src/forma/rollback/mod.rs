@@ -198,10 +198,12 @@ impl Formae {
         known.extend(restored.iter().map(|(row, _)| (&row.id, std::borrow::Cow::Borrowed(row))));
         let mut resources = Vec::new();
         for row in now.iter().filter(|row| !successors.contains_key(&row.id)) {
-            resources.extend(self.stacks.following(project, row, &mut known).await?);
+            resources.extend(self.stacks.rebuild_declaration(project, row, &mut known).await?);
         }
         for (row, successor) in &restored {
-            let Some(mut resource) = self.stacks.following(project, row, &mut known).await? else { continue };
+            let Some(mut resource) = self.stacks.rebuild_declaration(project, row, &mut known).await? else {
+                continue;
+            };
             let order = Annotations::of_row(row).replace_order;
             resource.handling = PlanOverrides { order, unordered: true, ..PlanOverrides::default() };
             // An alias pins the row, whatever the names are. If the object would be replaced anyway, a row that has

@@ -29,7 +29,7 @@ pub(crate) fn by_id(rows: &[Row]) -> Rows<'_> {
 
 impl FormaStacks {
     /// Rebuilds the declaration of each row that has an object.
-    pub(crate) async fn all_following(
+    pub(crate) async fn rebuild_declarations(
         &self,
         project: &ProjectId,
         rows: &[Row],
@@ -37,13 +37,13 @@ impl FormaStacks {
         let mut known = by_id(rows);
         let mut all = Vec::new();
         for row in rows {
-            all.extend(self.following(project, row, &mut known).await?);
+            all.extend(self.rebuild_declaration(project, row, &mut known).await?);
         }
         Ok(all)
     }
 
     /// Rebuilds a row's declaration; `None` if it has no object.
-    pub(crate) async fn following<'r>(
+    pub(crate) async fn rebuild_declaration<'r>(
         &self,
         project: &ProjectId,
         row: &'r Row,
