@@ -75,7 +75,7 @@ impl Formae {
         let forma = &request.forma;
         let take_over = request.options.take_over || !forma.selection.readdress.is_empty();
         for (lookup, question) in forma.lookups.iter().zip(&forma.lookup_questions) {
-            // Capabilities are skipped: any new API of the target would outdate the plan, which already shows their effect.
+            // Capabilities are skipped: any new API of the target would outdate the plan, which shows their effect.
             if lookup.kind != LookupKind::Data || lookup.is_of_capabilities() {
                 continue;
             }

@@ -1,5 +1,5 @@
-//! The pause of a stack's policies and rotations after the database is restored from a backup. It is part of the stack's
-//! record, so it follows a rename and ends with the stack.
+//! The pause of a stack's policies and rotations after the database is restored from a backup. It is part of the
+//! stack's record, so it follows a rename and ends with the stack.
 
 use super::{NamedStack, StackDoc, StackRecord};
 use crate::ControlError;
