@@ -2,6 +2,9 @@
 //!
 //! A step is *in doubt* while one of its attempts may or may not have had an effect. To *settle* it is to record its
 //! final outcome.
+//!
+//! An *intent* is the journal's record of a call, written before the call is made. A *row* is the state's record of one
+//! resource. A `TrackKey` identifies a step's forward run or its undo.
 
 use crate::classify::is_without_effect;
 use crate::durable_state::{OutcomeKind, Phase, TrackKey};
@@ -50,6 +53,7 @@ impl Operation {
         }
     }
 
+    /// Classifies an answer in the light of the step's earlier attempts.
     fn class(&self, key: TrackKey, answer: &Answer) -> Class {
         let Some(capabilities) = self.called_capabilities(key) else { return Class::Ambiguous };
         let after_unknown = self.follows_unknown(key) && !self.names_replaced_object(key, answer);
@@ -89,7 +93,8 @@ impl Operation {
         called.or_else(|| self.pinned(&self.step(key.step)?.type_name)).map(|pinned| &pinned.capabilities)
     }
 
-    /// Handles the answer of the current attempt.
+    /// Handles the answer of the current attempt according to its class: settles the step, polls, retries or records a
+    /// doubt.
     fn conclude(&mut self, now: Timestamp, key: TrackKey, answer: Answer) {
         let answer = self.name_existing(key, self.normalize_id(key, answer));
         if code_of(&answer) == Some(Code::AlreadyExists) && self.release_taken_over(now, key) {
@@ -131,6 +136,7 @@ impl Operation {
                 if matches!(answer, Answer::Lost { .. } | Answer::Failure { .. }) {
                     self.cut_off(now, key);
                 }
+                // `answered` tells a response of the provider from a call that was lost or timed out.
                 let answered = !matches!(answer, Answer::Lost { .. } | Answer::Deadline);
                 self.doubt(now, key, failure_of(answer), answered);
             }
@@ -219,6 +225,7 @@ impl Operation {
             }
             Answer::InProgress { request_id, native_id } => {
                 let known = self.intent(key).map(|intent| (&intent.request_id, &intent.native_id));
+                // The journal needs a new entry only if the provider has changed the request id or named an object.
                 let news = known.is_some_and(|(request, object)| {
                     request.as_deref() != Some(&request_id) || (native_id.is_some() && *object != native_id)
                 });
@@ -262,11 +269,13 @@ impl Operation {
         }
     }
 
+    /// Journals that the provider has accepted the call and is still working on it, and schedules the next poll.
     fn accept(&mut self, now: Timestamp, key: TrackKey, answer: Answer) {
         let Answer::InProgress { request_id, native_id } = answer else { return };
         let Some(track) = self.facts.track(key) else { return };
         let attempt = Attempt { step: key.step, kind: self.kind(key), number: track.attempt };
         let poll_at = now.plus(self.limits.poll_millis);
+        // A call that was already accepted keeps its first polling deadline.
         let deadline = match track.phase {
             Phase::Accepted { deadline, .. } => deadline,
             _ => now.plus(self.poll_limit(key)),
@@ -288,6 +297,7 @@ impl Operation {
         }
     }
 
+    /// Sets the timer for the next poll, which is due no later than the polling deadline.
     pub(crate) fn poll_later(&mut self, now: Timestamp, key: TrackKey) {
         self.set_live(now, key, Activity::PollPause);
         let Some(track) = self.facts.track(key) else { return };
@@ -299,6 +309,7 @@ impl Operation {
         self.out.then.push(Act::SetTimer(timer));
     }
 
+    /// Polls the status of an accepted call. Past the polling deadline, the call's outcome is in doubt instead.
     pub(crate) fn poll(&mut self, now: Timestamp, key: TrackKey) {
         let Some(track) = self.facts.track(key) else { return };
         let Phase::Accepted { request_id, deadline, .. } = &track.phase else { return };
@@ -332,6 +343,8 @@ impl Operation {
         }
     }
 
+    /// Handles a successful call: records the object as present after a create or update, and as absent after a delete.
+    /// A delete is repeated if an earlier attempt may still take effect.
     fn succeed(&mut self, now: Timestamp, key: TrackKey, answer: Answer) {
         let is_not_found = code_of(&answer) == Some(Code::NotFound);
         let (native_id, properties) = match answer {
@@ -341,6 +354,7 @@ impl Operation {
         let Some(intent) = self.intent(key) else { return };
         match (intent.kind, native_id.or_else(|| intent.native_id.clone())) {
             (IntentKind::Create | IntentKind::Update, Some(native_id)) => {
+                // An update whose response still has a property that it was to remove leaves the object uncertain.
                 match properties.as_ref().and_then(|answered| self.unremoved(key, &native_id, answered)) {
                     Some(failure) => self.settle(now, key, Outcome::Uncertain { failure }),
                     None => self.settle_present(now, key, native_id, properties),
@@ -444,6 +458,7 @@ impl Operation {
     }
 }
 
+/// Whether a call of this kind deletes an object.
 fn deletes(kind: IntentKind) -> bool {
     matches!(kind, IntentKind::Delete | IntentKind::Cleanup | IntentKind::Undo)
 }

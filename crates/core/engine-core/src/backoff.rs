@@ -10,6 +10,7 @@ pub(crate) fn pause(limits: &Limits, seed: u64, key: TrackKey, failures: u32) ->
     let backoff = Backoff::from_millis(limits.backoff_millis, limits.backoff_most_millis);
     let whole = backoff.delay_millis(failures.min(32));
     let half = whole / 2;
+    // Step, direction and failure count occupy separate bits, so that each combination has its own jitter.
     let place = (u64::from(key.step.0) << 33) | (u64::from(key.undo) << 32) | u64::from(failures);
     half + scramble(seed ^ scramble(place)) % (whole - half + 1)
 }

@@ -1,4 +1,8 @@
 //! The output of an operation: records to commit, and actions to start afterwards.
+//!
+//! The *driver* is the caller that performs the I/O. A *row* is the state's record of one resource, and a *slot* holds
+//! one of its encrypted secrets. A *permit* is the driver's permission to make a call, within its concurrency and rate
+//! limits.
 
 use crate::CallId;
 use formwork_core_model::{
@@ -324,6 +328,7 @@ impl Batch {
     /// later state.
     pub fn merge(&mut self, next: Self) {
         self.entries.extend(next.entries);
+        // The index is built on first use.
         if self.row_indices.len() != self.rows.len() {
             let row_indices = self.rows.iter().enumerate().map(|(at, row)| (row.id.clone(), at));
             self.row_indices = row_indices.collect();

@@ -39,6 +39,7 @@ impl Operation {
         matches!(self.bystanders, BystanderCheck::Running)
     }
 
+    /// Stores the result of the running check: the damage, if there is any.
     pub(crate) fn on_bystanders(&mut self, damage: Option<Failure>) {
         if matches!(self.bystanders, BystanderCheck::Running) {
             self.bystanders = BystanderCheck::Done(damage);

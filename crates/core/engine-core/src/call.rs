@@ -2,6 +2,8 @@
 //!
 //! The driver first grants a *permit*, which limits concurrency. The call's *intent* is then journaled before the call
 //! is emitted, so that its outcome can be recovered after a crash.
+//!
+//! A *row* is the state's record of one resource. A `TrackKey` identifies a step's forward run or its undo.
 
 use crate::durable_state::TrackKey;
 use crate::live::{Activity, PendingCall};
@@ -32,6 +34,7 @@ impl Operation {
         // A step that repeats an earlier operation's call has no call of its own yet.
         if key.undo || !self.resumes_earlier(step) {
             let Some(track) = self.facts.track(key).filter(|track| track.is_open()) else { return };
+            // No call was made yet, so the step starts again from its beginning.
             if track.calls == 0 && !key.undo {
                 self.execute(now, &plan, step);
                 return;
@@ -126,6 +129,7 @@ impl Operation {
             (None, None) => &step.target,
         };
         let generation = earlier.map_or(row.generation, |earlier| earlier.generation);
+        // See `token` for why only calls that cannot create an object get a token per operation.
         let may_create = kind == IntentKind::Create || capabilities.replacement == Replacement::Discovered;
         let within = if may_create { "" } else { self.id.as_str() };
         let fresh =
@@ -256,8 +260,8 @@ fn acted_on<'r>(
     }
 }
 
-/// The last sent properties that an update may remove. One that is no longer declared is removed only under
-/// `Ownership::Full`, as in the plan (INV-4).
+/// The last sent properties that an update may remove. A property that is missing from the declaration is removed only
+/// under `Ownership::Full`, as in the plan (INV-4).
 fn still_owned(sent: &Stored, desired: &Stored, ownership: Ownership) -> Stored {
     if ownership == Ownership::Full {
         return sent.clone();
@@ -313,6 +317,7 @@ pub(crate) fn lookup(kind: IntentKind, capabilities: &TypeCapabilities, sent: &S
     }
 }
 
+/// The internal error for a step whose row or object is missing from the state.
 fn missing_object(step: &Step) -> Failure {
     let message = format!("The ledger no longer has a native id for `{}`.", step.label);
     Failure::new(WireCode::InternalError, message)

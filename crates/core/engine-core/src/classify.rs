@@ -70,6 +70,7 @@ pub(crate) fn is_without_effect(answer: &Answer) -> bool {
     )
 }
 
+/// Classifies a failed create by its code and by the object that the provider named, if any.
 fn create_failed(after_unknown: bool, code: Code, native_id: Option<&NativeId>) -> Class {
     match (native_id, code) {
         // An id that comes with this code names the existing object, not one that the call created.
@@ -84,6 +85,7 @@ fn create_failed(after_unknown: bool, code: Code, native_id: Option<&NativeId>) 
     }
 }
 
+/// Classifies a failed update. `not_made` is the class of a call without effect, with the type's retry rule.
 fn update_failed(
     code: Code,
     native_id: Option<&NativeId>,
@@ -106,6 +108,7 @@ fn update_failed(
     }
 }
 
+/// Classifies a failed delete. An object that is not found counts as deleted.
 fn delete_failed(code: Code, not_made: Class) -> Class {
     match code {
         Code::NotFound => Class::Done,

@@ -1,16 +1,21 @@
 //! Decides whether the delete of a conditional delete-first replacement is needed.
 //!
 //! The delete sends nothing, so its condition is that of the create which follows it.
+//!
+//! A replacement is *conditional* if it runs only when a value that the resource refers to has changed, and *idle* if
+//! none has.
 
 use crate::operation::Operation;
 use formwork_core_model::{Action, Condition, Step, StepId};
 
 impl Operation {
-    /// Whether a step is such a delete, and the references that it waited for have kept their values.
+    /// Whether a step is the delete of a conditional replacement whose references have kept their values, so that the
+    /// delete is not needed.
     pub(crate) fn precedes_idle_replacement(&self, step: &Step) -> bool {
         let Action::Delete { replacing: true } = &step.action else { return false };
         let Condition::RefChanged(listed) = &step.when else { return false };
-        // An object may lie inside one that it refers to, and so go with it although the name stays.
+        // An object may lie inside a referenced object. Replacing that container destroys it, even if the container's
+        // name stays the same.
         if listed.iter().any(|(on, _)| self.has_run_replacement(*on)) {
             return false;
         }
@@ -21,6 +26,7 @@ impl Operation {
         })
     }
 
+    /// Whether a step was planned as a replacement, and has replaced its object.
     fn has_run_replacement(&self, id: StepId) -> bool {
         self.plan.step(id).is_some_and(|step| step.action == Action::Replace) && self.was_replaced(id)
     }

@@ -1,4 +1,8 @@
 //! The creates that need `--adopt` or `--discard`, and the names by which those refer to a resource.
+//!
+//! A *decision* is the user's statement of the outcome of a create that was interrupted. An *intent* is the journal's
+//! record of a call, which stays open until its outcome is known. A *receipt* is a local record of a call to a
+//! Terraform provider.
 
 use crate::unknown_outcome::{findable, original_cause};
 use formwork_core_model::{IntentKind, Json, Lookup, OpenIntent, Plan, Row, Step};
@@ -20,8 +24,8 @@ pub fn shortest_name(plan: &Plan, step: &Step) -> String {
     [label, in_stack].into_iter().find(|name| !taken.contains(name)).unwrap_or(full)
 }
 
-/// Whether a user may decide the outcome of a call. That of a group's accepted create is in its state, which a decision
-/// would drop.
+/// Whether a user may decide the outcome of a call. Only creates qualify. The exception is an accepted create of a
+/// group type: its outcome is in the group's own state, which a decision would drop.
 pub fn is_decidable(plan: &Plan, intent: &OpenIntent) -> bool {
     intent.kind == IntentKind::Create && !(plan.is_group(&intent.type_name) && intent.request_id.is_some())
 }

@@ -42,6 +42,7 @@ struct CreateProgress {
 }
 
 impl DeleteGuard {
+    /// Gives a role to each delete, and to each first-wave create or replacement of a type that the plan also deletes.
     pub(crate) fn new(plan: &Plan) -> Self {
         let mut guard = Self::default();
         let families = Families::new(plan);

@@ -14,6 +14,7 @@ pub(crate) struct Draft {
 }
 
 impl Draft {
+    /// Completes the batch with a copy of each changed row from `rows`.
     pub(crate) fn into_batch(self, rows: &IndexMap<RowId, Row>) -> Batch {
         let touched = self.touched.iter().filter_map(|id| rows.get(id).cloned());
         Batch::new(self.entries, touched.collect(), self.events, self.then)

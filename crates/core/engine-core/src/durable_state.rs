@@ -1,4 +1,8 @@
 //! The durable state of an operation, rebuilt from its journal. Applying a record is the only way to change it.
+//!
+//! A *track* is the progress of one step, or of its undo. To *settle* a track is to record its final outcome. A *row*
+//! is the state's record of one resource; its *generation* counts the effects on its object. A *leak* is a failed
+//! delete that does not fail the operation.
 
 use formwork_core_model::{
     Action, Entry, Failure, Guard, IntentKind, JournalEntry, NativeId, OperationStatus, Outcome, Plan, RowId,
@@ -335,6 +339,7 @@ impl DurableState {
         own.resolved |= action == Some(&Action::Resolve) && ending.how == OutcomeKind::Present;
         let how = ending.how;
         let Some(track) = self.track_mut(key) else { return };
+        // A late answer can settle a step a second time. The step is then not counted as a failure again.
         let again = track.is_settled();
         track.phase = Phase::Settled(ending);
         track.in_doubt = false;
@@ -361,6 +366,7 @@ impl DurableState {
     }
 }
 
+/// Whether a step deletes an object for good, and not in order to replace it.
 fn removes(step: &Step) -> bool {
     step.action == Action::Delete { replacing: false }
 }

@@ -104,6 +104,7 @@ impl Operation {
         });
     }
 
+    /// Adds an event about a step to the batch. `fill` sets its optional fields.
     fn emit(
         &mut self,
         now: Timestamp,
@@ -137,6 +138,7 @@ impl Operation {
     }
 }
 
+/// The native id of the object that an outcome is about, if the outcome has one.
 fn named_object(outcome: &Outcome) -> Option<NativeId> {
     match outcome {
         Outcome::Present { object, .. } | Outcome::Partial { object, .. } => Some(object.native_id.clone()),

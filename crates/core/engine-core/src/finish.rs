@@ -15,7 +15,7 @@ use serde_json::json;
 const MAX_LISTED_FAILURES: usize = 100;
 
 impl Operation {
-    /// Ends the operation if nothing is left to do or to wait for.
+    /// Ends the operation if nothing is left to do or to wait for. Returns whether it did.
     pub(crate) fn finish_if_done(&mut self, now: Timestamp) -> bool {
         let idle = self.live.is_empty() && self.again.is_empty();
         if self.schedule.open > 0 || !idle || self.undo_is_open() || self.awaits_bystanders() {
@@ -36,6 +36,7 @@ impl Operation {
 
     /// The operation's final status and failure. A success also has a failure if objects have leaked.
     fn final_result(&self) -> (OperationStatus, Option<Failure>) {
+        // Steps that were held back for lack of the user's confirmation decide the result before any other failure.
         if let Some(failure) = self.withheld_failure() {
             return (OperationStatus::Failed, Some(failure));
         }
@@ -53,7 +54,8 @@ impl Operation {
         }
     }
 
-    /// The operation's failure when one step failed.
+    /// The operation's failure, built from that of the first step that failed. Its metadata names the resource, and
+    /// lists all failures if there are several.
     fn failed_at(&self, step: StepId) -> Failure {
         let mut failure = self.last_failure(TrackKey::forward(step));
         let mut meta = match failure.meta.take() {

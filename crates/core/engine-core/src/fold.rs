@@ -3,6 +3,9 @@
 //!
 //! A *row* is the state's record of one resource. To *depose* an object is to set it aside for deletion after it has
 //! been replaced.
+//!
+//! An *intent* is the record of a call whose outcome is not known yet. A row's *generation* is part of its idempotency
+//! tokens, and rises with each effect on its object.
 
 use crate::row_objects::{deposed_position, is_same_object};
 use formwork_core_model::{
@@ -42,7 +45,7 @@ pub fn fold(row: &mut Row, entry: &JournalEntry, plan: &Plan, minted: &[RowId]) 
                 polls_wait && intent.kind == IntentKind::Update && intent.request_id.is_some()
             });
             let settled =
-                Settled { entry, step: planned, id: *step, kind: *kind, minted, unreadable, was_waiting };
+                SettledStep { entry, step: planned, id: *step, kind: *kind, minted, unreadable, was_waiting };
             settled.fold(row, outcome)
         }
         Entry::Reinstated { object } if object.row == row.id => {
@@ -54,7 +57,7 @@ pub fn fold(row: &mut Row, entry: &JournalEntry, plan: &Plan, minted: &[RowId]) 
 }
 
 /// A settled step, or undo, that is folded into its row.
-struct Settled<'a> {
+struct SettledStep<'a> {
     entry: &'a JournalEntry,
     step: &'a Step,
     id: StepId,
@@ -66,9 +69,11 @@ struct Settled<'a> {
     was_waiting: bool,
 }
 
-impl Settled<'_> {
+impl SettledStep<'_> {
+    /// Applies the step's outcome to its row, and returns whether the row changed.
     fn fold(&self, row: &mut Row, outcome: &Outcome) -> bool {
         let acted_on = self.acted_on(row);
+        // After these two outcomes an intent stays open, for a later operation to resolve.
         if !matches!(outcome, Outcome::Unknown { .. } | Outcome::Skipped { .. }) {
             self.close_intent(row);
         }
@@ -209,6 +214,7 @@ impl Settled<'_> {
             return;
         }
         row.current = None;
+        // The row stays, because the replacement's create follows.
         if self.step.action == (Action::Delete { replacing: true }) && !self.is_undo() {
             row.status = RowStatus::Pending;
             return;
@@ -226,8 +232,9 @@ impl Settled<'_> {
         }
     }
 
-    /// An update or replacement whose condition did not hold still applies the declaration's annotations. A
-    /// planned no-op only clears an earlier failure.
+    /// Applies a step that had nothing to do, and returns whether the row changed. An update or replacement whose
+    /// condition did not hold still applies the declaration's annotations. A planned no-op only clears an earlier
+    /// failure.
     fn no_op(&self, row: &mut Row) -> bool {
         match self.step.action {
             Action::Update | Action::Replace => {
@@ -269,7 +276,8 @@ impl Settled<'_> {
         self.declare(row);
     }
 
-    /// Completes a row that a state edit has changed, or has created unless it `had` an object. Its failure stays.
+    /// Completes a row that a state edit has changed or created. `had` is whether the row had an object before the
+    /// edit. The row's failure stays.
     fn edited(&self, row: &mut Row, role: &EditRole, had: bool) {
         let is_provisional = row.is_provisional() || !had || *role == EditRole::Follows;
         if !had && row.current.is_some() {
@@ -347,7 +355,7 @@ fn mark_uncertain(row: &mut Row, step: &Step, native_id: &NativeId) -> bool {
     was_uncertain
 }
 
-/// Deposes an object, once.
+/// Adds an object to the row's deposed objects, in place of any earlier entry for the same object.
 fn depose(row: &mut Row, object: Object) {
     row.deposed.retain(|other| !is_same_object(other, &object));
     row.deposed.push(object);

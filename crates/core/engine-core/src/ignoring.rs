@@ -1,5 +1,8 @@
 //! `ignoreChanges` during an operation. A step's inputs are the declaration, which a create or a replacement sends as it
 //! is. An update compares with the values that were last sent, and sends the live ones.
+//!
+//! A *kept* secret is not sent, because the provider keeps its own copy. A *fill* tells the driver which secret to
+//! insert at a path just before the call. An object's `echo` is the provider's response to its last write.
 
 use crate::operation::Operation;
 use crate::step_properties::{ResolvedProperties, as_planned, digest_part};
@@ -17,8 +20,8 @@ pub(crate) fn ignored_by(step: &Step) -> Option<IgnoredChanges> {
 }
 
 impl Operation {
-    /// A step's resolved properties, with the ignored values as they were last sent. Those that it declares as secrets
-    /// become secret.
+    /// A step's resolved properties, with the ignored values as they were last sent. Ignored values that the step
+    /// declares as secrets become secret.
     pub(crate) fn ignoring(&self, step: &Step, mut prepared: ResolvedProperties) -> ResolvedProperties {
         let Some((ignored, pinned)) = ignored_by(step).zip(self.pinned(&step.type_name)) else {
             return prepared;
@@ -95,6 +98,7 @@ fn with_secrets_refilled(
         let is_ignored = ignored.contains(path);
         let here = prepared.fills.iter().find(|fill| fill.path == *path);
         let same = here.into_iter().chain(&prepared.fills).find(|fill| has(&fill.path, digest));
+        // The source of the secret's plaintext; `None` leaves the value to the provider.
         let pieces = match leaf {
             _ if is_ignored && pinned.capabilities.secrets == SecretKeeping::Provider => None,
             StoredLeaf::Sealed { slot, .. } => Some(vec![SecretPiece::Slot(slot.clone())]),

@@ -1,4 +1,7 @@
 //! Interrupted calls: the time after which they can have no effect, and the outcome of an interrupted update.
+//!
+//! An *intent* is the journal's record of a call. Its `not_after` is the time after which the call may not begin to
+//! take effect.
 
 use crate::durable_state::{Phase, TrackKey};
 use crate::live::{Activity, PendingCall};
@@ -24,9 +27,9 @@ impl Operation {
         self.caller_may_live = true;
     }
 
-    /// The time after which a call by such a process can no longer take effect, if the call may still start.
-    /// The step waits until then even if it could repeat the call, because a late delete could hit the
-    /// replacement object.
+    /// If the operation's previous process may only be stalled, and its call may still start: the time after which that
+    /// call cannot take effect. The step waits until then even if it could repeat the call, because a late delete could
+    /// hit the replacement object.
     pub(crate) fn stray_call_ends(&self, now: Timestamp, key: TrackKey) -> Option<Timestamp> {
         let settle = self.called_capabilities(key).map_or(0, |capabilities| capabilities.settle_millis);
         let intent = self.intent(key).filter(|intent| self.caller_may_live && now < intent.not_after)?;
@@ -124,7 +127,7 @@ impl Operation {
         }
     }
 
-    /// Applies the change rule to an object that an update may have changed.
+    /// The change that the planner would still make to an object that was read as `seen` after an unanswered update.
     fn remaining_change(
         &self,
         step: &Step,
@@ -144,6 +147,7 @@ impl Operation {
         }))
     }
 
+    /// Ends the step with its last failure, without having learned whether the update took effect.
     fn stay_uncertain(&mut self, now: Timestamp, key: TrackKey) {
         self.end_in_doubt(now, key, self.last_failure(key));
     }

@@ -1,4 +1,6 @@
 //! The order of an apply with a restore, and of that restore: their deletes wait for the other steps of all stacks.
+//!
+//! A *restore* is a second operation that undoes a failed apply. The *last steps* are the deletes that wait.
 
 use crate::operation::Operation;
 use formwork_core_model::restore::{LastSteps, RestoreRole};
@@ -27,6 +29,7 @@ pub(crate) enum GateChange {
 }
 
 impl LastGate {
+    /// The gate of a plan. It holds nothing back unless the plan is a restore, or an apply that has one.
     pub(crate) fn new(plan: &Plan) -> Self {
         if plan.restore.is_none() {
             return Self::default();
@@ -62,12 +65,14 @@ impl LastGate {
         }
     }
 
+    /// The last steps, whether or not they are waiting yet.
     pub(crate) fn steps(&self) -> Vec<StepId> {
         self.steps.iter().copied().collect()
     }
 }
 
 impl Operation {
+    /// Whether the operation undoes a failed apply.
     pub(crate) fn is_restore(&self) -> bool {
         matches!(self.plan.restore, Some(RestoreRole::Restore { .. }))
     }

@@ -1,4 +1,6 @@
 //! The work that is outstanding in this process. This state is volatile, and empty after a replay.
+//!
+//! A *slot* is one unit of the operation's concurrency limit. A `TrackKey` identifies a step's forward run or its undo.
 
 use crate::durable_state::{Phase, TrackKey};
 use crate::operation::Operation;
@@ -68,6 +70,7 @@ impl Activity {
 }
 
 impl Operation {
+    /// Sets the current activity of a step or undo, and updates the number of slots in use.
     pub(crate) fn set_live(&mut self, now: Timestamp, key: TrackKey, state: Activity) {
         self.again.remove(&key);
         let slots = if state.occupies() { self.slots_of(key) } else { 0 };
@@ -76,6 +79,7 @@ impl Operation {
         self.slots_used -= before.map_or(0, |before| before.slots);
     }
 
+    /// Ends the current activity of a step or undo, frees its slots, and returns the activity.
     pub(crate) fn take_live(&mut self, key: TrackKey) -> Option<Activity> {
         let live = self.live.remove(&key)?;
         self.slots_used -= live.slots;
@@ -87,6 +91,7 @@ impl Operation {
         1 + self.step(key.step).map_or(0, Step::input_bytes) / BYTES_PER_SLOT
     }
 
+    /// The current activity of a step or undo, if it is in progress in this process.
     pub(crate) fn state(&self, key: TrackKey) -> Option<&Activity> {
         self.live.get(&key).map(|live| &live.state)
     }
@@ -129,6 +134,7 @@ impl Operation {
         waiting.collect()
     }
 
+    /// Translates an activity into the reason for waiting that users see, with its deadline if it has one.
     fn waits_for(&self, key: TrackKey, state: &Activity) -> WaitsFor {
         let phase = self.facts.track(key).map(|track| &track.phase);
         match (state, phase) {

@@ -1,6 +1,9 @@
 //! Handles steps in which a value becomes secret, or ceases to be, and otherwise stays the same.
 //!
 //! A secret's *mark* is the digest by which the resources that refer to it notice a change.
+//!
+//! An object's `sent` holds the properties of its last write, and `echo` the provider's response. A *record* is a step
+//! that changes only the state. To *conceal* a value is to replace it with its digest.
 
 use crate::ignoring::ignored_by;
 use crate::operation::Operation;
@@ -56,15 +59,16 @@ impl Operation {
         Outcome::NoOp
     }
 
+    /// Whether the new properties differ from the last sent ones only in which values are secret.
     fn changes_only_secrecy(&self, step: &Step, object: &Object, prepared: &ResolvedProperties) -> bool {
         let adjusted = self.with_new_secrecy(step, object, prepared);
         adjusted.is_some_and(|before| same(&before.comparable(), &prepared.sent.comparable()))
     }
 
-    /// Completes the outcome of a step that leaves a row its object.
+    /// Sets the marks that the object of a step's outcome keeps from the row's previous version of the same object.
     ///
-    /// The mark of a secret is made from all sent values. A new one looks like a new secret to the resources that use it, so
-    /// a secret that has certainly not changed keeps its mark.
+    /// The mark of a secret is made from all sent values. A new mark looks like a new secret to the resources that use
+    /// it, so a secret that has certainly not changed keeps its mark.
     pub(crate) fn follow_marking(&self, step: &Step, outcome: &mut Outcome) {
         let Some(row) = self.row_for(&step.row) else { return };
         let (object, is_record) = match outcome {
@@ -92,6 +96,7 @@ impl Operation {
         let prepared = ResolvedProperties { sent: object.sent.clone(), ..ResolvedProperties::default() };
         let is_marking = is_record && secrets != secret_paths_of(&before.sent)
             || self.changes_only_secrecy(step, before, &prepared);
+        // Only the secrecy has changed, so the credentials that the provider generated are the same as before.
         if is_marking {
             for name in self.capabilities(step).into_iter().flat_map(|found| &found.credential_outputs) {
                 let path = Path::of([name]);
@@ -108,7 +113,8 @@ impl Operation {
         for path in secrets {
             let digest = secret_at(&object.sent, &path);
             let mark = match secret_at(&before.sent, &path) {
-                // Its users have the value that was in the clear, which only its own digest can be compared with.
+                // The value was plaintext before. The resources that refer to it have that plaintext, which can be
+                // compared only with the value's own digest.
                 None if before.sent.at(&path).is_some() => digest,
                 earlier if earlier == digest => row.secret_mark(&self.key, &path),
                 _ => None,
@@ -135,6 +141,7 @@ impl Operation {
     }
 }
 
+/// The digest of the secret at a path, if the value there is a secret.
 fn secret_at(sent: &Stored, path: &Path) -> Option<Digest> {
     if let Stored::Leaf(leaf) = sent.at(path)? { leaf.digest() } else { None }
 }

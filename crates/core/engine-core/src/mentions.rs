@@ -37,8 +37,8 @@ pub fn names(sent: &Stored, object: &Object) -> bool {
     ways_to_name(object).iter().any(|mention| found.contains(mention))
 }
 
-/// The mentions that can mean an object: its id, its `name`, and each sent value with which its id ends. Among those is the
-/// group of a definition, by which the objects of its kind name it.
+/// The mentions that can mean an object: its id, its `name`, and each sent value with which its id ends. The last kind
+/// includes the API group of a Kubernetes CRD, by which its custom resources name it.
 pub(crate) fn ways_to_name(object: &Object) -> FxHashSet<Mention> {
     let id = object.native_id.as_str();
     let sent = object.sent.masked();
@@ -66,6 +66,7 @@ pub(crate) fn mentions(mut properties: Json, scope: MentionScope) -> FxHashSet<M
     found
 }
 
+/// Adds the mentions in a value to `found`, recursively. Labels and selectors are skipped.
 fn collect(value: &Json, scope: MentionScope, found: &mut FxHashSet<Mention>) {
     match value {
         Json::String(text) => {
@@ -94,6 +95,7 @@ fn collect(value: &Json, scope: MentionScope, found: &mut FxHashSet<Mention>) {
     }
 }
 
+/// Adds the names that are embedded in a string, such as a URL, a `key=value` argument or a DNS name.
 fn collect_parts(text: &str, found: &mut FxHashSet<Mention>) {
     let is_separator = |character: char| !character.is_alphanumeric() && !"-_.".contains(character);
     for word in text.split_whitespace() {

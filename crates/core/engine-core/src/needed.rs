@@ -2,6 +2,9 @@
 //!
 //! The result depends only on the plan, on the ends of its steps, and on objects that the rollback leaves alone. So a replay
 //! finds the same, however many undos have run.
+//!
+//! A *row* is the state's record of one resource. A type with *tiers*, such as a Kubernetes kind, is ordered by rank,
+//! because its objects name each other without references.
 
 use crate::durable_state::OutcomeKind;
 use crate::mentions::{Mention, MentionScope, mentions, ways_to_name};
@@ -20,6 +23,7 @@ pub(crate) enum KeepReason {
 }
 
 impl KeepReason {
+    /// The reason as a failure, for the outcome of the undo that is left out.
     pub(crate) fn failure(&self) -> Failure {
         let message = match self {
             Self::NamedBy(label) => format!("kept, because `{label}` stays and needs it."),
@@ -131,6 +135,8 @@ impl<'a> Search<'a> {
         }
     }
 
+    /// Adds the needs of the objects that are already needed, until no more are found. An object whose failure hooks
+    /// would act on a needed object is kept too.
     fn add_transitive(&mut self) {
         let has_hooks = |step: &&Step| step.hooks.as_ref().is_some_and(|hooks| !hooks.on_failure.is_empty());
         let with_hooks: Vec<&'a Step> = self.operation.plan.steps.iter().filter(has_hooks).collect();
@@ -148,13 +154,14 @@ impl<'a> Search<'a> {
         }
     }
 
+    /// Adds the needs of a created object that the rollback keeps because of its deletion policy.
     fn add_needs_of_retained(&mut self, step: &Step) {
         let operation = self.operation;
         let awaited = step.after_steps.iter().filter(|on| operation.is_needed_by_retained(step, **on));
         for on in awaited.filter_map(|on| operation.step(*on)) {
             self.add_row(&on.row, &step.label);
         }
-        // It is often the definition of a kind, whose schema has lists of ordinary words.
+        // A retained object is often a CRD, whose schema has lists of ordinary words. So the narrow scope is used.
         if let Some(planned) = &step.after
             && Law::Contents.is_enforced()
         {
@@ -162,12 +169,14 @@ impl<'a> Search<'a> {
         }
     }
 
+    /// Marks the created objects that a step refers to as needed.
     fn add_referenced(&mut self, step: &Step) {
         for row in &step.references {
             self.add_row(row, &step.label);
         }
     }
 
+    /// Marks the created objects whose names occur in a step's planned properties as needed.
     fn add_named_by_written(&mut self, step: &Step) {
         let Some(planned) = &step.after else { return };
         let scope = if self.operation.has_tiers(&step.type_name) {
@@ -180,7 +189,8 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Adds the objects that one names which no update has changed. It says less about them, so fewer strings count.
+    /// Marks the created objects that are named by an object which no update has changed. Such properties are weaker
+    /// evidence, so only the values of members count, and only between types with tiers.
     fn add_named_by_unwritten(&mut self, label: &Label, type_name: &TypeName, properties: Json) {
         if !self.operation.has_tiers(type_name) {
             return;
@@ -201,12 +211,14 @@ impl<'a> Search<'a> {
         named
     }
 
+    /// Marks a row's object as needed by the resource `user`, if the operation created that object.
     fn add_row(&mut self, row: &RowRef, user: &Label) {
         if let Some(created) = self.by_row.get(row).copied() {
             self.add(created, || KeepReason::NamedBy(user.clone()));
         }
     }
 
+    /// Marks a create's object as needed, and queues the search for its own needs. The first reason stays.
     fn add(&mut self, created: &'a Step, need: impl FnOnce() -> KeepReason) {
         if let std::collections::hash_map::Entry::Vacant(entry) = self.needed.entry(created.id) {
             entry.insert(need());

@@ -1,4 +1,8 @@
 //! Notes which omitted properties have no value after an apply, and lets an update remove the values that appear in them.
+//!
+//! A property is *omitted* if the declaration leaves it out, and *unset* if the object had no value for it either. A
+//! value has *appeared* if someone later set it outside Formwork. A *reconcile* is an apply whose declarations own all
+//! fields.
 
 use crate::operation::Operation;
 use formwork_core_model::{
@@ -31,7 +35,8 @@ impl Operation {
         if !adds && watched.is_empty() {
             return;
         }
-        // A step that leaves such a value alone must not make it the baseline.
+        // A step that does not own all fields leaves a value that has appeared alone. The value is dropped from the
+        // recorded response, so that it does not become the baseline for drift.
         if let (Some(before), Some(seen)) = (before, &step.before)
             && self.ownership(step) != Ownership::Full
         {
@@ -57,7 +62,7 @@ impl Operation {
         })
     }
 
-    /// Completes the outcome of a step that records a declaration without a call.
+    /// Notes the unset properties in the outcome of a step that records a declaration without a call.
     pub(crate) fn follow_omissions(&self, step: &Step, outcome: &mut Outcome) {
         if let Outcome::Recorded { object: Some(object) } = outcome
             && step.has_inputs()

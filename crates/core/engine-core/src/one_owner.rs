@@ -3,6 +3,9 @@
 //! A provider's create may return an object that exists, so this is often known only during the run. Before each
 //! delete, cleanup and undo, the driver searches the stored rows for other owners. Those rows are committed with the
 //! journal, and the search is repeated after a crash, so it needs no record of its own.
+//!
+//! A *row* is the state's record of one resource. To *forget* an object is to remove it from its row without deleting
+//! it.
 
 use crate::Act;
 use crate::durable_state::TrackKey;
@@ -42,7 +45,8 @@ pub struct OtherOwner {
 }
 
 impl OtherOwner {
-    /// Why the object of a step is neither deleted nor forgotten, and what to do about it.
+    /// The message and the hint for a step whose object may or may not be this owner's, and so is neither deleted nor
+    /// forgotten.
     pub fn doubt(&self, step: &Step) -> (String, String) {
         let Step { label, target, .. } = step;
         if step.row.existing() == Some(&self.row) {
@@ -87,6 +91,8 @@ impl Operation {
         true
     }
 
+    /// Continues a delete after the search for other owners. The object is forgotten if another row certainly has it.
+    /// The step fails if another row may have it and is not being deleted too. Otherwise the delete goes ahead.
     pub(crate) fn on_owners(
         &mut self,
         now: Timestamp,

@@ -1,4 +1,8 @@
 //! The operation: its durable state, its outstanding work, and the loop that advances it.
+//!
+//! A *row* is the state's record of one resource. An *intent* is the journal's record of a call, written before the
+//! call is made. A *track* is the progress of a step or of its undo, and to *settle* it is to record its outcome. A
+//! *slot* is one unit of the concurrency limit.
 
 use crate::bystanders::BystanderCheck;
 use crate::draft::Draft;
@@ -32,6 +36,7 @@ pub struct Operation {
     pub(crate) key: InstanceKey,
     pub(crate) limits: Limits,
     pub(crate) type_limits: BTreeMap<TypeName, TypeLimits>,
+    /// For each type, the scope that becomes part of its new idempotency tokens.
     pub(crate) token_scopes: BTreeMap<TypeName, String>,
     /// The provider's last progress note for each unfinished call.
     pub(crate) notes: BTreeMap<TrackKey, String>,
@@ -40,9 +45,11 @@ pub struct Operation {
     /// Whether that process may still be running, and so may its calls.
     pub(crate) caller_may_live: bool,
     pub(crate) seed: u64,
+    /// The ids of the rows that the plan creates, indexed by their number in the plan.
     pub(crate) minted: Vec<RowId>,
     pub(crate) rows: IndexMap<RowId, Row>,
     pub(crate) layout: Layout,
+    /// The state that the journal determines.
     pub(crate) facts: DurableState,
     pub(crate) schedule: Schedule,
     /// The work that is outstanding in this process.
@@ -54,6 +61,7 @@ pub struct Operation {
     pub(crate) again: BTreeSet<TrackKey>,
     /// The running step of each row. A row has only one intent at a time.
     pub(crate) busy: FxHashMap<RowId, StepId>,
+    /// The steps that wait for each busy row.
     pub(crate) queued: FxHashMap<RowId, Vec<StepId>>,
     /// For each stack, whether no more steps may start in it.
     pub(crate) stopped: Vec<bool>,
@@ -70,6 +78,7 @@ pub struct Operation {
     pub(crate) restored: bool,
     /// Set if it was resumed for a user who has not confirmed its plan.
     pub(crate) withholding: Option<Withholding>,
+    /// The batch that the current input is producing.
     pub(crate) out: Draft,
     stacks: FxHashSet<StackId>,
 }
@@ -196,6 +205,7 @@ impl Operation {
         let mut operation = Self::new(spec);
         for entry in journal {
             operation.check_entry(entry)?;
+            // `false`: the stored rows already include the entry.
             operation.apply(entry, false);
         }
         operation.rebuild();
@@ -243,6 +253,7 @@ impl Operation {
             }
         }
         self.schedule.queue_all(&self.layout);
+        // Stop the stacks that the journaled rollbacks and cancels had stopped.
         for (step, _) in self.facts.rollbacks.clone() {
             for stack in self.stops(step) {
                 self.stop(stack);
@@ -277,6 +288,7 @@ impl Operation {
 
     /// Resumes a step or undo where an earlier process left it.
     fn resume_track(&mut self, now: Timestamp, key: TrackKey) {
+        // An operation from a backup may only read, so a read decides the outcome of its open call.
         if self.restored && self.intent(key).is_some() {
             return self.inspect(now, key);
         }
@@ -284,6 +296,8 @@ impl Operation {
         let kind = self.kind(key);
         let (state, timer, at) = match track.phase {
             Phase::Calling => {
+                // The call was journaled, but its answer was not. Poll for it if the provider can find it by its token;
+                // otherwise its outcome is in doubt.
                 if self.caller_died {
                     self.cut_off(now, key);
                 }
@@ -387,6 +401,7 @@ impl Operation {
         self.out.entries.push(entry);
     }
 
+    /// Wraps an entry for the journal, with the next sequence number.
     fn entry(&self, now: Timestamp, entry: Entry) -> JournalEntry {
         JournalEntry {
             version: JOURNAL_VERSION,
@@ -426,6 +441,7 @@ impl Operation {
     /// Ends a step, or its undo.
     pub(crate) fn settle(&mut self, now: Timestamp, key: TrackKey, mut outcome: Outcome) {
         let Some(step) = self.plan.step(key.step) else { return };
+        // Complete the outcome's object before it is journaled: the marks of its secrets, and its unset properties.
         self.follow_marking(step, &mut outcome);
         self.follow_omissions(step, &mut outcome);
         let row = self.row_id(&step.row);
@@ -478,6 +494,7 @@ impl Operation {
         is_leak(&self.plan, &self.layout, step)
     }
 
+    /// Returns the batch under construction, and starts an empty one.
     fn flush(&mut self) -> Batch {
         std::mem::take(&mut self.out).into_batch(&self.rows)
     }
@@ -502,6 +519,7 @@ impl Operation {
         self.row_for(&self.plan.step(step)?.row)
     }
 
+    /// The schema and capabilities of a type, as the plan recorded them.
     pub(crate) fn pinned(&self, type_name: &TypeName) -> Option<&PinnedType> {
         self.plan.types.get(type_name)
     }
@@ -591,8 +609,8 @@ fn step_of(entry: &Entry) -> Option<StepId> {
     }
 }
 
-/// A failed cleanup never fails an operation. Nor does a failed delete in a deploy that would otherwise roll back,
-/// since all declared resources exist.
+/// Whether a step can fail without failing the operation. A cleanup always can. So can a removal in a stack that would
+/// otherwise roll back, since all declared resources exist.
 fn is_leak(plan: &Plan, layout: &Layout, step: StepId) -> bool {
     use formwork_core_model::Action;
     match plan.step(step).map(|step| &step.action) {

@@ -26,15 +26,15 @@ pub fn resolve_outputs<'r>(
     row: &dyn Fn(&RowRef) -> Option<&'r Row>,
 ) -> (IndexMap<Arc<str>, Json>, Option<Json>) {
     let outputs = stack.outputs.iter().filter_map(|(name, value)| {
-        let value = shown(row, value)?;
+        let value = resolve_masked(row, value)?;
         value.is_string().then(|| (name.clone(), value))
     });
-    (outputs.collect(), stack.metadata.as_ref().and_then(|metadata| shown(row, metadata)))
+    (outputs.collect(), stack.metadata.as_ref().and_then(|metadata| resolve_masked(row, metadata)))
 }
 
 /// Resolves a value for display, with secrets masked.
-fn shown(rows: Rows<'_, '_>, inputs: &Inputs) -> Option<Json> {
-    let shown: Result<Option<Tree<NoLeaf>>, Infallible> = inputs.try_map(&mut |_, leaf| {
+fn resolve_masked(rows: Rows<'_, '_>, inputs: &Inputs) -> Option<Json> {
+    let resolved: Result<Option<Tree<NoLeaf>>, Infallible> = inputs.try_map(&mut |_, leaf| {
         Ok(match leaf {
             InputLeaf::Ref(bound) if bound.reference.visibility == Visibility::Opaque => Some(HIDDEN.into()),
             InputLeaf::Ref(bound) => value_of(rows, bound).ok(),
@@ -44,10 +44,11 @@ fn shown(rows: Rows<'_, '_>, inputs: &Inputs) -> Option<Json> {
         }
         .map(Tree::Plain))
     });
-    let Ok(shown) = shown;
-    shown.and_then(Tree::into_plain)
+    let Ok(resolved) = resolved;
+    resolved.and_then(Tree::into_plain)
 }
 
+/// Evaluates a formula over referenced values. The result is masked unless every operand is a plaintext reference.
 fn computed(rows: Rows<'_, '_>, formula: &Formula, parts: &[InputPart]) -> Option<Json> {
     let operand = |part: &InputPart| match part {
         InputPart::Ref(bound) if bound.reference.visibility == Visibility::Clear => {
@@ -61,6 +62,7 @@ fn computed(rows: Rows<'_, '_>, formula: &Formula, parts: &[InputPart]) -> Optio
     }
 }
 
+/// Concatenates the parts of an interpolated string; `None` if a reference cannot be resolved.
 fn template(rows: Rows<'_, '_>, parts: &[InputPart]) -> Option<String> {
     let mut text = String::new();
     for part in parts {

@@ -1,5 +1,8 @@
 //! Steps of types whose provider takes part in planning: the check before an update, data sources, and token
 //! scopes.
+//!
+//! A *token* is a call's idempotency token. Its last bytes can name a *scope*, outside which the *receipt* (the local
+//! record of the call) cannot be found. A *row* is the state's record of one resource.
 
 use crate::durable_state::TrackKey;
 use crate::live::{Activity, PendingCall};
@@ -62,6 +65,7 @@ pub fn is_in_scope(token: &ClientToken, scope: &str) -> bool {
     scoped(*token, scope) == *token
 }
 
+/// Overwrites the end of a token with the start of the scope's hash.
 fn scoped(ClientToken(mut token): ClientToken, scope: &str) -> ClientToken {
     let start = token.len() - SCOPE_BYTES;
     token[start..].copy_from_slice(&sha256_hex(scope.as_bytes()).as_bytes()[..SCOPE_BYTES]);
@@ -74,6 +78,7 @@ impl Operation {
         self.token_scopes.insert(type_name, scope);
     }
 
+    /// Adds the type's scope, if it has one, to a new token.
     pub(crate) fn in_scope(&self, type_name: &TypeName, token: ClientToken) -> ClientToken {
         // A restored operation's calls left no receipts here, so a missing one must not prove that none was made.
         if self.restored {
@@ -82,6 +87,7 @@ impl Operation {
         self.token_scopes.get(type_name).map_or(token, |scope| scoped(token, scope))
     }
 
+    /// The abilities that the plan recorded for a type; the defaults for an unknown type.
     pub(crate) fn abilities(&self, type_name: &TypeName) -> TypeAbilities {
         self.pinned(type_name).map(|pinned| pinned.abilities).unwrap_or_default()
     }
@@ -154,6 +160,7 @@ impl Operation {
         }
     }
 
+    /// Ends the step of a data source, and records its values as the row's object.
     fn keep_data(&mut self, now: Timestamp, step: &Step, prepared: ResolvedProperties, values: Stored) {
         let object = Object { sent: prepared.sent, ..adopted(step, &data_id(&values), values) };
         self.settle(now, TrackKey::forward(step.id), Outcome::Recorded { object: Some(Box::new(object)) });
@@ -190,6 +197,7 @@ impl Operation {
         }
     }
 
+    /// Asks the provider what sending the properties would change in `object`. Without an object, reads a data source.
     fn ask_provider(
         &mut self,
         now: Timestamp,
@@ -217,6 +225,8 @@ impl Operation {
         self.out.then.push(Act::Ask(Box::new(call)));
     }
 
+    /// Handles the provider's answer to an [`AskCall`]. Stores a data source's values, records an object that needs no
+    /// change, fails the step if the change exceeds the approved plan, or else goes on to the call.
     pub(crate) fn on_asked(&mut self, now: Timestamp, step: StepId, answer: AskAnswer) {
         let key = TrackKey::forward(step);
         let plan = Arc::clone(&self.plan);
@@ -225,6 +235,7 @@ impl Operation {
             return;
         }
         let Some(Activity::Asking(prepared)) = self.take_live(key) else { return };
+        // An object that is not ready gets its update even if nothing would change.
         let waits = step.action == Action::Update && self.row_for(&step.row).is_some_and(Row::is_unready);
         let outcome = match answer {
             AskAnswer::Data(values) => return self.keep_data(now, step, *prepared, values),

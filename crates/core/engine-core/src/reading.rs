@@ -1,4 +1,8 @@
 //! Handles the result of a read that precedes or replaces a call.
+//!
+//! A step's *guard* is the state that the plan expects its object to be in; the guard's *baseline* is the fingerprint
+//! of the object as the plan read it. To *settle* a step is to record its outcome. A step is *idle* if it runs only
+//! when a reference changes, and none has.
 
 use crate::durable_state::{OutcomeKind, TrackKey};
 use crate::live::Activity;
@@ -16,6 +20,8 @@ use std::sync::Arc;
 const EXISTED: &str = "$existed";
 
 impl Operation {
+    /// Passes the result of a read to the handler that is waiting for it: the review of an unanswered delete or update,
+    /// or the check of a step's guard. A result that nothing waits for is ignored.
     pub(crate) fn on_read(&mut self, now: Timestamp, step: StepId, answer: ReadAnswer) {
         let key = TrackKey::forward(step);
         for key in [key, TrackKey { step, undo: true }] {
@@ -37,6 +43,9 @@ impl Operation {
         let Some(Activity::Reading(prepared)) = self.take_live(key) else { return };
         match answer {
             ReadAnswer::Present { properties, mark } => {
+                // The object has drifted since the plan, unless its only changes are ones that the step would make or
+                // that concern other owners' members. The fingerprint does not cover all secrets, so those are compared
+                // apart.
                 let moved = differs_from_baseline(&step.guard, &mark)
                     && !self.moved_as_declared(step, &prepared, &properties)
                     || self.has_other_secrets(step, &properties);
@@ -171,6 +180,7 @@ impl Operation {
         }
     }
 
+    /// Retries a read that failed temporarily, if the type and the limits allow that. Otherwise fails the step.
     fn read_failed(&mut self, now: Timestamp, step: &Step, code: Option<Code>, failure: Failure) {
         let key = TrackKey::forward(step.id);
         let is_transient = match code {
@@ -204,6 +214,8 @@ impl Operation {
         self.schedule_retry(now, key, at, failure, true, "waiting until no earlier call can take effect");
     }
 
+    /// Journals that the next attempt is due at `at`, and sets its timer. `in_doubt` is whether an earlier attempt may
+    /// have had an effect; `why` is the note that users see.
     pub(crate) fn schedule_retry(
         &mut self,
         now: Timestamp,
@@ -223,11 +235,13 @@ impl Operation {
     }
 }
 
+/// Whether a step is a delete whose plan recorded no fingerprint of the object.
 fn is_unconditional_delete(step: &Step) -> bool {
     matches!(step.action, Action::Delete { .. })
         && matches!(step.guard, Guard::Unchanged { baseline: None, .. })
 }
 
+/// Whether a read's fingerprint differs from the one in the guard. `false` if the guard has none.
 fn differs_from_baseline(guard: &Guard, mark: &str) -> bool {
     match guard {
         Guard::Unchanged { baseline: Some(baseline), .. } => mark != baseline,

@@ -52,7 +52,8 @@ impl Operation {
         })
     }
 
-    /// Handles the result of that read. An object that still exists is left to the next plan.
+    /// Ends an unanswered delete according to a read of its object. An object that still exists is left to the next
+    /// plan.
     pub(crate) fn on_delete_reviewed(&mut self, now: Timestamp, key: TrackKey, answer: &ReadAnswer) {
         let outcome = match (answer, self.intent(key).and_then(|intent| intent.native_id.clone())) {
             (ReadAnswer::Gone, Some(native_id)) => Outcome::Absent { native_id },

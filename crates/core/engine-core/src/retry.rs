@@ -1,4 +1,7 @@
 //! Retries after `SERVICE_UNAVAILABLE` and `NOT_STABILIZED`, and the limits on retries and polls.
+//!
+//! A call is *in doubt* while one of its attempts may or may not have had an effect. Its *intent* is its record in the
+//! journal.
 
 use crate::durable_state::TrackKey;
 use crate::live::Activity;
@@ -14,6 +17,7 @@ impl Operation {
         self.type_limits.insert(type_name, limits);
     }
 
+    /// The limits that the plugin has set for the type that a step calls.
     pub(crate) fn type_limits(&self, key: TrackKey) -> TypeLimits {
         let called = self.intent(key).map(|intent| &intent.type_name);
         let type_name = called.or_else(|| self.step(key.step).map(|step| &step.type_name));
@@ -47,6 +51,7 @@ impl Operation {
             return self.repeat_change(now, key, failure);
         }
         let in_doubt = self.resolves(key) || self.facts.track(key).is_some_and(|track| track.in_doubt);
+        // A create reports that it had no effect. If its object can be looked up, that is verified before a retry.
         if in_doubt || !self.intent(key).is_some_and(findable) {
             return self.not_made(now, key, self.retries(key), false, failure);
         }
@@ -62,8 +67,8 @@ impl Operation {
         matches!(self.state(key), Some(Activity::CheckPause(_) | Activity::Checking(_)))
     }
 
-    /// Handles the result of that lookup. Only finding the object overrides the provider's answer, because
-    /// during an outage the lookup fails too.
+    /// Handles the lookup that verifies a create which reported no effect. Only finding the object overrides the
+    /// provider's answer, because during an outage the lookup fails too.
     pub(crate) fn on_checked(
         &mut self,
         now: Timestamp,

@@ -1,4 +1,7 @@
 //! Rollback: deletes the objects that a failed operation created, dependents first and newest first.
+//!
+//! An *undo* reverts one step. An object is *held* if it must stay because a dependent step, its *holder*, was not
+//! undone. A *row* is the state's record of one resource.
 
 use crate::durable_state::{CancelMode, Ending, OutcomeKind, TrackKey};
 use crate::live::PendingCall;
@@ -51,6 +54,8 @@ impl Operation {
             && (undo.stage == Stage::Before || !undo.ready.is_empty() || !undo.ready_serial.is_empty())
     }
 
+    /// Whether the stacks that roll back have stopped, and neither a forced cancel nor a restore from a backup rules
+    /// out their undos.
     fn will_undo(&self) -> bool {
         self.layout.rolling_back().next().is_some_and(|stack| self.stopped[stack])
             && self.facts.canceled != Some(CancelMode::Forced)
@@ -65,7 +70,7 @@ impl Operation {
         if self.undoing.stage == Stage::Before {
             let is_drained = self.is_drained();
             if is_drained {
-                self.plan_undo(now);
+                self.order_undos(now);
             }
             return is_drained;
         }
@@ -92,7 +97,7 @@ impl Operation {
 
     /// Orders the undos: a step is undone after all steps that depend on it, directly or through steps that
     /// have nothing to undo.
-    fn plan_undo(&mut self, now: Timestamp) {
+    fn order_undos(&mut self, now: Timestamp) {
         if self.facts.canceled.is_some() && self.facts.rollbacks.is_empty() {
             let failure = crate::stop::canceled();
             self.record(now, formwork_core_model::Entry::RollbackStarted { step: None, failure });
@@ -118,6 +123,7 @@ impl Operation {
         self.queue_undos(free);
     }
 
+    /// Whether a step has ended without being skipped.
     fn took_part(&self, step: StepId) -> bool {
         let ending = self.facts.steps[step.index()].forward.ending();
         ending.is_some_and(|ending| ending.how != OutcomeKind::Skipped)
@@ -160,6 +166,7 @@ impl Operation {
             Some(holder) => keeps(*on).then_some(holder),
             None => self.is_needed_by_retained(planned, *on).then_some(step),
         };
+        // For each dependency, the step that holds its object, if there is one.
         let holders: Vec<Option<StepId>> = planned.after_steps.iter().map(holder_of).collect();
         let Rollback { waiting, held, counted, .. } = &mut self.undoing;
         let again = !counted.insert(step);
@@ -181,8 +188,9 @@ impl Operation {
         freed
     }
 
-    /// Whether a step created an object that the rollback retains, and that may need the object of `on`: it refers to that,
-    /// or is of a later tier. An object names its namespace and its kind without a reference.
+    /// Whether a step created an object that the rollback retains, and that may need the object of the step `on`. It
+    /// may if it refers to that object, or is ordered after it by tier: a Kubernetes object names its namespace and its
+    /// CRD without a reference.
     pub(crate) fn is_needed_by_retained(&self, step: &Step, on: StepId) -> bool {
         let needs = |on: &Step| step.references.contains(&on.row) || self.plan.only_follows(step, on);
         step.undo == Undo::KeepRetained
@@ -220,6 +228,7 @@ impl Operation {
         updates && self.made_by(step).is_some() || self.is_unknown(step)
     }
 
+    /// Whether a step ended with an unknown outcome.
     fn is_unknown(&self, step: StepId) -> bool {
         let ending = self.facts.steps.get(step.index()).and_then(|facts| facts.forward.ending());
         ending.is_some_and(|ending| ending.how == OutcomeKind::Unknown)
@@ -229,6 +238,7 @@ impl Operation {
         self.facts.track(TrackKey { step, undo: true })?.ending()
     }
 
+    /// Whether a step has made an object, has an undo in the plan, and has not been undone yet.
     fn needs_undo(&self, step: StepId) -> bool {
         let declared = self.step(step).is_some_and(|step| step.undo != Undo::Nothing);
         let undone = self
@@ -243,6 +253,7 @@ impl Operation {
         self.facts.steps.get(step.index())?.forward.ending()?.made.clone()
     }
 
+    /// Takes the next ready undo, if the concurrency limit allows one. Undos of serial types go first, one at a time.
     fn next_undo(&mut self) -> Option<StepId> {
         let slot_free = self.slot_free();
         let undo = &mut self.undoing;
@@ -288,6 +299,7 @@ impl Operation {
             return;
         }
         self.undoing.serial_busy |= self.layout.is_serial(step);
+        // If another row may have the same object, the delete waits for the search for such rows.
         if !self.find_owners(now, key, &native_id) {
             self.request_permit(now, key, PendingCall::Delete(native_id));
         }

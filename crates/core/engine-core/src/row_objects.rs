@@ -1,5 +1,8 @@
 //! Tells the objects of one row apart. A replacement of another type, or at another target, may have the native id of
 //! the object that it replaces.
+//!
+//! A *row* is the state's record of one resource. Besides its current object it may have *deposed* ones, which have
+//! been replaced and wait for a *cleanup* step to delete them.
 
 use formwork_core_model::{Action, NativeId, Object, Row, Step};
 
@@ -19,7 +22,8 @@ pub fn object_for_step<'r>(row: &'r Row, step: &Step, native_id: &NativeId) -> O
     }
 }
 
-/// The position of that object among the deposed ones, if it is one of them.
+/// The position among a row's deposed objects of the one that a step means by a native id; `None` if it means the
+/// current object, or none.
 pub(crate) fn deposed_position(row: &Row, step: &Step, native_id: &NativeId) -> Option<usize> {
     let has_id = |object: &Object| object.native_id == *native_id;
     let fits = |object: &Object| {

@@ -3,6 +3,9 @@
 //!
 //! A *wave* is a group of a stack's steps that must all end before the next wave starts. A *serial lane* holds the
 //! steps of a wave whose types run one at a time.
+//!
+//! A *follower* waits only until the provider has accepted another step's call, and not for that step to succeed. A
+//! *slot* is one unit of the operation's concurrency limit.
 
 use crate::delete_guard::DeleteGuard;
 use crate::last_steps::{GateChange, LastGate};
@@ -56,6 +59,7 @@ impl Layout {
         layout
     }
 
+    /// Fills in each step's stack and wave, and each wave's steps.
     fn assign_waves(&mut self, plan: &Plan) {
         let mut stacks: FxHashMap<_, usize> = FxHashMap::default();
         for stack in &plan.stacks {
@@ -74,6 +78,7 @@ impl Layout {
             numbers[stack].insert(step.wave);
             self.stack.push(saturating_u32(stack));
         }
+        // The plan's wave numbers may have gaps, so each stack's are mapped to consecutive indices.
         let indices: Vec<FxHashMap<u32, usize>> = numbers
             .iter()
             .map(|waves| waves.iter().enumerate().map(|(at, number)| (*number, at)).collect())
@@ -96,6 +101,7 @@ impl Layout {
         }
     }
 
+    /// The steps that wait directly for a step.
     pub(crate) fn dependents(&self, step: StepId) -> impl Iterator<Item = StepId> + '_ {
         let range = self.offsets[step.index()] as usize..self.offsets[step.index() + 1] as usize;
         self.dependents[range].iter().map(|at| StepId(*at))
@@ -137,6 +143,7 @@ impl Layout {
 fn edges(plan: &Plan) -> (Vec<u32>, Vec<u32>) {
     let count = plan.steps.len();
     let known = |on: &StepId| on.index() < count;
+    // Count the dependents of each step, turn the counts into offsets, and then fill in the dependents.
     let mut offsets = vec![0_u32; count + 1];
     for on in plan.steps.iter().flat_map(|step| &step.after_steps).filter(|on| known(on)) {
         offsets[on.index() + 1] += 1;
@@ -155,6 +162,7 @@ fn edges(plan: &Plan) -> (Vec<u32>, Vec<u32>) {
     (offsets, dependents)
 }
 
+/// Each pair of a follower and the step that it follows.
 fn followers(plan: &Plan) -> FxHashSet<(StepId, StepId)> {
     let mut pairs = FxHashSet::default();
     for step in &plan.steps {
@@ -226,7 +234,9 @@ pub(crate) struct Schedule {
     pub(crate) delete_guard: DeleteGuard,
     pub(crate) last_gate: LastGate,
     pub(crate) turns: Turns,
+    /// For each step, whether it needs no call.
     instantly: Vec<bool>,
+    /// The index below which all steps are known to be done.
     cursor: usize,
 }
 
@@ -308,6 +318,7 @@ impl Schedule {
         }
     }
 
+    /// Marks a step as running.
     pub(crate) fn begin(&mut self, layout: &Layout, step: StepId) {
         if self.state(step) != StepState::Begun {
             self.states[step.index()] = StepState::Begun;
@@ -372,7 +383,8 @@ impl Schedule {
         }
     }
 
-    /// Lets the steps go on that only follow this one, which its provider has accepted or which has ended.
+    /// Releases the followers of a step whose call the provider has accepted, or which has ended. Only the first call
+    /// for a step has an effect.
     pub(crate) fn release_followers(&mut self, layout: &Layout, step: StepId) {
         if std::mem::replace(&mut self.sent[step.index()], true) {
             return;
@@ -383,6 +395,7 @@ impl Schedule {
         }
     }
 
+    /// Moves a wave's serial lane past its finished steps, and tries to queue the next one.
     fn advance_lane(&mut self, layout: &Layout, stack: usize, wave: usize) {
         let lane = &layout.stacks[stack].waves[wave].serial;
         let mut at = self.gates[stack].lanes[wave];
@@ -429,6 +442,7 @@ impl Schedule {
             gate.parked[wave].push(step.0);
             return;
         }
+        // A serial step waits until it is at the head of its lane.
         if layout.serial[at] && layout.stacks[stack].waves[wave].serial.get(gate.lanes[wave]) != Some(&step.0)
         {
             return;

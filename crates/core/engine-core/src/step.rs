@@ -1,6 +1,9 @@
 //! Starts a step: checks its condition, resolves its inputs and checks its guard.
 //!
 //! A *guard* is the state that the plan expects the object to be in. If it no longer holds, the step fails as drifted.
+//!
+//! A *row* is the state's record of one resource, and an *intent* the journal's record of a call whose outcome is not
+//! known yet. To *settle* a step is to record its outcome. A *cleanup* deletes the old object after a replacement.
 
 use crate::durable_state::{OutcomeKind, TrackKey};
 use crate::ignoring::ignored_by;
@@ -31,6 +34,7 @@ impl Operation {
             self.queued.entry(row).or_default().push(id);
             return;
         }
+        // The creates and the deletes of a type do not run together. A step that must wait is queued again later.
         if !self.take_turn(step) {
             return;
         }
@@ -109,6 +113,8 @@ impl Operation {
         object.map(|object| object.native_id)
     }
 
+    /// Starts the import of an existing object. It is read first if its type can be read; otherwise it is recorded with
+    /// the declared properties.
     fn adopt(&mut self, now: Timestamp, step: &Step, native_id: &NativeId) {
         let key = TrackKey::forward(step.id);
         let free = self.row_for(&step.row).map_or(Ok(()), |row| self.check_guard(step, row));
@@ -125,6 +131,7 @@ impl Operation {
         }
     }
 
+    /// Starts the read that refreshes a row's object. For a type that cannot be read, the step does nothing.
     fn read(&mut self, now: Timestamp, step: &Step) {
         let key = TrackKey::forward(step.id);
         let Some(object) = self.row_for(&step.row).and_then(|row| row.current.clone()) else {
@@ -140,6 +147,7 @@ impl Operation {
         }
     }
 
+    /// Builds the request to read a step's object.
     fn read_call(&self, now: Timestamp, step: &Step, object: &Object) -> ReadCall {
         let timeout = self.capabilities(step).map_or(0, |capabilities| capabilities.timeout_millis);
         let prior = if matches!(step.action, Action::Adopt { .. }) {
@@ -178,6 +186,7 @@ impl Operation {
         let row = self.row_for(&step.row).ok_or(Outcome::NoOp)?;
         let capabilities = self.capabilities(step).ok_or_else(|| failed(not_pinned(step)))?;
         let prepared = self.prepare(step).map_err(failed)?;
+        // The step has nothing to do. It still reads an object that an earlier call left uncertain.
         if !self.references_differ(step, row, &prepared) {
             let object =
                 to_confirm(step, row, capabilities).ok_or_else(|| self.idle_outcome(step, row, &prepared))?;
@@ -188,6 +197,7 @@ impl Operation {
             return Err(Outcome::Skipped { failure });
         }
         self.check_replacement(step).map_err(failed)?;
+        // An object is not touched while the outcome of another call on it is unknown.
         if let Some(intent) = row.intent.as_ref().filter(|intent| !self.is_own(step, intent)) {
             return Err(failed(unsettled(step, intent)));
         }
@@ -239,6 +249,7 @@ impl Operation {
         self.row_for(&step.row).is_some_and(|row| !self.references_differ(step, row, prepared))
     }
 
+    /// Whether an intent was recorded by this step of this operation.
     fn is_own(&self, step: &Step, intent: &OpenIntent) -> bool {
         intent.operation == self.id && intent.step == step.id
     }
@@ -252,11 +263,13 @@ impl Operation {
         self.capabilities(step).is_some_and(|capabilities| capabilities.read)
     }
 
+    /// Whether the step `on` was a replacement whose create failed with `ALREADY_EXISTS`, so that its fallback runs.
     fn has_collided(&self, on: StepId) -> bool {
         let track = self.facts.steps.get(on.index()).map(|facts| &facts.forward);
         track.and_then(|track| track.ending()).is_some_and(|ending| ending.how == OutcomeKind::Collided)
     }
 
+    /// Whether the step `on` has replaced its row's object.
     pub(crate) fn was_replaced(&self, on: StepId) -> bool {
         let track = self.facts.steps.get(on.index()).map(|facts| &facts.forward);
         track.and_then(|track| track.ending()).is_some_and(|ending| ending.replaced)
@@ -331,6 +344,7 @@ impl Operation {
     /// Checks that the row still satisfies the step's guard, allowing for this operation's own effects.
     fn check_guard(&self, step: &Step, row: &Row) -> Result<(), Failure> {
         let own = self.facts.own.get(&row.id).copied().unwrap_or_default();
+        // The generation may have risen since the plan, but only through this operation's own effects.
         let expected = |generation: formwork_core_model::Generation| {
             generation <= row.generation && row.generation.0 - generation.0 <= own.rises
         };
@@ -401,6 +415,8 @@ impl Operation {
                 None => Err(Outcome::NoOp),
             },
             action => {
+                // The change is computed again if the plan could not do so, or if an interrupted create has turned out
+                // to have made the object.
                 let at_runtime = match action {
                     Action::Create => self.was_resolved(row),
                     _ => step.patch == Patch::AtRuntime,
@@ -413,8 +429,8 @@ impl Operation {
         }
     }
 
-    /// Applies the change rule again, with all references resolved. The step may become a no-op, but never a
-    /// different action.
+    /// Runs the planner's diff again, with all references resolved. The step may become a no-op, but never a different
+    /// action. `Err` holds the outcome of a step that needs no call, or that fails.
     fn compare(
         &self,
         plan: &Plan,
@@ -426,6 +442,7 @@ impl Operation {
         let failed = |failure| Outcome::Failed { failure };
         let pinned = self.pinned(&step.type_name).ok_or_else(|| failed(not_pinned(step)))?;
         let desired = as_planned(&prepared);
+        // A value that has only become secret, or ceased to be, must not count as a change that needs a replacement.
         let mut adjusted = Cow::Borrowed(object);
         if pinned.capabilities.secrets == SecretKeeping::Ledger {
             adjusted = prepared.with_same_values(&pinned.schema, object);
@@ -444,6 +461,7 @@ impl Operation {
             object: unready.as_ref().or(Some(object)),
             observed: quiet.as_ref().or(prepared.observed.as_ref()),
         });
+        // An object that is not ready is updated even without a change, because the update waits for it again.
         let waits = unready.is_some() && step.action == Action::Update && step.when == Condition::Always;
         let verdict = if waits { until_ready(verdict, object) } else { verdict };
         match (verdict, &step.action) {
@@ -471,6 +489,8 @@ impl Operation {
         }
     }
 
+    /// Asks the driver for permission to make a call, which the concurrency and rate limits govern. An operation from a
+    /// backup sends no call and so needs none. A call that the user has not confirmed is held back.
     pub(crate) fn request_permit(&mut self, now: Timestamp, key: TrackKey, pending_call: PendingCall) {
         if self.restored {
             return self.issue(now, key, pending_call);
@@ -545,15 +565,18 @@ pub(crate) fn adopted(step: &Step, native_id: &NativeId, properties: Stored) -> 
     }
 }
 
+/// The failure of a step whose object or row is not as the plan expected.
 pub(crate) fn drifted(step: &Step, why: &str) -> Failure {
     Failure::new(WireCode::Drifted, format!("`{}` was not touched: {why}. Plan again.", step.label))
 }
 
+/// The internal error for a step whose type is missing from the plan.
 fn not_pinned(step: &Step) -> Failure {
     let message = format!("The plan does not describe the type `{}`.", step.type_name);
     Failure::new(WireCode::InternalError, message)
 }
 
+/// The failure of a step whose row has another call with an unknown outcome.
 fn unsettled(step: &Step, intent: &OpenIntent) -> Failure {
     let message = format!(
         "`{}` was not touched: the outcome of an earlier call in operation `{}` is unknown.",

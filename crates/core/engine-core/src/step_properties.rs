@@ -1,5 +1,10 @@
 //! The properties that a step sends: its inputs with references resolved against the rows, in the form that the
 //! ledger stores, and the slots where the driver fills in secrets.
+//!
+//! The *ledger* is Formwork's state, and a *row* its record of one resource. It stores a secret as a digest, or
+//! *sealed* (encrypted) in a *slot*. A *fill* tells the driver how to build one secret's plaintext just before the
+//! call. An object's `echo` is the provider's response to its last write. An *opaque* reference is one that is declared
+//! secret.
 
 mod computed;
 mod marked;
@@ -122,6 +127,8 @@ impl Resolver<'_, '_> {
         self.schema.property(name).is_some_and(|property| property.hint.write_only || property.hint.opaque)
     }
 
+    /// Resolves a reference at `path` to its stored form. If the value is secret, adds a fill and returns only a
+    /// digest.
     fn reference(
         &self,
         bound: &BoundRef,
@@ -164,6 +171,8 @@ impl Resolver<'_, '_> {
         })
     }
 
+    /// Resolves an interpolated string at `path`. If any part is secret, the whole string is: it gets a fill, and only
+    /// its digest is stored.
     fn template(
         &self,
         parts: &[InputPart],
@@ -215,6 +224,8 @@ impl Resolver<'_, '_> {
         }
     }
 
+    /// The plaintext value of a reference. If the referenced row lacks the value, falls back to the one that was last
+    /// sent at the path `at`.
     fn value(&self, bound: &BoundRef, at: Option<&Path>) -> Result<Json, Unresolved> {
         match value_of(self.rows, bound) {
             Err(Unresolved::Missing(reference)) if self.is_secret_output(bound) => {
@@ -349,6 +360,7 @@ struct Pieces {
 }
 
 impl Pieces {
+    /// Appends literal text, merging it with a preceding text piece.
     fn text(&mut self, text: &str) {
         match self.list.last_mut() {
             Some(SecretPiece::Text(last)) => last.push_str(text),
@@ -356,6 +368,7 @@ impl Pieces {
         }
     }
 
+    /// Concatenates the plaintext pieces, and leaves out the secret ones.
     fn into_text(self) -> String {
         let texts = self.list.into_iter().map(|piece| match piece {
             SecretPiece::Text(text) | SecretPiece::Shown(text) => text,
@@ -381,6 +394,7 @@ enum Plaintext {
     Hidden,
 }
 
+/// The value at a reference's path: in the object's last response or, failing that, in its last observation.
 fn look_up(object: &Object, path: &RefPath) -> Option<Plaintext> {
     let own;
     let segments = match path {
@@ -418,6 +432,7 @@ fn as_written(object: &Object, reference: &Ref) -> Option<Plaintext> {
     found.map(|found| plaintext(&found))
 }
 
+/// The plaintext of a stored part, or `Hidden` if it contains a secret.
 fn plaintext(found: &StoredPart<'_>) -> Plaintext {
     match *found {
         StoredPart::Json(value) => Plaintext::Clear(value.clone()),
@@ -447,6 +462,7 @@ impl StoredPart<'_> {
     }
 }
 
+/// The part of a stored value at a path. The path may continue into plain JSON and resolved references.
 fn part<'a>(stored: &'a Stored, segments: &[Segment]) -> Option<StoredPart<'a>> {
     let mut tree = stored;
     for (depth, segment) in segments.iter().enumerate() {

@@ -1,4 +1,6 @@
 //! Stops an operation, after a failure under `OnFailure::RollBack` or a cancel.
+//!
+//! A *leak* is a failed delete that does not fail the operation. To *settle* a step is to record its outcome.
 
 use crate::durable_state::{CancelMode, Phase, TrackKey};
 use crate::live::Activity;
@@ -34,6 +36,8 @@ impl Operation {
         }
     }
 
+    /// Journals the start of a rollback and stops its stacks, if a step's failure requires one that has not started
+    /// yet.
     fn roll_back_if_due(&mut self, now: Timestamp, step: StepId) {
         if self.is_leak(step) || self.restored {
             return;
@@ -58,8 +62,10 @@ impl Operation {
         }
     }
 
+    /// Skips a step that has not started, because the step `cause` did not succeed.
     fn skip(&mut self, now: Timestamp, step: StepId, cause: StepId) {
         if matches!(self.schedule.state(step), StepState::Idle | StepState::Queued) {
+            // A cleanup that would have had nothing to delete is not reported as skipped.
             let needless = if self.is_leak(cause) { self.needless_cleanup(step) } else { None };
             let skipped = || Outcome::Skipped { failure: self.skip_reason(cause) };
             let outcome = needless.unwrap_or_else(skipped);
@@ -111,6 +117,7 @@ impl Operation {
         self.facts.steps[step.index()].forward.phase != Phase::Waiting
     }
 
+    /// Removes a step that has no journal entry from the schedule, and frees its row.
     fn drop_unstarted(&mut self, step: StepId) {
         let key = TrackKey::forward(step);
         self.take_live(key);
@@ -162,6 +169,7 @@ impl Operation {
 
     /// Handles a cancel. The operation stops as after a failure or, with `force`, at once and without undos.
     pub(crate) fn on_cancel(&mut self, now: Timestamp, force: bool) {
+        // A second cancel counts only if it turns a graceful one into a forced one.
         if self.facts.canceled.is_some_and(|mode| mode == CancelMode::Forced || !force) {
             return;
         }
@@ -187,6 +195,7 @@ impl Operation {
         }
     }
 
+    /// Ends one step or undo after a forced cancel, and cancels its call if that is in flight.
     fn abandon_open(&mut self, now: Timestamp, key: TrackKey) {
         let Some(track) = self.facts.track(key).filter(|track| track.is_open()) else {
             self.take_live(key);

@@ -77,7 +77,8 @@ fn may_overwrite(pinned: &PinnedType) -> bool {
 }
 
 impl Operation {
-    /// Whether a step may start. If not, it is queued again when the running steps of its type have ended.
+    /// Registers a step as running if it is its side's turn, and returns whether it may start. If not, it is queued
+    /// again when the running steps of its type have ended.
     pub(crate) fn take_turn(&mut self, step: &Step) -> bool {
         let side = match step.action {
             Action::Create | Action::Replace | Action::Resolve => Side::Creates,

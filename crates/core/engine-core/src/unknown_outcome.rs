@@ -1,4 +1,8 @@
 //! Resolves a call whose outcome is unknown: it may or may not have had an effect.
+//!
+//! An *intent* is the journal's record of a call. A call *lands* when it takes effect, which it can do until its
+//! `not_after` plus the type's settle time. A `Resolve` step deals with an intent that an earlier operation left open.
+//! To *settle* a step is to record its outcome.
 
 use crate::answer::object_of;
 use crate::durable_state::TrackKey;
@@ -31,6 +35,8 @@ impl Operation {
         let may_land = !answered && now < intent.not_after.plus(settle) && !track.in_doubt;
         let landed = now.max(intent.not_after).plus(settle);
         let soon = self.next_attempt(now, key, &failure);
+        // A call that may be repeated is repeated after a back-off. A lookup or a read is conclusive only once the call
+        // can no longer land.
         let resolve_at = match intent.kind {
             _ if again => soon,
             _ if !answered && self.is_withheld_delete(key) => now,
@@ -91,6 +97,7 @@ impl Operation {
         }
     }
 
+    /// Starts the retry, poll or resolution that a timer stands for. A timer whose step has moved on is ignored.
     pub(crate) fn on_timer(&mut self, now: Timestamp, timer: TimerKey) {
         match timer {
             TimerKey::Retry(step, kind) => {
@@ -190,6 +197,8 @@ impl Operation {
         ListParameters::Known(known)
     }
 
+    /// Handles the result of a lookup: records the object that was found, retries or ends a call that had no effect, or
+    /// repeats a failed lookup. An inconclusive match leaves the outcome unknown.
     pub(crate) fn on_found(&mut self, now: Timestamp, step: StepId, found: LookupResult) {
         let key = TrackKey::forward(step);
         if !matches!(self.state(key), Some(Activity::Finding | Activity::Checking(_))) {
@@ -270,6 +279,7 @@ impl Operation {
         self.settle(now, key, Outcome::Unknown { failure: unknown });
     }
 
+    /// The last journaled failure of a step or its undo, or a generic one if it has none.
     pub(crate) fn last_failure(&self, key: TrackKey) -> Failure {
         let failure = self.facts.track(key).and_then(|track| track.failure.as_deref().cloned());
         failure.unwrap_or_else(|| Failure::new(WireCode::OutcomeUnknown, "The outcome is not known."))
@@ -330,7 +340,8 @@ impl Operation {
         fills
     }
 
-    /// Settles an effect of an earlier operation whose outcome is not known.
+    /// Runs a `Resolve` step, for a call of an earlier operation whose outcome is not known. In order of preference it
+    /// applies the user's decision, resumes polling, repeats the call or looks up its object.
     pub(crate) fn resolve_earlier(&mut self, now: Timestamp, step: &Step) {
         let key = TrackKey::forward(step.id);
         let Some(intent) = self.row_for(&step.row).and_then(|row| row.intent.clone()) else {
@@ -374,6 +385,7 @@ impl Operation {
         }
     }
 
+    /// Journals a call as accepted under `request_id`, with a new polling deadline, and polls it at once.
     pub(crate) fn resume_polling(
         &mut self,
         now: Timestamp,

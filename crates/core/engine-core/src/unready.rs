@@ -1,5 +1,8 @@
 //! Creates that took effect, but whose objects were not seen to become ready. Such an object is kept, and the next
 //! plan updates it in place, which waits for it again.
+//!
+//! A *tainted* object, by contrast, is known to be broken, and the next plan replaces it. To *settle* a step is to
+//! record its outcome.
 
 use crate::answer::object_of;
 use crate::durable_state::TrackKey;
@@ -47,6 +50,8 @@ impl Operation {
         }
     }
 
+    /// Ends a step with a partly created object: uncertain if the failure says that it may still become ready, and
+    /// otherwise tainted.
     fn settle_partial(
         &mut self,
         now: Timestamp,

@@ -35,7 +35,8 @@ impl Operation {
         let sent = object.sent.comparable();
         let echo = object.echo.comparable();
         let seen = step.before.as_ref().map(Stored::comparable).unwrap_or_default();
-        let states = States { sent: &sent, echo: &echo, seen: &seen, desired: &desired, answered: &answered };
+        let states =
+            UpdateValues { sent: &sent, echo: &echo, seen: &seen, desired: &desired, answered: &answered };
         let path = schema.properties.iter().find_map(|(name, property)| {
             states.member(name).unremoved(
                 Path::root().key(name.clone()),
@@ -53,7 +54,7 @@ impl Operation {
 
 /// One value before and after an update; null where it is absent.
 #[derive(Clone, Copy)]
-struct States<'a> {
+struct UpdateValues<'a> {
     /// The value that the previous write sent.
     sent: &'a Json,
     /// The provider's response to that write.
@@ -64,7 +65,8 @@ struct States<'a> {
     answered: &'a Json,
 }
 
-impl States<'_> {
+impl UpdateValues<'_> {
+    /// The same five values for one member of an object.
     fn member(self, name: &str) -> Self {
         let Self { sent, echo, seen, desired, answered } = self;
         Self {
@@ -89,6 +91,8 @@ impl States<'_> {
         }
     }
 
+    /// Whether the response's list still has an element that is not desired, and that was either sent before or added
+    /// outside Formwork.
     fn kept_an_element(self) -> bool {
         let [sent, echo, seen, desired, answered] =
             [self.sent, self.echo, self.seen, self.desired, self.answered].map(elements);
@@ -125,7 +129,7 @@ mod tests {
 
     /// Judges `[sent, echo, seen, desired, answered]`.
     fn kept(states: &Json) -> bool {
-        States {
+        UpdateValues {
             sent: &states[0],
             echo: &states[1],
             seen: &states[2],

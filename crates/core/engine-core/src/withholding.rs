@@ -5,6 +5,9 @@
 //! a read or a poll decides its outcome.
 //!
 //! Parking is not journaled, so a server that takes over after a second crash runs the whole plan.
+//!
+//! A call is *withheld* if it must not be sent for this reason. An *undo* is a rollback's delete of the object that a
+//! step created.
 
 use crate::durable_state::{CancelMode, Track, TrackKey};
 use crate::live::Activity;
@@ -113,7 +116,7 @@ impl Operation {
         }
     }
 
-    /// Takes the place of a withheld call. One that has begun is not retried.
+    /// Parks a step instead of making its call. A step whose call has already begun is ended instead of retried.
     pub(crate) fn withhold(&mut self, now: Timestamp, key: TrackKey) {
         if self.is_in_flight(key) {
             return self.abandon(now, key);
@@ -180,8 +183,8 @@ impl Operation {
             && self.called_capabilities(key).is_some_and(|capabilities| capabilities.read)
     }
 
-    /// Handles the result of that read. It is repeated once the delete can no longer take effect, unless the object is
-    /// gone and no other can get its id.
+    /// Handles the read of a withheld delete's object. The read is repeated once the delete can no longer take effect,
+    /// unless the object is gone and no other can get its id.
     pub(crate) fn on_withheld_delete_read(&mut self, now: Timestamp, key: TrackKey, answer: &ReadAnswer) {
         let settle_millis =
             self.called_capabilities(key).map_or(0, |capabilities| capabilities.settle_millis);

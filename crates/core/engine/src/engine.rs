@@ -1,4 +1,10 @@
 //! The engine: begins, recovers and stops operations.
+//!
+//! It is also the entry point for calls to plugins that change nothing, such as reads, imports and discovery.
+//!
+//! An *operation* is one execution of a plan, and its *lease* says which process runs it. A *row* is the state's record
+//! of one resource. *Private bytes* are a plugin's own state for an object. A target's *scope* is the id of the
+//! cluster, server or account behind it. A *group* is one resource that stands for many objects.
 
 use crate::calls::rate::Rates;
 use crate::concurrency::Requester;
@@ -175,6 +181,7 @@ impl Engine {
         let options = &self.shared.options;
         let id = &open.id;
         let owner = open.holder.as_ref().map(|holder| &holder.owner);
+        // A holder that is known to be dead, or is this process before a restart, loses its lease without a wait.
         let dead = owner.filter(|owner| {
             is_dead || **owner == options.owner || self.is_neighbour_running(owner) == Some(false)
         });
@@ -235,6 +242,7 @@ impl Engine {
             && !self.is_neighbour_running(&holder.owner).unwrap_or(is_leased)
     }
 
+    /// Whether the owner of a lease is still running, if it is a process of this data directory; otherwise `None`.
     fn is_neighbour_running(&self, owner: &OwnerId) -> Option<bool> {
         self.shared.options.neighbours.as_ref()?.is_running(owner)
     }
@@ -368,8 +376,9 @@ impl Engine {
         })
     }
 
-    /// Compares the scope of a target with its record. Without a plugin nothing can be called, so it is the same.
-    /// With a `borrower`, a type that may be on another plugin's target, that type's plugin is asked.
+    /// Compares the current scope of a target with the recorded one. A target whose plugin is missing counts as
+    /// unchanged, since nothing can be called there. With a `borrower`, a type that may use another plugin's target,
+    /// that type's plugin is asked.
     pub fn standing<'a>(
         &'a self,
         project: &'a ProjectId,
@@ -518,6 +527,8 @@ async fn read_at(
     observer.observe(request, &endpoint.secrets).await
 }
 
+/// Prepares the searches for the other rows that have a plan's objects. `asker` limits the stacks that they may reach
+/// and name.
 pub(crate) fn owner_search(shared: &Shared, plan: Arc<Plan>, actor: ActorId, asker: Asker) -> OwnerSearch {
     let observer = Observer { is_locating: true, ..observer(shared) };
     OwnerSearch::new(observer, Arc::clone(&shared.hooks), plan, actor, asker)
@@ -562,6 +573,7 @@ async fn begin(
     let now = shared.clock.now();
     let context =
         CallContext { trace: trace.clone(), ..CallContext::observing(project.clone(), actor.clone(), now) };
+    // Check the user's `--adopt` and `--discard` decisions, and read the objects to adopt.
     let decisions = decisions::read(&observer(&shared), &plan, &rows, &context, decisions).await?;
     // Reading the objects to adopt may have taken a while.
     let now = shared.clock.now();
@@ -625,6 +637,7 @@ async fn begin(
         history,
     };
     let asked_at = shared.clock.now();
+    // This transaction makes the operation durable and takes its locks. No step starts before it.
     let guard = lease_or_error(shared.store.begin(begin).await, &plan, &claiming)?;
     let parts = DriverParts {
         id,
@@ -676,13 +689,14 @@ fn spawn(
     let id = run_permit.id().clone();
     let (handle, channels) = OperationHandle::new(id.clone(), plan);
     let span = tracing::info_span!("operation", operation = %id);
-    let life =
+    let supervision =
         VersionChoice::default().scope(supervise(Arc::clone(shared), id, driver, channels, resumption));
+    // Cancels that other processes have stored are passed on for as long as the operation runs.
     let requests = crate::run::cancel::relay(shared.store.reader(), handle.clone());
     shared.register_task(handle.clone(), || {
         let task = async move {
             tokio::select! {
-                () = life => {}
+                () = supervision => {}
                 never = requests => match never {},
             }
             drop(run_permit);

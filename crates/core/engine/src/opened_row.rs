@@ -1,4 +1,7 @@
 //! Decrypts all that a row stores, for an export.
+//!
+//! A *row* is the state's record of one resource. *Private bytes* are a plugin's own state for an object. A *deposed*
+//! object has been replaced, but not deleted yet.
 
 use crate::private;
 use crate::slots::{RowSlotsError, open_row_slots};
@@ -15,6 +18,7 @@ pub struct OpenedRow {
     pub private: Vec<Option<Private>>,
 }
 
+/// Decrypts a row's secrets, and the private bytes of each of its objects.
 pub(crate) async fn open(
     store: &dyn Store,
     key: &InstanceKey,

@@ -4,6 +4,9 @@
 //! A row stores them in a slot that is named after the object, encrypted like its other slots. They are written in
 //! the commit that writes the row, and wiped in the commit that removes the object from it. They never enter the
 //! journal.
+//!
+//! An operation's slots also carry other data that must survive a crash and stay out of the plan. To *hand over* a
+//! value is to put it there. A *group* is one resource that stands for many objects, such as a Terraform module.
 
 use crate::Registry;
 use crate::calls::answer::RawResponse;
@@ -140,6 +143,7 @@ impl FreshPrivate {
         locked(&self.shown_reads).insert(question, reads);
     }
 
+    /// The reads that [`repeat_reads`](Self::repeat_reads) has set for a question.
     pub(crate) fn shown_reads(&self, question: QuestionKey) -> Option<GroupReads> {
         locked(&self.shown_reads).get(&question).cloned()
     }
@@ -284,6 +288,8 @@ impl PrivateSlots {
             let before = self.0.remove(&row.id).unwrap_or_default();
             for slot in now.union(&before) {
                 let private = pending.remove(&(row.id.clone(), slot.clone()));
+                // New bytes are stored, unchanged ones stay, and `None` wipes the slot of an object that the row has
+                // lost.
                 let sealed = match (now.contains(slot), private) {
                     (true, Some(private)) => {
                         Some(key.seal(of_row(&row.id, slot).as_bytes(), private.expose()))

@@ -22,6 +22,7 @@ pub struct Registry {
     /// The lowest rate limit among each namespace's plugins, in calls per second.
     limits: RwLock<BTreeMap<String, u32>>,
     hints: Arc<PluginHints>,
+    /// Signals that a plugin was registered.
     grown: watch::Sender<()>,
     monitor: Option<Arc<dyn Monitor>>,
     wrappers: RwLock<Vec<Wrapped>>,
@@ -80,7 +81,8 @@ impl Registry {
         &self.hints
     }
 
-    /// Each plugin is wrapped once, however often it is registered: callers tell plugins apart by their addresses.
+    /// Wraps a plugin with the monitor, if there is one. Each plugin is wrapped once, however often it is registered:
+    /// callers tell plugins apart by their addresses.
     fn wrapped(&self, plugin: Arc<dyn ResourcePlugin>) -> Arc<dyn ResourcePlugin> {
         let Some(monitor) = &self.monitor else { return plugin };
         let mut wrappers = self.wrappers.write().unwrap_or_else(PoisonError::into_inner);

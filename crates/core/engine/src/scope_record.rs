@@ -95,8 +95,8 @@ impl ScopeRecord {
         Ok(Self::read(reader, &target.id).await?.settled(target))
     }
 
-    /// Like [`of`](Self::of), for a request that may replace the record. A damaged one names a place that no target leads
-    /// to, so only a takeover accepts the present one.
+    /// Like [`of`](Self::of), for a request that may replace the record. A damaged record becomes a scope that matches
+    /// no target, so that only `--take-over` accepts the target's present scope.
     ///
     /// # Errors
     /// The store fails.
@@ -118,6 +118,8 @@ impl ScopeRecord {
         target.current.as_ref().map_or_else(Self::default, |object| self.for_properties(&object.sent))
     }
 
+    /// The record that holds for a target with these properties: the pending scope if the target has been reconfigured,
+    /// and otherwise the present one.
     pub(crate) fn for_properties(self, target: &Stored) -> Self {
         match self.next {
             Some(next) if next.after != config_digest(target) => Self::new(next.scope),
@@ -196,6 +198,7 @@ impl ScopeRecord {
         record.store(tx, project, target)
     }
 
+    /// Decodes a stored record; the default if there is none.
     fn parse(stored: Option<StoredObject>) -> Result<Self, UnreadableRecord> {
         let Some(record) = ScopeDoc::decode_found(stored)? else { return Ok(Self::default()) };
         let ScopeDoc { scope, allows_unknown, next } = record.doc;
@@ -207,6 +210,7 @@ impl ScopeRecord {
         })
     }
 
+    /// Encodes the record for the store; `None` if it records nothing.
     fn object(&self, project: &ProjectId, target: &RowId) -> Option<NewObject> {
         if *self == Self::default() {
             return None;

@@ -2,6 +2,9 @@
 //!
 //! An operation's slot is encrypted under `operation:<id>:<slot>` and wiped when the operation ends. A row that will
 //! need the plaintext again stores it under `row:<row>:<slot>`.
+//!
+//! A *slot* is a named secret value, and a *row* is the state's record of one resource. To *seal* is to encrypt, and to
+//! *open* is to decrypt.
 
 use formwork_core_model::{
     Failure, InstanceKey, Json, OperationId, Row, RowId, Sealed, Secret, SecretSlots, SlotId, Stored,
@@ -103,10 +106,12 @@ impl RowSlotsError {
     }
 }
 
+/// The context to which the encryption of an operation's slot is bound.
 fn of_operation(operation: &OperationId, slot: &SlotId) -> String {
     format!("operation:{operation}:{slot}")
 }
 
+/// The context to which the encryption of a row's slot is bound.
 pub(crate) fn of_row(row: &RowId, slot: &SlotId) -> String {
     format!("row:{row}:{slot}")
 }

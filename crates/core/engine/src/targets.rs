@@ -1,5 +1,8 @@
 //! Resolves the target configuration that a plugin receives: it comes from the target's row, with its secrets
 //! decrypted.
+//!
+//! A *row* is the state's record of one resource or target, and a *slot* holds one of its secrets. A credential is
+//! *renewed* by reading the data source that supplied it again.
 
 use crate::concurrency::{CALLS_OF_GROUP, Requester};
 use crate::secrets::fetch::SecretFetcher;
@@ -91,6 +94,8 @@ impl TargetLocation {
         self.config_with(providers, &SecretSlots::new(), SecretReferences::Refused).await
     }
 
+    /// Resolves the configuration: renews its credentials, decrypts its own secrets and, if `references` allows that,
+    /// fetches those of other resources.
     async fn config_with(
         &self,
         providers: &SecretFetcher<'_>,
@@ -191,6 +196,8 @@ impl Config {
                 ![EDIT, PARCEL, REQUESTED, StepHooks::LEAVES_OBJECTS].contains(&name.as_str())
             });
         }
+        // A module's run makes calls of its own, so it is told the request, its `--parallelism` and its provider
+        // versions.
         if config["Targets"].is_object() && runs_modules() {
             let requester = Requester::current();
             config[REQUEST] = requester.id().into();
@@ -356,6 +363,7 @@ impl ConfigCache {
             Arc::clone(all.entry(stored.row.clone()).or_default())
         };
         let mut entry = entry.lock().await;
+        // An entry with renewed credentials expires. It is then kept as a fallback in case the renewal fails.
         let earlier = match entry.as_ref().filter(|(of, ..)| of.is(stored)) {
             Some((_, config, at)) if !config.is_renewed || at.elapsed() < RENEW_AFTER => {
                 return Ok(config.clone());

@@ -1,4 +1,6 @@
 //! Resolves a formula. One with a secret is left to the driver, which has the plaintexts.
+//!
+//! A *formula* is an expression over references, whose values are known only during the operation.
 
 use super::{Resolver, Unresolved};
 use crate::{SecretFill, SecretPiece};
@@ -8,6 +10,8 @@ use formwork_core_model::{
 };
 
 impl Resolver<'_, '_> {
+    /// Evaluates a formula at `path`. A plaintext result is returned as it is. For a secret one, adds a fill from which
+    /// the driver computes it, and returns its digest.
     pub(super) fn computed(
         &self,
         formula: Formula,
@@ -77,7 +81,8 @@ impl Resolver<'_, '_> {
         }
     }
 
-    /// A default stands in for a missing property, never for a missing resource.
+    /// Whether the referenced resource exists. A formula's default stands in for a missing property, never for a
+    /// missing resource.
     fn has_object(&self, bound: &BoundRef) -> bool {
         (self.rows)(&bound.row).is_some_and(|row| row.current.is_some())
     }

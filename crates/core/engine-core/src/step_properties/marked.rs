@@ -15,7 +15,7 @@ impl Resolver<'_, '_> {
             return found;
         }
         inputs.for_each_leaf(&mut |path, leaf| {
-            // The planner has decided about a known value, and only a create-only one can undo that.
+            // The planner has already compared the values that it knew. Only create-only ones are compared again.
             let is_known =
                 self.after.and_then(|after| after.at(path)).is_some_and(|planned| planned.is_known());
             if is_known && !is_create_only(self.schema, path) {
@@ -26,29 +26,32 @@ impl Resolver<'_, '_> {
             if is_public || sent.comparable() == value.comparable() {
                 return;
             }
-            let of_parts = |parts: &[InputPart]| parts.iter().map(|part| self.ingredient(part)).collect();
-            let (recipe, ingredients): (Derivation<'_>, Vec<DerivationOperand>) = match leaf {
-                InputLeaf::Ref(bound) => (Derivation::Reference, vec![self.referred_ingredient(bound)]),
+            let of_parts =
+                |parts: &[InputPart]| parts.iter().map(|part| self.derivation_operand(part)).collect();
+            let (derivation, operands): (Derivation<'_>, Vec<DerivationOperand>) = match leaf {
+                InputLeaf::Ref(bound) => (Derivation::Reference, vec![self.reference_operand(bound)]),
                 InputLeaf::Template(parts) => (Derivation::Text, of_parts(parts)),
                 InputLeaf::Formula(formula, parts) => (Derivation::Formula(formula), of_parts(parts)),
                 InputLeaf::Secret { .. } | InputLeaf::Kept(_) => return,
             };
-            if recipe.yields(&ingredients, &sent, None, self.key) {
+            if derivation.yields(&operands, &sent, None, self.key) {
                 found.push((path.clone(), value));
             }
         });
         found
     }
 
-    fn ingredient(&self, part: &InputPart) -> DerivationOperand {
+    /// Describes one part of a string or formula: by its value if it is plaintext, and by its digest if it is secret.
+    fn derivation_operand(&self, part: &InputPart) -> DerivationOperand {
         match part {
             InputPart::Text(text) => DerivationOperand::public(Json::from(&**text), None),
             InputPart::Secret { digest, .. } => DerivationOperand::secret(*digest, None),
-            InputPart::Ref(bound) => self.referred_ingredient(bound),
+            InputPart::Ref(bound) => self.reference_operand(bound),
         }
     }
 
-    fn referred_ingredient(&self, bound: &BoundRef) -> DerivationOperand {
+    /// Describes the value of a reference in the same way, or as missing.
+    fn reference_operand(&self, bound: &BoundRef) -> DerivationOperand {
         if let Ok(value) = self.value(bound, None) {
             let digest = bound.reference.json.as_ref().and_then(|part| {
                 let reference = Ref { json: None, ..Ref::clone(&bound.reference) }.into();

@@ -1,4 +1,6 @@
 //! Converts plugin responses to the answers that an operation handles. All text from a provider is redacted.
+//!
+//! To *conceal* properties is to replace each secret in them with its digest, which is the form that is stored.
 
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::{Secrecy, conceal};
@@ -119,8 +121,8 @@ pub(crate) fn read(
     observing: &OperationRedactor,
     rules: MarkRules<'_>,
 ) -> ReadAnswer {
-    let mark_of = |shown: &LiveProperties| {
-        let observed = shown.clone().concealed(Secrecy { redactor: observing, declared: None, ..*secrecy });
+    let mark_of = |live: &LiveProperties| {
+        let observed = live.clone().concealed(Secrecy { redactor: observing, declared: None, ..*secrecy });
         match (rules.sent, rules.ignored) {
             (Some(sent), Some(ignored)) => ignored.baseline(&observed, sent),
             (Some(sent), None) => formwork_planner::declared_fingerprint(&observed, sent),
@@ -129,14 +131,14 @@ pub(crate) fn read(
     };
     match read_result(raw) {
         Ok(None) => ReadAnswer::Gone,
-        Ok(Some(mut shown)) => {
-            let mut mark = mark_of(&shown);
-            let has_unread = rules.written.is_some_and(|(sent, echo)| shown.add_unread_secrets(sent, echo));
+        Ok(Some(mut live)) => {
+            let mut mark = mark_of(&live);
+            let has_unread = rules.written.is_some_and(|(sent, echo)| live.add_unread_secrets(sent, echo));
             // The baselines of imports and of earlier releases lack the unread secrets.
             if has_unread && rules.baseline != Some(mark.as_str()) {
-                mark = mark_of(&shown);
+                mark = mark_of(&live);
             }
-            ReadAnswer::Present { properties: shown.concealed(*secrecy), mark }
+            ReadAnswer::Present { properties: live.concealed(*secrecy), mark }
         }
         Err(error) => ReadAnswer::Failed { code: error.code(), failure: error.failure(secrecy.redactor) },
     }
@@ -257,6 +259,7 @@ pub(crate) fn page(raw: RawResponse<ListResult>) -> Result<ListResult, QueryErro
     }
 }
 
+/// Unwraps the response to a query. A plugin error and a missed deadline become a [`QueryError`].
 pub(crate) fn answered<T>(raw: RawResponse<T>) -> Result<T, QueryError> {
     match raw {
         RawResponse::Answer(Ok(result)) => Ok(result),
@@ -274,6 +277,7 @@ pub(crate) fn too_deep_message() -> String {
     format!("the provider's response is nested deeper than {INPUT_DEPTH} levels")
 }
 
+/// The answer for a failure that the provider reported. Its own failure code is preferred to the protocol's.
 fn provider_failure(result: ProgressResult, redactor: &OperationRedactor) -> Answer {
     let code = result.error_code.unwrap_or(OperationErrorCode::InternalFailure);
     let own_code = result.failure_code.filter(|own| !own.is_empty() && own.len() <= MAX_CODE_BYTES);
@@ -285,12 +289,14 @@ fn provider_failure(result: ProgressResult, redactor: &OperationRedactor) -> Ans
     Answer::Failure { code, failure, native_id: result.native_id }
 }
 
+/// The answer for a call that ended with a plugin error, with whether the call certainly was not sent.
 fn lost(error: &PluginError, redactor: &OperationRedactor) -> Answer {
     // A plugin that rejects a stale fence has done nothing. The next commit detects the stale fence too.
     let unsent = matches!(error, PluginError::Fenced | PluginError::Unavailable { .. });
     Answer::Lost { failure: plugin_failure(error, redactor), unsent }
 }
 
+/// The answer for an invalid response. The call may still have had an effect.
 fn malformed(reason: &str) -> Answer {
     Answer::Lost { failure: malformed_failure(reason), unsent: false }
 }

@@ -1,6 +1,8 @@
 //! Adds the members that others have put into co-owned collections to an update.
 //!
 //! Each attempt reads the object again. A repeated call has no read of its own, and older members would undo newer ones.
+//!
+//! A *co-owned* collection is a list or map property to which other parties also add members, the *foreign* ones.
 
 use crate::calls::Calls;
 use crate::calls::answer::CallNotMade;

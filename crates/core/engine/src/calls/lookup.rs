@@ -2,6 +2,8 @@
 //!
 //! An object is adopted only if it is the single match, no row owns it, and every property that was sent can be read
 //! back from it. In any other case the user must decide.
+//!
+//! A *row* is the state's record of one resource. Its *deposed* objects have been replaced, but not deleted yet.
 
 use crate::calls::Calls;
 use crate::calls::rate::Share;
@@ -124,6 +126,7 @@ pub(crate) async fn find(
 }
 
 impl ObjectSearch<'_> {
+    /// Reads the object whose id the create determined, and decides whether the create made it.
     async fn by_native_id(&self, native_id: &NativeId) -> Result<LookupResult, Failure> {
         match self.read(native_id).await? {
             None => Ok(LookupResult::Nothing),
@@ -131,6 +134,7 @@ impl ObjectSearch<'_> {
         }
     }
 
+    /// Lists and reads the type's objects to find the single one that has all the `unique` property values.
     async fn by_unique(&self, unique: &[(Path, UniqueValue)]) -> Result<LookupResult, Failure> {
         // An object that a row owns, such as the one being replaced, cannot be the new one.
         let unowned = self.list().await?.into_iter().filter(|id| !self.owned.by_any.contains(id));
@@ -227,6 +231,7 @@ impl ObjectSearch<'_> {
         Ok(shown.map(|shown| shown.concealed(secrecy)))
     }
 
+    /// The client for the search's lists and reads, with its rate and time limits.
     fn client(&self) -> QueryClient<'_> {
         // A user who asks for fewer calls at once accepts a longer search. `MAX_OBJECTS` still bounds it.
         let is_slowed = Requester::current().parallelism().is_some();
@@ -263,6 +268,7 @@ fn matches_sent(schema: Option<&Schema>, found: &Stored, sent: &Stored, key: &In
     let (Some(schema), Some(members)) = (schema, sent.members()) else {
         return contains_sent(found, sent, key);
     };
+    // Properties that match under their hints are dropped here. The rest must match literally.
     let differing = members.into_iter().filter(|(name, wanted)| {
         let Some(property) = schema.property(name) else { return true };
         match (found.child(&Segment::Key(name.clone())), property.within.as_deref()) {

@@ -4,6 +4,9 @@
 //! *Private bytes* are a plugin's own state for an object. They are stored encrypted and sent back with each call.
 //!
 //! The submodules build the requests, limit their rate, convert the responses, and make the reads that go with a call.
+//!
+//! A *row* is the state's record of one resource, and a *slot* holds one encrypted secret. *Secret places* are the
+//! paths at which a response is stored as a digest. A target's *place* is the cluster, server or account behind it.
 
 pub(crate) mod answer;
 mod co_owned;
@@ -109,6 +112,7 @@ impl Calls {
     ) -> Result<Prepared, CallNotMade> {
         let plugin = self.plugin(&call.type_name).map_err(CallNotMade::Refused)?;
         let config = self.config(location).await.map_err(target_error)?;
+        // No call goes to a target that leads to another cluster or account than the one that has its resources.
         self.ensure_expected_place(location, &config).await.map_err(|why| why.of_attempt(call.id.attempt))?;
         self.add_foreign_members(&mut call, location, &places).await?;
         let target_config = config.for_plugin(&*plugin);
@@ -213,6 +217,8 @@ impl Calls {
         sources: &SecretSources,
         not_after: Timestamp,
     ) -> Result<(Secret<Json>, Vec<Path>), CallNotMade> {
+        // Gather the plaintexts: those that the row stores, those that other providers hold, and those that formulas
+        // compute from them.
         let mut kept = self.row_secrets(row, &secrets).await?;
         let mut secrets = self.fetch_secrets(secrets, sources, not_after, &mut kept).await?;
         compute(&mut secrets, &self.slots, &mut kept).map_err(CallNotMade::Refused)?;
@@ -220,6 +226,7 @@ impl Calls {
             plugin.conceal(traces);
         }
         let filled = self.fill(properties, &secrets, &kept)?;
+        // The step's redactor must know the secrets before a response can quote them.
         self.secrets.learn(step, &secrets, filled.expose(), &self.slots, &kept);
         Ok((filled, paths(&secrets)))
     }
@@ -303,6 +310,7 @@ impl Calls {
         let (type_name, target_config) = request.type_and_target();
         let call = dispatch(&*plugin, &context, request, private, replaced);
         let (raw, private) = private::split(self.bounded(&*plugin, context.deadline, call).await);
+        // Keep the provider's status message, and the new private bytes until the next commit stores them.
         let mut note = None;
         if let RawResponse::Answer(Ok(result)) = &raw {
             note = result
@@ -333,6 +341,7 @@ impl Calls {
         let declared = context.step.and_then(|step| self.declared(step));
         let secrecy = Secrecy { places: &places, redactor: &redactor, declared, key: &self.key };
         let mut answer = answer::progress(raw, creates, &secrecy);
+        // A response that may only repeat the request is completed by a read, which shows the provider's defaults.
         if let (Answer::Success { native_id, properties: Some(properties) }, Some(read_back)) =
             (&mut answer, &read_back)
             && let Some(native_id) = native_id.as_ref().or(known_id.as_ref())
@@ -414,6 +423,7 @@ impl Calls {
         if let (Some(echo), RawResponse::Answer(Ok(ReadResult { resource_properties: Some(live), .. }))) =
             (&read.prior, &raw)
         {
+            // A secret may have moved within a list, so its new position must be concealed too.
             follow_moved(echo, live, &self.key, &mut places);
         }
         if matches!(&raw, RawResponse::Answer(Ok(result)) if result.error_code.is_some_and(OperationErrorCode::may_pass))
@@ -426,6 +436,7 @@ impl Calls {
         }
         let (sent, echo, ignored) =
             owner.map(|owner| (owner.sent, owner.echo, owner.ignored)).unwrap_or_default();
+        // Choose the parts of the object that its fingerprint covers, so that it is comparable with the plan's.
         let marks_only_sent = plugin.abilities(&read.type_name).plans || ignored.is_some();
         let sent = sent.unwrap_or_else(Stored::empty_object);
         // The read after an unanswered update has other prior properties. Whether its secrets arrived is not known.
@@ -454,6 +465,8 @@ impl Calls {
         answer
     }
 
+    /// Sends a read, and returns the uninterpreted response with the object's refreshed private bytes. Throttling
+    /// lowers the plugin's rate limit.
     pub(crate) async fn read_raw(
         &self,
         plugin: &dyn ResourcePlugin,
@@ -548,6 +561,7 @@ impl Calls {
         }
     }
 
+    /// Inserts the plaintexts into stored properties. Each comes from the operation's slots or else from `kept`.
     fn fill(
         &self,
         stored: &Stored,
@@ -626,6 +640,8 @@ fn paths(fills: &[SecretFill]) -> Vec<Path> {
     fills.iter().map(|fill| fill.path.clone()).collect()
 }
 
+/// Sends a request to the plugin's method for it. `replaced` is set for the delete of an object that is then created
+/// again.
 async fn dispatch(
     plugin: &dyn ResourcePlugin,
     context: &CallContext,

@@ -84,6 +84,7 @@ impl<'a> Patcher<'a> {
         if !always && !always_within && self.is_written(path, (hint, within), prior, desired) {
             return;
         }
+        // A member that the object lacks is added as a whole.
         let Some(prior) = prior else { return operations.extend(self.operation("add", path)) };
         let unchanged = match hint.zip(within) {
             Some((hint, within)) => {
@@ -104,6 +105,7 @@ impl<'a> Patcher<'a> {
             let key = within.map(|within| within.key(name));
             key.map_or((None, None), |key| (Some(&key.hint), Some(&key.within)))
         };
+        // Objects are patched member by member. Any other value, or an atomic one, is sent as a whole.
         let goes_within = !always && !is_atomic(hint);
         if !(goes_within && self.members(path, &hints, prior, desired, operations)) && (always || !unchanged)
         {
@@ -130,6 +132,7 @@ impl<'a> Patcher<'a> {
             && (hint.write_only || is_there())
     }
 
+    /// A patch operation that sets `path` to its desired value; `None` if there is no such value.
     fn operation(&self, op: &str, path: &Path) -> Option<Json> {
         let value = path.get(self.filled)?;
         Some(json!({ "op": op, "path": path.pointer(), "value": value }))

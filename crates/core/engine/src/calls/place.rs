@@ -4,6 +4,8 @@
 //! An operation asks for a target's scope before its first call there, and again while it runs. It thus notices a
 //! context that was switched after the plan was made, or between a crash and the recovery. A scope that is not
 //! recorded yet is stored before that call.
+//!
+//! A place is *closed* to an operation if it belongs to a stack that requires an approval which the operation lacks.
 
 use crate::calls::Calls;
 use crate::calls::answer::CallNotMade;
@@ -84,6 +86,7 @@ impl Misplaced {
         Self::Unverified(failure)
     }
 
+    /// Logs a failure of the store, and reports the target as unverified.
     fn unstored(error: &dyn std::error::Error) -> Self {
         tracing::warn!(%error, "cannot read or write the scope of a target");
         Self::Unverified(Failure::new(WireCode::InternalError, "the target's recorded scope can't be read"))
@@ -131,6 +134,7 @@ impl Calls {
             Arc::clone(all.entry(target.row.clone()).or_default())
         };
         let asked_at = Instant::now();
+        // The lock is held during the check, so that concurrent calls to one target share its result.
         let mut latest = latest.lock().await;
         if let Some(check) = latest.as_ref().filter(|check| check.is_valid_for(target, asked_at)) {
             return check.result.clone().map(drop);
@@ -173,6 +177,7 @@ impl Calls {
         if !now.is_empty() {
             self.check_not_closed(target, &now).await?;
         }
+        // The first scope that is seen becomes the target's recorded one.
         if record.scope.is_none() && !now.is_empty() {
             let project = self.project.clone();
             let target_now = target.clone();
@@ -230,6 +235,7 @@ impl Calls {
         one.zip(other).is_some_and(|(one, other)| one.is_apart_from(&other))
     }
 
+    /// Reads the scope that is recorded for a target's current properties.
     async fn scope_record(&self, target: &StoredTarget) -> Result<ScopeRecord, Misplaced> {
         let record = ScopeRecord::read(&*self.store.reader(), &target.row).await;
         Ok(record.map_err(|error| Misplaced::unstored(&error))?.for_properties(&target.sent))

@@ -1,4 +1,7 @@
 //! A call to a plugin, with its secrets filled in.
+//!
+//! A *group* is a resource, such as a Terraform module, that stands for several objects. *Private bytes* are a plugin's
+//! own state for an object.
 
 use crate::private::{requests_of, send_reads, slot_of_decisions, with_requests};
 use crate::reads::contents::Transition;
@@ -71,6 +74,7 @@ impl Prepared {
     }
 }
 
+/// The request of a call or a poll.
 pub(crate) enum Request {
     Create(CreateRequest),
     Update(UpdateRequest),

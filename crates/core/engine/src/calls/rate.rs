@@ -163,6 +163,7 @@ impl Bucket {
         }
     }
 
+    /// Waits until a spare call can be reserved. Returns when it is due, or `None` if it may be made immediately.
     async fn next_spare(&self) -> Option<Instant> {
         // The semaphore is never closed, so this cannot fail.
         let _turn = self.turn.acquire().await;
@@ -224,6 +225,7 @@ impl Pace {
         self.busy.is_some_and(|busy| now.duration_since(busy) < BUSY)
     }
 
+    /// Counts a call in the current one-second window, or starts a new window with it.
     fn count(&mut self, now: Instant) {
         if now.duration_since(self.counting_since) >= Duration::from_secs(1) {
             self.counting_since = now;
@@ -232,6 +234,8 @@ impl Pace {
         self.counted += 1.0;
     }
 
+    /// Raises a throttled rate towards its ceiling for the time that has passed. A limit that no plugin declared is
+    /// lifted once it has recovered.
     fn recover(&mut self, now: Instant) {
         let Some(allowed) = self.allowed.as_mut() else { return };
         if allowed.rate >= allowed.ceiling {

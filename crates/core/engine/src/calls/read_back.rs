@@ -96,6 +96,7 @@ impl ReadBack {
             time_limit: TimeLimit::PerCall(self.timeout_millis),
             share: Share::Whole,
         };
+        // An eventually consistent provider may not show the object at once. An error ends the attempts.
         for pause in std::iter::once(Duration::from_millis(self.settle_millis)).chain(PAUSES) {
             tokio::time::sleep(pause).await;
             if let (Some(shown), _) = client.read_with_private(&request, private.as_ref()).await.ok()? {

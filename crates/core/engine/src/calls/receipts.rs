@@ -2,6 +2,9 @@
 //! those that are abandoned.
 //!
 //! A *receipt* is a plugin's local record of a call, from which the call's outcome is recovered after a crash.
+//!
+//! A *turn* is one batch of the operation's records, which is committed as a whole. An *intent* is the journal's record
+//! of a call that is still open.
 
 use crate::Registry;
 use formwork_core_model::{
@@ -100,6 +103,7 @@ impl Receipts {
         while self.tasks.join_next().await.is_some() {}
     }
 
+    /// Tells each plugin, in the background, to delete the receipts of the closed tokens.
     fn release(&mut self) {
         let mut by_type: BTreeMap<TypeName, Vec<ClientToken>> = BTreeMap::new();
         for (type_name, token) in self.closed.drain(..) {

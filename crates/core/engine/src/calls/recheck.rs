@@ -29,6 +29,7 @@ impl Calls {
         self.try_asking(call, location, sources).await.unwrap_or_else(AskAnswer::Failed)
     }
 
+    /// Reads a data source if the call has no object, and otherwise asks for the changes that its update would make.
     async fn try_asking(
         &self,
         call: AskCall,
@@ -50,7 +51,7 @@ impl Calls {
                 self.bounded(&*plugin, deadline, plugin.read_data(&context, request)).await,
                 &redactor,
             )?;
-            rejection(&result.problems, &redactor)?;
+            check_no_problems(&result.problems, &redactor)?;
             let secrecy = DataSecrecy {
                 store: &*self.store,
                 key: &self.key,
@@ -77,7 +78,7 @@ impl Calls {
         }
         let opinion =
             answer(self.bounded(&*plugin, deadline, plugin.plan_change(&context, request)).await, &redactor)?;
-        rejection(&opinion.problems, &redactor)?;
+        check_no_problems(&opinion.problems, &redactor)?;
         let changes = opinion.changes.into_iter().map(|change| change.path).collect();
         Ok(AskAnswer::Opinion { changes, replaces: !opinion.replace_paths.is_empty() })
     }
@@ -98,12 +99,13 @@ impl Calls {
     }
 }
 
+/// Unwraps a response, or converts its error to a redacted failure.
 fn answer<T>(raw: RawResponse<T>, redactor: &OperationRedactor) -> Result<T, Failure> {
     crate::calls::answer::answered(raw).map_err(|error: QueryError| error.failure(redactor))
 }
 
-/// The failure of a step whose final values the provider rejects.
-fn rejection(problems: &[PropertyProblem], redactor: &OperationRedactor) -> Result<(), Failure> {
+/// Fails if the provider has reported problems with a step's final values.
+fn check_no_problems(problems: &[PropertyProblem], redactor: &OperationRedactor) -> Result<(), Failure> {
     if problems.is_empty() {
         return Ok(());
     }

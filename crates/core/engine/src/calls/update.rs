@@ -65,6 +65,7 @@ impl Calls {
         let written = Stored::object(members.into_iter().collect());
         let is_unchanged = |path: &Path, leaf: &StoredLeaf| matches!(desired.at(path), Some(Stored::Leaf(other)) if other.digest() == leaf.digest());
 
+        // Decrypt only the secrets that change. The plaintext of an unchanged one is in the desired properties.
         let mut wanted = Vec::new();
         written.for_each_leaf(&mut |path, leaf| {
             if let StoredLeaf::Sealed { slot, .. } = leaf

@@ -60,6 +60,7 @@ impl WriteOnly<'_> {
         operations
     }
 
+    /// Adds the earlier value of one member to `prior` if it is write-only, or else those of its write-only keys.
     fn add_member(
         &self,
         prior: &mut Map<String, Json>,
@@ -76,7 +77,7 @@ impl WriteOnly<'_> {
             // A plugin skips a value that looks unchanged, so one that it may lack is left out.
             let is_unchanged = desired.is_some_and(|desired| same(desired, earlier));
             if !is_unchanged || !hint.opaque && (self.is_certain || hint.create_only) {
-                prior.insert(name.to_owned(), shown(hints, earlier, false));
+                prior.insert(name.to_owned(), with_stand_ins(hints, earlier, false));
             }
         } else if let Some(read) = prior.get_mut(name).filter(|read| !read.is_null()) {
             self.add_within(read, hints, earlier, desired);
@@ -90,6 +91,7 @@ impl WriteOnly<'_> {
         }
     }
 
+    /// Adds the earlier write-only values that are nested in an object or a list to the value that was read.
     fn add_within(&self, read: &mut Json, hints: Hints<'_>, earlier: &Json, desired: Option<&Json>) {
         match (read, earlier) {
             (Json::Object(read), Json::Object(earlier)) => {
@@ -123,7 +125,8 @@ impl WriteOnly<'_> {
     }
 }
 
-/// The declared element that one of a read stands for. `index` is its position, if both lists have one length.
+/// The declared list element that corresponds to an element of a read: by key, by value, or else by position. `index`
+/// is the read element's position, if both lists have the same length.
 fn matching_element<'j>(
     (hint, within): Hints<'_>,
     read: &Json,
@@ -142,15 +145,17 @@ fn matching_element<'j>(
 }
 
 /// An earlier value with stand-ins for its opaque strings.
-fn shown(hints: Hints<'_>, earlier: &Json, is_in_opaque: bool) -> Json {
+fn with_stand_ins(hints: Hints<'_>, earlier: &Json, is_in_opaque: bool) -> Json {
     let is_opaque = is_in_opaque || hints.0.opaque;
     match earlier {
         Json::String(_) if is_opaque => STAND_IN.into(),
-        Json::Array(items) => items.iter().map(|item| shown(hints, item, is_opaque)).collect(),
+        Json::Array(items) => items.iter().map(|item| with_stand_ins(hints, item, is_opaque)).collect(),
         Json::Object(members) => {
             let members = members.iter();
             members
-                .map(|(name, member)| (name.clone(), shown(key_hints(hints, name), member, is_opaque)))
+                .map(|(name, member)| {
+                    (name.clone(), with_stand_ins(key_hints(hints, name), member, is_opaque))
+                })
                 .collect()
         }
         other => other.clone(),

@@ -1,4 +1,7 @@
 //! The queue in front of one limit. A free place goes to the requester with the fewest calls in flight.
+//!
+//! A *requester* is a request or an operation; number 0 stands for scheduled work. *Spare* calls are background work,
+//! which yields to the calls that a user is waiting for.
 
 use super::Purpose;
 use super::limit::{Bounds, CallOutcome, Limit};
@@ -111,6 +114,8 @@ impl Gate {
 }
 
 impl State {
+    /// Picks the next waiting call that may start, counts it as admitted, and returns its queue and its channel.
+    /// `initial` is the gate's first limit. A requester with no call in flight always gets one.
     fn admit_next(&mut self, initial: u32) -> Option<(QueueKey, oneshot::Sender<Pass>)> {
         let limit = self.limit.current();
         let mut for_users = 0;
@@ -149,6 +154,7 @@ impl State {
 }
 
 impl Pass {
+    /// Tells the limit that the call has been sent, which starts the measurement of its latency.
     pub(super) fn sent(&mut self, kind: (TypeName, Purpose)) {
         self.number = Some(self.gate.lock().limit.sent(kind, self.gate.created_at.elapsed()));
     }
@@ -156,6 +162,7 @@ impl Pass {
 
 impl Drop for Pass {
     fn drop(&mut self) {
+        // Report the call's outcome to the limit, and free its place for the next waiting call.
         self.gate.change(|state| {
             if let Some(number) = self.number {
                 state.limit.ended(number, self.outcome, self.gate.created_at.elapsed());

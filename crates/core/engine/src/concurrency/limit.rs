@@ -150,6 +150,8 @@ impl<Kind: Ord> Limit<Kind> {
         }
         let usual = self.baselines[call.baseline].usual;
         let may_grow = (INSTANT..=self.bounds.slowest).contains(&usual);
+        // Only a call that was sent after the last reduction may cause another. Throttling and overload halve the
+        // limit, a long queue shrinks it, and a success with almost no queue lets it grow.
         let is_news = number >= self.first_since_shrinking;
         if outcome == CallOutcome::Throttled && is_news {
             self.trials.cancel();
@@ -172,6 +174,7 @@ impl<Kind: Ord> Limit<Kind> {
                 self.grow();
             }
         }
+        // A trial that begins, passes or fails overrides the limit.
         let bounds =
             Bounds { max: if may_grow { self.bounds.max } else { self.bounds.initial }, ..self.bounds };
         if outcome == CallOutcome::Succeeded
@@ -181,11 +184,13 @@ impl<Kind: Ord> Limit<Kind> {
         }
     }
 
+    /// Adds the time since the last change to the measurements of the trials.
     fn advance(&mut self, now: Duration) {
         self.trials.elapse(now.saturating_sub(self.changed_at), self.load());
         self.changed_at = now;
     }
 
+    /// The number of calls in flight.
     fn load(&self) -> u32 {
         u32::try_from(self.in_flight.len()).unwrap_or(u32::MAX)
     }
@@ -204,6 +209,7 @@ impl<Kind: Ord> Limit<Kind> {
         queued / f64::from(self.load().max(self.current))
     }
 
+    /// Lowers the limit to `calls`, if it is higher, and resets its rate of growth.
     fn shrink_to(&mut self, calls: u32) {
         self.current = self.current.min(calls).max(1);
         self.credit = 0.0;
@@ -211,6 +217,7 @@ impl<Kind: Ord> Limit<Kind> {
         self.first_since_shrinking = self.next_number;
     }
 
+    /// Credits one successful answer, and raises the limit once the credit amounts to a whole call.
     fn grow(&mut self) {
         // A round is as many answers as the limit.
         let per_round = 1.0 / f64::from(self.current);
@@ -244,6 +251,8 @@ struct Sample {
 }
 
 impl Baseline {
+    /// Adds a latency and recomputes the baseline. If there are too many samples, the oldest with the highest load is
+    /// dropped.
     fn add(&mut self, sample: Sample) {
         self.samples.push(sample);
         if self.samples.len() > SAMPLES {

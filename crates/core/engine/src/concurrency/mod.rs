@@ -1,5 +1,8 @@
 //! Decides how many calls run at once. A call needs a [`Turn`]: one of its command's `--parallelism`, and then one of its
 //! target's limit, which adapts to the service.
+//!
+//! A *gate* enforces one such limit. A *group* is one resource that stands for many objects, such as a Terraform
+//! module.
 
 mod gate;
 mod limit;
@@ -160,13 +163,13 @@ impl Gates {
     /// Prepares the request for a call's turn.
     pub(crate) fn request(
         &self,
-        subject: CallDescriptor<'_>,
+        call: CallDescriptor<'_>,
         requester: Requester,
         share: Share,
     ) -> TurnRequest {
-        let CallDescriptor { plugin, type_name, purpose, .. } = subject;
+        let CallDescriptor { plugin, type_name, purpose, .. } = call;
         let is_group = is_group(type_name, plugin.abilities(type_name));
-        let gate = self.gate(subject, is_group);
+        let gate = self.gate(call, is_group);
         if let Some(calls) = requester.parallelism() {
             gate.start_at(calls.get().into());
         }
@@ -222,17 +225,18 @@ impl Gates {
         window as usize
     }
 
-    fn gate(&self, subject: CallDescriptor<'_>, is_group: bool) -> Arc<Gate> {
-        let namespace = subject.plugin.namespace();
-        let class = subject.purpose.class();
+    /// The gate of a call's target, plugin and class of call. It is created on first use.
+    fn gate(&self, call: CallDescriptor<'_>, is_group: bool) -> Arc<Gate> {
+        let namespace = call.plugin.namespace();
+        let class = call.purpose.class();
         let mut table = self.lock();
         table.sweep(Instant::now());
-        let entries = table.targets.entry((subject.project.clone(), subject.target.clone())).or_default();
+        let entries = table.targets.entry((call.project.clone(), call.target.clone())).or_default();
         if let Some(entry) = entries.iter().find(|entry| entry.class == class && entry.namespace == namespace)
         {
             return Arc::clone(&entry.gate);
         }
-        let runs_provider = subject.plugin.provider_version().is_some();
+        let runs_provider = call.plugin.provider_version().is_some();
         let bounds = match class {
             Class::Writes if runs_provider => Bounds::PROVIDER_WRITES,
             Class::Writes | Class::Polls => Bounds::PLUGIN_WRITES,

@@ -79,11 +79,13 @@ impl Trials {
         if period.usual.is_zero() || period.elapsed.is_zero() {
             return None;
         }
+        // The mean latency as a multiple of the usual one, and the mean number of calls in flight.
         let slowdown = period.busy.div_duration_f64(period.usual);
         let load = period.busy.div_duration_f64(period.elapsed);
         let may_try = self.pause == 0;
         self.pause = self.pause.saturating_sub(1);
         if self.calls == 0 {
+            // No trial is running. Begin one, at twice the load, if late calls have kept the limit near its floor.
             let is_held_back = period.has_shrunk && load <= f64::from(floor) * 1.3;
             if !(is_held_back && may_try && slowdown >= f64::from(floor) / CALLS_OF_TIGHT_SERVICE) {
                 return None;
@@ -91,12 +93,14 @@ impl Trials {
             self.reference = slowdown;
             self.calls = (1..max).find(|calls| f64::from(*calls) >= load * 2.0).unwrap_or(max);
         } else if slowdown > self.reference * TOLERANCE {
+            // The trial has failed: latency rose with the load. Go back, and wait longer before the next one.
             self.last_pause = (self.last_pause * 4).clamp(2, LONGEST_PAUSE);
             self.pause = self.last_pause;
             let before = self.calls / 2;
             self.calls = if before > initial { before } else { 0 };
             return Some(before);
         } else if may_try && self.calls < max && load * 1.5 >= f64::from(self.calls) {
+            // The trial has passed and its limit was in use, so try twice as many calls.
             self.reference = self.reference.min(slowdown * 1.15);
             self.calls = (self.calls * 2).min(max);
         } else {

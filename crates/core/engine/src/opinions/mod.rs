@@ -2,6 +2,9 @@
 //! its answer.
 //!
 //! A *question* asks a provider to plan one change, or to read a data source. Its answer is an *opinion*.
+//!
+//! A *row* is the state's record of one resource. *Private bytes* are a plugin's own state for an object. A *group* is
+//! one resource that stands for many objects, such as a Terraform module.
 
 mod secrets;
 
@@ -89,6 +92,8 @@ impl Observer {
         self.rates.gates.query_all(request.project, indices, &ask).await
     }
 
+    /// Reads a data source, or asks a provider to plan one change. The answer has no secrets in plaintext, apart from
+    /// those that a group hands over.
     async fn ask_one(&self, resolver: &SecretResolver<'_>, question: &Question) -> Result<Opinion, Failure> {
         let Question { type_name, target, .. } = question;
         let _call = progress::call(CallKind::Question, &target.name);
@@ -96,6 +101,7 @@ impl Observer {
         let config = resolver.config(&question.stack, target).await?;
         let opened = resolver.open(&question.properties).await?;
         let row = question.properties.row.as_ref();
+        // The redactor must know every secret that the answer could quote: declared, of the target, or sent earlier.
         let mut known = opened.secrets.clone();
         known.extend(config.secrets.clone());
         if question.object.is_some() {
@@ -171,6 +177,7 @@ impl Observer {
         if !is_group && question.object.is_none() {
             keep_informative_changes(&mut changes, question, plugin.abilities(type_name).plans);
         }
+        // A group's plugin returns its reads and its secret outputs as changes with reserved names.
         let mut take = |name| if is_group { take_secret(&mut changes, name) } else { None };
         let reads = take(group::READS).map(GroupReads);
         let secret_outputs = take(group::secret_marks_property(type_name)).map(SecretOutputs);

@@ -1,5 +1,8 @@
 //! Resolves the secrets in the planner's questions: those from declarations, from rows, and from other resources'
 //! providers. Each target is resolved once, and each object that supplies secrets is read once.
+//!
+//! A *question* asks a provider to plan one change, or to read a data source. A *lender* is a resource whose secret
+//! another one refers to. A *slot* holds one secret, and a *row* is the state's record of one resource.
 
 use super::AskRequest;
 use crate::calls::rate::Share;
@@ -130,6 +133,7 @@ impl<'a> SecretResolver<'a> {
         self.slots(&row.id, |_| true).await
     }
 
+    /// Decrypts the `wanted` slots of a row.
     async fn slots(&self, row: &RowId, wanted: impl Fn(&SlotId) -> bool) -> Result<SecretSlots, Failure> {
         open_row_slots(&*self.observer.store, &self.observer.key, row, wanted)
             .await
@@ -138,6 +142,7 @@ impl<'a> SecretResolver<'a> {
 
     /// Fills in the properties' secrets. A secret whose plaintext is unavailable counts as unknown.
     pub(super) async fn open(&self, value: &QuestionValue) -> Result<OpenedProperties, Failure> {
+        // The plan has only the digests of secrets. Find the plaintext of each, in the question or else in the row.
         let mut digests: Vec<Digest> = Vec::new();
         value.planned.for_each_leaf(&mut |_, leaf| {
             if let PlannedLeaf::Secret(digest) | PlannedLeaf::Kept(digest) = leaf {
@@ -156,6 +161,7 @@ impl<'a> SecretResolver<'a> {
                 (None, None) => {}
             }
         }
+        // Put the plaintexts in place. A value without one becomes null, and its path is reported as unknown.
         let mut unknown_paths = Vec::new();
         let mut secret_paths = Vec::new();
         let Ok(filled) = value.planned.try_map::<Infallible, Infallible>(&mut |path, leaf| {
@@ -211,11 +217,13 @@ impl<'a> SecretResolver<'a> {
         })
     }
 
+    /// Evaluates a formula that has secret operands, and fetches those that other resources hold.
     async fn compute(&self, formula: &Formula, pieces: &[Piece]) -> Result<Computed, Failure> {
         let known = |secret: &Secret<Json>| Operand::Known(secret.expose().clone());
         let mut operands = Vec::with_capacity(pieces.len());
         let mut names = Vec::with_capacity(pieces.len());
         for piece in pieces {
+            // The flag says whether the operand is secret.
             operands.push(match piece {
                 Piece::Value(value) => (known(value), true),
                 Piece::Lent(lender) => {
@@ -254,6 +262,7 @@ impl<'a> SecretResolver<'a> {
         choice.scope(self.read_as_chosen(lender)).await
     }
 
+    /// Does the read for [`Self::read_unredacted`], once the provider versions of the lender's stack are in effect.
     async fn read_as_chosen(&self, lender: &Lender) -> Result<Arc<Secret<Json>>, Failure> {
         let Lender { type_name, native_id, target, stack, .. } = lender;
         let plugin = self

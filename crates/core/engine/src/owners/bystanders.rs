@@ -3,6 +3,9 @@
 //! Each bystander is read before a delete of its type and again at the end, so that neither older drift nor a provider's
 //! own spelling of a value counts as damage. Two types of a provider may manage one object, so some objects of its other
 //! types are read too.
+//!
+//! A *row* is the state's record of one resource. Its *generation* rises with each write or delete of one of its
+//! objects.
 
 use super::evidence::provider_id;
 use super::{OwnerSearch, RowObject};
@@ -70,7 +73,8 @@ impl Baseline {
 type DriftRead = Result<Option<Vec<Path>>, String>;
 
 impl Bystanders {
-    /// In a resumed operation, the earlier reads are lost. The objects that it has written must then be as it left them.
+    /// Starts to watch for one operation. In a `resumed` one the earlier reads are lost, so the objects that it has
+    /// written are expected to be as it left them.
     pub(crate) fn new(search: Arc<OwnerSearch>, resumed: Option<&Operation>) -> Self {
         let plan = &search.plan;
         let written = plan.steps.iter().filter(|step| {
@@ -182,6 +186,7 @@ impl Bystanders {
         if damaged.is_empty() { unread } else { Some(report(&damaged)) }
     }
 
+    /// Reads the drift of each row, a few at a time. The results are in the order of the rows.
     async fn read_all(&self, rows: &[Row]) -> Vec<DriftRead> {
         let mut results = Vec::with_capacity(rows.len());
         for batch in rows.chunks(PARALLEL) {
@@ -191,6 +196,8 @@ impl Bystanders {
         results
     }
 
+    /// Reads a row's object, and returns the paths of its declared properties that have drifted, apart from ignored
+    /// ones.
     async fn read(&self, row: &Row) -> DriftRead {
         let Some(object) = &row.current else { return Ok(None) };
         let Some(pinned) = self.search.plan.types.get(&object.type_name) else { return Ok(None) };
@@ -241,6 +248,8 @@ fn nearest_kept(operation: &Operation, deleted: &Object) -> Vec<RowId> {
 /// id of such an object that is removed, and the most similar of those that the operation has written.
 fn of_other_types(operation: &Operation, deleted: &Object) -> Vec<RowId> {
     let plan = operation.plan();
+    // Collect the rows that the plan removes, the labels and ids of the deleted objects of this type, and the rows that
+    // it has written.
     let mut going = BTreeSet::new();
     let mut labels = BTreeSet::new();
     let mut ids = BTreeSet::from([provider_id(deleted)]);
@@ -281,6 +290,7 @@ fn of_other_types(operation: &Operation, deleted: &Object) -> Vec<RowId> {
     suspects
 }
 
+/// The number of top-level members that two objects have in common, as a measure of their similarity.
 fn equal_members(one: &Json, other: &Json) -> usize {
     one.as_object().into_iter().flatten().filter(|(key, value)| other[key.as_str()] == **value).count()
 }
@@ -301,6 +311,7 @@ fn report(damaged: &[(&str, String)]) -> Failure {
     ))
 }
 
+/// The failure for objects that could not be read after the deletes.
 fn unchecked(what: &str, reason: &str) -> Failure {
     let reason = reason.trim_end_matches('.');
     failure(format!("Cannot tell whether a delete also affected {what}: {reason}. Plan again to find out."))

@@ -1,4 +1,7 @@
 //! Decides from their properties whether two objects are one, where their native ids do not.
+//!
+//! An object's `echo` is the provider's response to its last write. A provider that *plans*, such as a Terraform
+//! provider, computes changes itself, and its ids need not be unique.
 
 use super::addresses_differ;
 use formwork_core_model::{Json, Object, PinnedType, canonical_bytes, same, sha256_hex};
@@ -26,7 +29,8 @@ pub(super) fn are_alike(pinned: &PinnedType, one: &Json, other: &Json) -> bool {
 }
 
 /// Compares two objects by their last writes alone. Different values prove little: the later write may have overwritten
-/// the earlier one. Only another id or another place does.
+/// the earlier one. Only another id or another place proves that they differ. `share_place` is whether their targets
+/// are known to lead to the same place.
 pub(super) fn compare_records(
     pinned: &PinnedType,
     one: &Object,

@@ -19,6 +19,7 @@ pub(super) enum Key {
 pub(super) struct Index(HashMap<(TypeName, Key), BTreeSet<RowId>>);
 
 impl Index {
+    /// Indexes a row under its object's provider id, and under the digest of its properties if they are evidence.
     pub(super) fn add(&mut self, pinned: &PinnedType, row: &RowId, object: &Object) {
         let marked = mark(pinned, &object.echo.comparable()).map(Key::Mark);
         for key in marked.into_iter().chain([Key::Id(provider_id(object))]) {

@@ -6,6 +6,9 @@
 //!
 //! Where a provider plans, an equal name (`names.rs`) is evidence too: across its types, and before a create
 //! (`namesakes.rs`).
+//!
+//! A *place* is the cluster, server or account behind a target. A *deposed* object has been replaced, and waits to be
+//! deleted.
 
 mod bystanders;
 mod evidence;
@@ -208,6 +211,7 @@ impl OwnerSearch {
         if self.indexed.contains(&object.type_name) {
             candidates.extend(self.similar(deleted).await?);
         }
+        // The plugin may know that no two resources can have this object, whatever their ids are.
         if !candidates.is_empty() && self.is_unshared(deleted).await {
             return Ok(Vec::new());
         }
@@ -220,6 +224,7 @@ impl OwnerSearch {
             };
             owners.extend(self.owner(deleted, RowObject { row: &row, object: other }).await?);
         }
+        // Another type of the same provider may manage the object too.
         if self.indexed.contains(&object.type_name) && !self.plan.is_group(&object.type_name) {
             owners.extend(Box::pin(self.owners_of_other_types(deleted)).await?);
         }
@@ -259,6 +264,7 @@ impl OwnerSearch {
         self.had_objects.get_or_try_init(|| self.load()).await.copied()
     }
 
+    /// Indexes the rows of all stacks of the project. Returns whether any has an object of the plan's providers.
     async fn load(&self) -> Result<bool, StoreError> {
         let reader = self.observer.store.reader();
         let mut stacks = BTreeSet::from_iter(self.hooks.stacks(&self.plan.project).await?);
@@ -297,6 +303,7 @@ impl OwnerSearch {
             .unwrap_or_else(|| self.plan.project.clone());
         let is_foreign = project != self.plan.project;
         let is_open = !is_foreign && self.reaches(other.row).await?;
+        // An equal id in the same place is proof, unless it may be a constant. Otherwise the properties are compared.
         let is_certain = match self.relation(own, other, is_open, &project).await? {
             PlaceRelation::Apart => return Ok(None),
             PlaceRelation::Same if has_same_id && !has_constant_id(deleted, other.object) => true,
@@ -391,6 +398,7 @@ impl OwnerSearch {
         }
     }
 
+    /// The current properties of the object being deleted, as [`Self::read`] returns them. It is read only once.
     async fn live(&self, deleted: &ObjectToDelete<'_>) -> Result<Result<Option<Json>, String>, StoreError> {
         deleted.live.get_or_try_init(|| self.read(deleted.pinned, deleted.held, deleted.held)).await.cloned()
     }
@@ -409,6 +417,7 @@ impl OwnerSearch {
         })
     }
 
+    /// Reads the object `held` at the target of the object `at`.
     async fn observe(
         &self,
         pinned: &PinnedType,
@@ -419,6 +428,7 @@ impl OwnerSearch {
         Ok(self.observe_at(pinned, held, target.as_ref()).await)
     }
 
+    /// Reads an object at the target that has this row.
     async fn observe_at(
         &self,
         pinned: &PinnedType,

@@ -2,6 +2,9 @@
 //! only a name shows that those have another row's object.
 //!
 //! A name comes from the plugin, or from the declared properties that an object's id consists of.
+//!
+//! A *row* is the state's record of one resource. An *outline* is a copy of an object's properties without the values
+//! that cannot be names. A *place* is the cluster, server or account behind a target.
 
 use super::places::config;
 use super::{ObjectToDelete, OwnerSearch};
@@ -129,6 +132,7 @@ impl OwnerSearch {
             match self.target_named(stack, target, &self.plan.project).await {
                 Ok(row) => _ = targets.insert(key, row.map(Arc::new)),
                 Err(error) => {
+                    // Put the objects back, so that a retry asks for their names.
                     self.names().unnamed.entry(namespace.to_owned()).or_default().extend_from_slice(&unnamed);
                     return Err(error);
                 }
@@ -176,6 +180,7 @@ impl OwnerSearch {
             && identities.iter().all(|identity| identity.has_generated_name && identity.attributes.is_empty())
     }
 
+    /// Asks the plugin of some objects for their identities. A failure counts as none.
     async fn identities(&self, subjects: &[&NamedObject]) -> Vec<ObjectIdentity> {
         let plugin = subjects.iter().find_map(|subject| self.observer.registry.plugin(&subject.type_name));
         let Some(plugin) = plugin else { return Vec::new() };
@@ -192,7 +197,8 @@ impl OwnerSearch {
     }
 }
 
-/// The name in a plugin's identity of a subject.
+/// Converts the identity that a plugin reports for an object to a name, with file paths resolved. `None` if the name is
+/// generated or not known yet.
 fn given_name(subject: &NamedObject, identity: &ObjectIdentity) -> Option<Name> {
     if identity.has_generated_name || identity.has_unknown_name || identity.attributes.is_empty() {
         return None;
@@ -235,6 +241,7 @@ fn resolved_path(path: &str) -> Json {
     with_plain_path(resolved.to_string_lossy().trim_end_matches('/').into())
 }
 
+/// The index key of a name that consists of a type's properties at `paths`, which have these `values`.
 fn derived_key(type_name: &TypeName, paths: &[Path], values: &str) -> String {
     let paths: Vec<String> = paths.iter().map(ToString::to_string).collect();
     format!("{type_name} {} {values}", paths.join(" "))
@@ -285,6 +292,7 @@ pub(super) fn overlaid(mut outline: Json, over: Json) -> Json {
     outline
 }
 
+/// The [`outline`] of stored properties. A resolved reference has its value, and a secret is left out.
 pub(super) fn stored_outline(properties: &Stored) -> Json {
     outline(properties, &|leaf| match leaf {
         StoredLeaf::Resolved { sent, .. } => shortened(sent),
@@ -292,6 +300,7 @@ pub(super) fn stored_outline(properties: &Stored) -> Json {
     })
 }
 
+/// The [`outline`] of planned properties. An unknown value is null, and a secret is left out.
 pub(super) fn planned_outline(properties: &Planned) -> Json {
     outline(properties, &|leaf| {
         if matches!(leaf, PlannedLeaf::Unknown { .. }) { Json::Null } else { placeholder() }
@@ -321,6 +330,7 @@ fn outline<L>(properties: &Tree<L>, leaf: &dyn Fn(&L) -> Json) -> Json {
     }
 }
 
+/// A value with a placeholder for each nested object and each string that is too long to be a name.
 fn shortened(value: &Json) -> Json {
     match value {
         Json::String(text) if text.len() > MAX_NAME_BYTES => placeholder(),

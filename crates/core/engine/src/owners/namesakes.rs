@@ -4,6 +4,10 @@
 //! A provider's create may overwrite an object of the same name. The safety check looks for its owner where the name and
 //! the place are known, and the operation does just before the call where they are not. So does a resumed operation,
 //! since another stack may have created the object in the meantime.
+//!
+//! A *safeguard* is a deletion policy that retains or protects an object. A *claim* is a planned create, with the name
+//! that it will take. A *row* is the state's record of one resource, and a *place* the cluster, server or account
+//! behind a target.
 
 use super::evidence::Likeness;
 use super::names::{
@@ -81,6 +85,7 @@ pub(super) struct PlannedChanges {
 }
 
 impl PlannedChanges {
+    /// Sorts the rows of a plan's steps by what happens to their objects.
     fn of(plan: &Plan) -> Self {
         let mut changes = Self::default();
         for step in &plan.steps {
@@ -278,6 +283,8 @@ impl OwnerSearch {
         }))
     }
 
+    /// Looks for a resource whose object a create would certainly overwrite, now that the create's properties are
+    /// resolved. `was_named` is whether the plan already knew all of them.
     async fn namesake_now(
         &self,
         step: &Step,
@@ -300,6 +307,8 @@ impl OwnerSearch {
         Ok(found.into_iter().find(|namesake| namesake.is_certain && namesake.kind != NamesakeKind::Inherited))
     }
 
+    /// The failure of a create that would overwrite a namesake's object. A resource outside the plan's stacks is not
+    /// named.
     fn refusal(&self, step: &Step, namesake: &Namesake, consequence: &str) -> Failure {
         let owner = if self.has_stack(&namesake.stack) {
             format!("`{}`", namesake.label)
@@ -348,6 +357,7 @@ impl OwnerSearch {
                     earlier.push(claim);
                 }
             }
+            // Report one namesake for each create: a conflict before an inherited object, and a certain one first.
             let severity_order =
                 |namesake: &Namesake| (namesake.kind == NamesakeKind::Inherited, !namesake.is_certain);
             found.extend(namesakes.into_iter().min_by_key(severity_order));
@@ -369,8 +379,10 @@ impl OwnerSearch {
         let other = RowObject { row: &row, object };
         let changes = self.changes();
         let Some(kind) = changes.kind_of(other, step) else { return Ok(None) };
+        // Compare with the other object as it will be after the plan's own update of it.
         let mut properties = described(object);
-        // A repetition has the same content, but could later delete a retained object.
+        // A create that repeats a resource has the same content and so is harmless, unless that resource's object is
+        // retained: the new resource could later delete it.
         let mut repeats = kind != NamesakeKind::Retained && is_repetition(claim, &row, object);
         if kind == NamesakeKind::Remaining
             && let Some(update) = changes.updates.get(id).and_then(|update| self.plan.step(*update))
@@ -509,11 +521,13 @@ impl OwnerSearch {
         Ok(names.iter().flatten().find(|own| own.key == name.key).map(|own| own.extent))
     }
 
+    /// Describes a row's object, with these properties and its target, for computing its names.
     async fn subject(&self, held: RowObject<'_>, properties: Json) -> Result<NamedObject, StoreError> {
         let target = self.target_of(held, &self.plan.project).await?.map(Arc::new);
         Ok(NamedObject { type_name: held.object.type_name.clone(), properties, target })
     }
 
+    /// Whether a stack is one of the plan's.
     fn has_stack(&self, id: &StackId) -> bool {
         self.plan.stacks.iter().any(|stack| stack.id == *id)
     }

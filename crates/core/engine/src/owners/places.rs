@@ -68,6 +68,7 @@ impl OwnerSearch {
         if first.id == second.id {
             return Ok(PlaceRelation::Same);
         }
+        // Scopes decide if both are known. Otherwise the targets' configurations are compared.
         let here = self.scope_of(&first, true).await?;
         let there = self.scope_of(&second, is_open).await?;
         if !here.is_empty() && !there.is_empty() {
@@ -96,7 +97,9 @@ impl OwnerSearch {
         })
     }
 
-    /// Whether an object of the plan's project is in the place of another of the same name, and so is that one.
+    /// Whether two objects of the plan's project that have the same name are in the same place, and so are one object.
+    /// The evidence is, in order: the places that the objects name themselves, their targets' scopes, the targets'
+    /// addresses, and a read.
     pub(super) async fn compare_places(
         &self,
         pinned: &PinnedType,
@@ -112,7 +115,8 @@ impl OwnerSearch {
         let (Some(first), Some(second)) = (own.subject.target.as_deref(), theirs.as_ref()) else {
             return Ok(if extent == NameExtent::Everywhere { Likeness::Alike } else { Likeness::Unknown });
         };
-        // Its scope may still be asked for, which is better evidence than a read.
+        // The target is only declared, and this search may not connect to it. A later search may ask for its scope, which
+        // is better evidence than a read.
         let is_unasked = own.endpoint.is_some() && !own.may_connect;
         let named_place = match compare_place_keys(&own.subject.properties, &config(first), other.object) {
             NamedPlace::Compared(likeness) => likeness,

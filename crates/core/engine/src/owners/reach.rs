@@ -1,4 +1,6 @@
 //! Limits what a search does with the stacks outside its plan: which of them it connects to, and which it names.
+//!
+//! The search is the one for other resources that manage an object which a plan creates or deletes.
 
 use super::OwnerSearch;
 use formwork_core_model::{OperationId, Row, StackId};
@@ -61,6 +63,7 @@ impl OwnerSearch {
         matches!(self.asker, Asker::Plan(_)) || self.is_planned(row)
     }
 
+    /// Whether a row is in one of the plan's stacks.
     fn is_planned(&self, row: &Row) -> bool {
         self.plan.stacks.iter().any(|stack| stack.id == row.stack)
     }

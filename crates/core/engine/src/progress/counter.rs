@@ -54,6 +54,7 @@ struct Count {
 }
 
 impl Counter {
+    /// Adds the number of calls that each target is expected to get to its total.
     pub(super) fn expect(&mut self, expectation: Expectation, calls: BTreeMap<&TargetName, u32>) {
         self.expectations += 1;
         for (target, number) in calls {
@@ -101,6 +102,7 @@ impl Counter {
         }
     }
 
+    /// The counts of each target that has or expects a call.
     pub(super) fn calls(&self, now: Instant) -> Vec<TargetCalls> {
         let calls = self.targets.iter().map(|(target, count)| TargetCalls {
             target: target.clone(),

@@ -140,6 +140,7 @@ impl Recorder {
         RECORDER.try_with(Clone::clone).ok().flatten()
     }
 
+    /// This task's recorder, unless its current phase must not reveal calls.
     fn counting_calls() -> Option<Self> {
         Self::current().filter(|recorder| !recorder.lock().hides_calls())
     }
@@ -233,6 +234,7 @@ pub(crate) fn targets_to_read<'r>(
     })
 }
 
+/// Adds one expected call for each of `targets` to the totals, until the result is dropped.
 fn announce<'t>(
     kind: CallKind,
     expectation: Expectation,

@@ -52,6 +52,7 @@ impl<P: Copy + Ord> Timeline<P> {
         &self.spent
     }
 
+    /// Adds the time since the last change to the current phase.
     fn advance(&mut self, now: Instant) {
         let phase = self.current();
         *self.spent.entry(phase).or_default() += now.saturating_duration_since(self.since);

@@ -82,6 +82,7 @@ impl Observer {
             }
             RawResponse::Deadline => return Err(QueryError::Deadline.failure(&config.redactor)),
         };
+        // The response is not trusted: check its indices, limit its size and redact its texts.
         for contents in &mut all {
             if fates.get(contents.deleted) != Some(&Fate::Deleted)
                 || contents.managed.iter().any(|index| *index >= fates.len())

@@ -95,7 +95,8 @@ impl FormerSecrets {
         found
     }
 
-    /// The suffix of an id belongs to one create or import, so a list does not have it.
+    /// The key of an object in `paths`. It omits the id's suffix, which belongs to one create or import, so that a listed
+    /// id matches.
     fn key(type_name: &TypeName, native_id: &NativeId) -> (TypeName, String) {
         let id = native_id.as_str();
         (type_name.clone(), formwork_rules::without_id_suffix(id).unwrap_or(id).to_owned())
@@ -208,6 +209,7 @@ impl Observer {
             discovery: Discoveries::default(),
         };
         let order = parents_first(&request);
+        // Note which properties of each parent type must be kept in order to list its children.
         for parent in order.iter().filter_map(|type_name| parent_of(&*request.catalog, type_name)) {
             let list_properties =
                 parent.list_parameters.into_iter().map(|parameter| parameter.parent_property);
@@ -248,6 +250,7 @@ fn parent_of(catalog: &dyn Catalog, type_name: &TypeName) -> Option<Parent> {
 }
 
 impl ParentObject {
+    /// Keeps only the `list_properties` of an object.
     fn of(seen: ReadObject, list_properties: &BTreeSet<Arc<str>>) -> Self {
         let ReadObject { native_id, properties, .. } = seen;
         let value = |name: &Arc<str>| {
@@ -273,6 +276,8 @@ struct DiscoveryRun<'a> {
 }
 
 impl DiscoveryRun<'_> {
+    /// Lists and reads the objects of one type, reports the unmanaged ones, and keeps them as parents if a child type
+    /// needs them. After a failed read, the objects that were read are still reported.
     async fn scan_type(&mut self, type_name: &TypeName) -> Result<(), Failure> {
         let unknown = || Failure::new(WireCode::ResourceNotFound, format!("there is no type `{type_name}`"));
         let rules = self.request.catalog.get(type_name).ok_or_else(unknown)?;
@@ -314,6 +319,8 @@ impl DiscoveryRun<'_> {
             if self.request.managed.contains(&object) || queries.excludes(type_name, &item.properties) {
                 continue;
             }
+            // Conceal the values that the schema marks as secret, those that were secret while the object was managed,
+            // and those that equal a former secret of its type.
             let mut places: SecretPlaces =
                 formwork_planner::secret_paths(rules, &Path::root(), &item.properties).into_iter().collect();
             places.extend(self.request.secret_paths.of(type_name, &item.native_id).cloned());
@@ -414,6 +421,7 @@ impl TypeScan<'_> {
         Ok(listed)
     }
 
+    /// Fetches all pages of one list, and notes whether the target was reachable.
     async fn list(
         &mut self,
         list_parameters: BTreeMap<String, Json>,

@@ -2,6 +2,8 @@
 //!
 //! A *group* is one resource that stands for many objects, such as a call of a Terraform module. A *parcel* carries
 //! objects from one edit to the next while they are moved.
+//!
+//! *Private bytes* are the plugin's own state for the group.
 
 use crate::calls::answer::imported;
 use crate::concurrency::Purpose;
@@ -72,6 +74,8 @@ impl Observer {
                 return Err(Failure::new(WireCode::ValidationFailed, message));
             }
         }
+        // The edit travels as an import, with its details in the target's configuration. The result comes back in place
+        // of the import's declaration.
         let mut members = config.for_plugin(&*plugin).expose().as_object().cloned().unwrap_or_default();
         members.insert(EDIT.to_owned(), serde_json::json!(question.edit));
         members.extend(question.parcel.map(|parcel| (PARCEL.to_owned(), parcel.expose().clone())));

@@ -13,7 +13,8 @@ const TIMEOUT_MILLIS: u64 = 60_000;
 const REQUEST_BYTES: usize = 2 * 1024 * 1024;
 
 impl Observer {
-    /// The plugin gets no target and calls no provider, so the rate limit does not apply.
+    /// Asks a plugin for the identities of the objects of `resources`, in several requests if they are large. The
+    /// plugin gets no target and calls no provider, so the rate limit does not apply.
     pub(crate) async fn identities(
         &self,
         project: &ProjectId,
@@ -39,6 +40,7 @@ impl Observer {
                     let message = "the plugin's response is about a resource that was not in the request";
                     return Err(Failure::new(WireCode::PluginUnavailable, message));
                 }
+                // Turn the index within the batch into one within `resources`.
                 identity.resource += first;
                 all.push(identity);
             }

@@ -65,6 +65,8 @@ impl Observer {
         stream::iter(asked).buffer_unordered(MAX_READS).collect().await
     }
 
+    /// Imports the object of one row, and replaces the secrets in its properties with digests; `None` if it does not
+    /// exist.
     async fn import_one(
         &self,
         request: &ObserveRequest,

@@ -145,6 +145,7 @@ impl QueryClient<'_> {
         };
         let mut attempt = 0;
         loop {
+            // Wait for the concurrency limit and then for the rate limit. The first wait extends an overall deadline.
             let asked_at = self.clock.now();
             let mut turn =
                 self.rates.gates.request(subject, Requester::current(), self.share).granted().await;

@@ -1,4 +1,7 @@
 //! Reads live objects before a plan is made: in parallel, each with its own deadline.
+//!
+//! An *observation* is the result of one such read. A *row* is the state's record of one resource; its object's `echo`
+//! is the provider's response to the last write. *Private bytes* are a plugin's own state for an object.
 
 use crate::calls::answer::{LiveProperties, QueryError};
 use crate::calls::rate::{Rates, Share};
@@ -26,7 +29,8 @@ use std::time::Duration;
 
 /// The timeout of one read if the type is unknown, in milliseconds.
 const TIMEOUT_MILLIS: u64 = 30_000;
-/// A plugin that runs a provider queues its calls, and times each from its turn. A query therefore gets the time of this many.
+/// The factor for the timeout of a plugin that runs a provider. Such a plugin queues its calls, and starts each one's
+/// timeout only when it leaves the queue.
 const PROVIDER_TURNS: u64 = 12;
 
 /// Makes the read-only plugin calls that are not part of an operation.
@@ -129,6 +133,8 @@ impl Observer {
         self.observe_object(row, object, config, limits, context).await
     }
 
+    /// Reads an object with the provider versions of its stack. A configuration that could not be resolved gives a
+    /// failed observation.
     async fn observe_object(
         &self,
         row: &Row,
@@ -166,6 +172,7 @@ impl Observer {
         self.read(row, object, config, limits, context).await
     }
 
+    /// Reads an object once, with its private bytes, and converts the response to an observation.
     async fn read(
         &self,
         row: &Row,
@@ -227,6 +234,7 @@ impl Observer {
             shown.add_unread_secrets(&object.sent, &object.echo);
         }
         let mut places = secret_places(row, self.registry.hints());
+        // A secret may have moved within a list, so its new position must be concealed too.
         follow_moved(&object.echo, &shown.properties, &self.key, &mut places);
         Observation::Present {
             row: row.id.clone(),
@@ -337,7 +345,8 @@ impl Observer {
         }
     }
 
-    /// Outside an operation, only the target's plaintexts and the paths of secrets are known.
+    /// The inputs for replacing secrets with digests. Outside an operation, only the target's plaintexts and the paths
+    /// of secrets are known.
     fn secrecy<'a>(&'a self, places: &'a SecretPlaces, redactor: &'a OperationRedactor) -> Secrecy<'a> {
         Secrecy { places, redactor, declared: None, key: &self.key }
     }

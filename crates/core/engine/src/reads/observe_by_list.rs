@@ -42,6 +42,8 @@ impl Observer {
         self.confirm_where(request, |_| true).await
     }
 
+    /// Groups the objects by stack, target and type, and lists each group that is large enough and whose type
+    /// `is_listed` accepts. Returns the observations of the objects that are unchanged.
     async fn confirm_where(
         &self,
         request: &ObserveRequest,
@@ -78,6 +80,8 @@ impl Observer {
         confirmed
     }
 
+    /// Pages through the list of one type at one target, and returns the observations of the batch's objects that it
+    /// shows unchanged.
     async fn confirm_batch(
         &self,
         request: &ObserveRequest,

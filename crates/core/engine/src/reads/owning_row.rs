@@ -1,4 +1,7 @@
 //! The facts about a row that a read of its object needs.
+//!
+//! A *row* is the state's record of one resource. A step's *guard* is the state that its plan expects the object to be
+//! in.
 
 use formwork_core_model::{Label, NativeId, Row, RowId, Step, Stored};
 use formwork_engine_core::object_for_step;
@@ -17,6 +20,7 @@ pub(crate) struct OwningRow {
 }
 
 impl OwningRow {
+    /// Collects the facts about the row's object that has this id, as `step` means it if there is one.
     pub(crate) fn of(row: &Row, native_id: &NativeId, step: Option<&Step>) -> Self {
         let object = match step {
             Some(step) => object_for_step(row, step, native_id),

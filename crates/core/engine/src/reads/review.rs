@@ -53,6 +53,7 @@ struct ReviewedChange<'a> {
 }
 
 impl<'a> ReviewedChange<'a> {
+    /// The change that a step makes to an existing object; `None` if it makes none that needs a review.
     fn of(step: &'a Step, rows: &HashMap<&RowId, &'a Row>) -> Option<Self> {
         let id = step.row.existing()?;
         let row = *rows.get(id)?;
@@ -75,6 +76,7 @@ impl<'a> ReviewedChange<'a> {
         Some(Self { step, row, object, kind })
     }
 
+    /// Builds the plugin's request: the object's prior properties and, unless it is deleted, the planned ones.
     fn request(&self, config: Secret<Json>, plan: ReviewPlan<'_>) -> ReviewRequest {
         let Self { step, object, kind, .. } = *self;
         let is_delete = kind == ChangeKind::Delete;
@@ -127,33 +129,30 @@ impl Observer {
     /// The reviews that have a warning or a rejection, by step.
     pub(crate) async fn review(&self, request: ReviewPlan<'_>) -> BTreeMap<StepId, Review> {
         let rows: HashMap<&RowId, &Row> = request.rows.iter().map(|row| (&row.id, row)).collect();
-        let subjects: Vec<ReviewedChange<'_>> =
+        let changes: Vec<ReviewedChange<'_>> =
             request.steps.iter().filter_map(|step| ReviewedChange::of(step, &rows)).collect();
         // One row for each target in use is enough to find its configuration.
         let samples: BTreeMap<_, _> =
-            subjects.iter().map(|subject| ((&subject.row.stack, &subject.object.target), subject)).collect();
-        let sample = |subject: &ReviewedChange<'_>| Row {
-            current: Some(subject.object.clone()),
-            ..subject.row.clone()
-        };
+            changes.iter().map(|change| ((&change.row.stack, &change.object.target), change)).collect();
+        let sample =
+            |change: &ReviewedChange<'_>| Row { current: Some(change.object.clone()), ..change.row.clone() };
         let samples: Vec<Row> = samples.into_values().map(sample).collect();
         let targets: Vec<Row> =
             request.rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).cloned().collect();
         let providers = self.providers(&request.plan.project, request.actor);
         let configs = self.configs(&providers, &samples, &targets, &SecretSlots::new()).await;
-        let declarations = subjects.iter().filter_map(|subject| subject.step.after.as_ref());
+        let declarations = changes.iter().filter_map(|change| change.step.after.as_ref());
         let redactor = OperationRedactor::new(request.secrets).with_public(declarations);
 
         let mut reviews = BTreeMap::new();
         // After a failure, skip the other reviews for that type and target, or each would wait for its deadline.
         let mut failures: BTreeMap<(&TypeName, &TargetName), String> = BTreeMap::new();
         let no_target = Ok(Config::default());
-        for chunk in subjects.chunks(PARALLEL) {
+        for chunk in changes.chunks(PARALLEL) {
             let mut calls = Vec::with_capacity(chunk.len());
-            for subject in chunk {
-                let earlier =
-                    failures.get(&(&subject.object.type_name, &subject.object.target.name)).cloned();
-                let config = configs.get(&(subject.row.stack.clone(), subject.object.target.clone()));
+            for change in chunk {
+                let earlier = failures.get(&(&change.object.type_name, &change.object.target.name)).cloned();
+                let config = configs.get(&(change.row.stack.clone(), change.object.target.clone()));
                 let config = config.unwrap_or(&no_target);
                 let redactor = &redactor;
                 calls.push(async move {
@@ -161,20 +160,20 @@ impl Observer {
                         (Some(reason), _) => Err(reason),
                         (None, Err(failure)) => Err(failure.message.clone()),
                         (None, Ok(config)) => {
-                            let choice = self.versions().for_reading(&subject.row.stack).await;
-                            choice.scope(self.review_one(request, subject, config, redactor)).await
+                            let choice = self.versions().for_reading(&change.row.stack).await;
+                            choice.scope(self.review_one(request, change, config, redactor)).await
                         }
                     }
                 });
             }
-            for (subject, answer) in chunk.iter().zip(join_all(calls).await) {
+            for (change, answer) in chunk.iter().zip(join_all(calls).await) {
                 let review = answer.unwrap_or_else(|reason| {
                     let warning = format!("the plugin could not check this change: {reason}");
-                    failures.insert((&subject.object.type_name, &subject.object.target.name), reason);
+                    failures.insert((&change.object.type_name, &change.object.target.name), reason);
                     Review::default().warn(warning)
                 });
                 if review != Review::default() {
-                    reviews.insert(subject.step.id, review);
+                    reviews.insert(change.step.id, review);
                 }
             }
         }
@@ -185,26 +184,26 @@ impl Observer {
     async fn review_one(
         &self,
         request: ReviewPlan<'_>,
-        subject: &ReviewedChange<'_>,
+        change: &ReviewedChange<'_>,
         config: &Config,
         redactor: &OperationRedactor,
     ) -> Result<Review, String> {
         // A missing plugin is reported by the planner.
-        let Some(plugin) = self.registry.plugin(&subject.object.type_name) else {
+        let Some(plugin) = self.registry.plugin(&change.object.type_name) else {
             return Ok(Review::default());
         };
         let _turn = Requester::turn().await;
         let deadline = self.clock.now().plus(TIMEOUT_MILLIS);
         let context = CallContext {
-            stack: Some(subject.row.stack.clone()),
-            row: Some(subject.row.id.clone()),
-            label: Some(subject.step.label.clone()),
+            stack: Some(change.row.stack.clone()),
+            row: Some(change.row.id.clone()),
+            label: Some(change.step.label.clone()),
             trace: request.trace.map(str::to_owned),
             ..CallContext::observing(request.plan.project.clone(), request.actor.clone(), deadline)
         };
-        let call = plugin.review_change(&context, subject.request(config.for_plugin(&*plugin), request));
+        let call = plugin.review_change(&context, change.request(config.for_plugin(&*plugin), request));
         let redacted = |text: &str| {
-            let of_target = OperationRedactor::clone(&config.redactor).with_public(&subject.step.after);
+            let of_target = OperationRedactor::clone(&config.redactor).with_public(&change.step.after);
             redactor.text(&of_target.text(text))
         };
         let mut review = match bounded(plugin.namespace(), TIMEOUT_MILLIS, call).await {

@@ -1,4 +1,8 @@
 //! The loop that executes one operation. Each turn commits its records before it starts its actions.
+//!
+//! The [`Operation`] is a state machine without I/O. The driver feeds it inputs, commits the resulting *batch* of
+//! records, and starts the batch's actions. A *permit* allows one call, and an *intent* is the journal's record of that
+//! call. The *lease* says that this process runs the operation.
 
 use crate::calls::lookup::OwnedIds;
 use crate::calls::place::PlaceChecks;
@@ -193,6 +197,8 @@ impl Driver {
         }
     }
 
+    /// Starts or resumes the operation, and then alternates between committing a batch and gathering inputs. It ends
+    /// only with a [`Stop`], even if the operation succeeds.
     async fn run_turns(&mut self, channels: &mut TaskChannels) -> Result<std::convert::Infallible, Stop> {
         // The transaction that began the operation has recorded its versions, and its locks keep them.
         let stacks = self.plan.stacks.iter().map(|stack| stack.id.clone()).collect();
@@ -308,8 +314,10 @@ impl Driver {
     async fn turn(&mut self, batch: Batch) -> Result<(), Stop> {
         let objects = self.final_writes(&batch).await?;
         let Shared { key, registry, options, .. } = &*self.shared;
+        // The rows' encrypted secrets and private bytes change in the same commit as the rows.
         let mut row_slots = self.stored_slots.follow(&batch.rows, &self.calls.slots, key);
         row_slots.extend(self.private_slots.follow(&batch.rows, &self.calls.private, registry, key));
+        // Tell the searches for shared and damaged objects, and the tracker of receipts, what this turn changes.
         self.owners.follow(&batch.rows);
         self.bystanders.follow(&batch.entries);
         let given_up = self.receipts.follow(&batch.entries, &batch.rows);
@@ -334,6 +342,7 @@ impl Driver {
             monitor.committed(&events);
         }
         self.receipts.committed();
+        // Ask the plugins to stop the calls that the operation has stopped polling.
         for call in given_up {
             let calls = Arc::clone(&self.calls);
             let location = self.locate_for_step(call.step, &call.target);
@@ -394,6 +403,7 @@ impl Driver {
                     let fence = self.lease.guard().fence(&call.stack);
                     let row = self.operation.row(&call.row);
                     tracing::debug!(step = %call.id.step, label = %call.label, attempt = call.id.attempt, "calling");
+                    // A create may first need a check that it will not overwrite another resource's object.
                     let check = self.owners.before_create(&call, self.start_mode);
                     self.work.call(*call, fence, row, location, sources, check);
                 }

@@ -3,6 +3,8 @@
 //!
 //! All renewals go through one task, so that a short renewal can never shorten a longer one. Expiry is measured on
 //! this process's clock from just before each renewal was requested, so it is never later than the store's.
+//!
+//! A *lease* is a lock with an expiry time. It entitles one process to run the operation and to commit for it.
 
 use crate::Clock;
 use crate::run::outage::OUTAGE;
@@ -95,6 +97,8 @@ struct Renewer {
 }
 
 impl Renewer {
+    /// Renews the lease after each third of its TTL, and at once when an extension is requested. A failed renewal is
+    /// retried sooner. Returns when the lease is lost, or has expired without the store being reached.
     async fn run(self, mut requests: mpsc::Receiver<Extension>) -> LeaseEnd {
         let mut pause = self.ttl_millis / 3;
         loop {

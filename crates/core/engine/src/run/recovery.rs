@@ -57,6 +57,8 @@ impl LoadError {
         Self::Unreadable { operation: id.clone(), source: source.into() }
     }
 
+    /// Classifies an error of the store: a record that is damaged or too new is permanent, and anything else can be
+    /// retried.
     fn of_store(id: &OperationId, error: StoreError) -> Self {
         match error {
             StoreError::Unreadable { .. } | StoreError::Newer { .. } => {
@@ -181,6 +183,7 @@ fn referred(plan: &Plan) -> BTreeSet<RowId> {
     rows
 }
 
+/// Calls `add` with the row of each reference in a value, including those in strings and formulas.
 fn add_bound(tree: &Inputs, add: &mut impl FnMut(&RowRef)) {
     tree.for_each_leaf(&mut |_, leaf| match leaf {
         InputLeaf::Ref(bound) => add(&bound.row),

@@ -34,6 +34,7 @@ pub(crate) async fn supervise(
     let finished = loop {
         let reached = driver.sequence();
         let stop = driver.run(&mut channels).await;
+        // New journal entries count as progress.
         if driver.sequence() > reached {
             budget.consecutive = 0;
         }
@@ -48,6 +49,7 @@ pub(crate) async fn supervise(
                      taken it over"
                 );
             }
+            // The rebuilt operation is told of the refusal, and fails only the steps that would remove this row.
             Stop::Fault(StoreError::Referenced { row, by }) if !channels.refused.contains_key(&row) => {
                 tracing::warn!(%row, ?by, "other stacks refer to an object that would be deleted; keeping it");
                 channels.refused.insert(row, still_referenced(&by));

@@ -2,6 +2,11 @@
 //! for the rate and concurrency limits.
 //!
 //! Nothing here is durable. After a crash, the recovered operation requests it all again.
+//!
+//! A call first gets a *turn*, which is a place within its target's concurrency limit. It then waits in the *lane* of
+//! its plugin's namespace for the rate limit. A write that has passed both gets a *permit*; the operation then journals
+//! the call's *intent*, and only then is the call made. *Secret places* are the paths at which a response is stored as
+//! a digest.
 
 use crate::calls::answer::CallNotMade;
 use crate::calls::lookup::{OwnedIds, find};
@@ -220,7 +225,8 @@ impl Work {
         let group = self.plan.step(id.step).and_then(|step| GroupChanges::of(&self.plan, step));
         let approved = group.as_ref().map(GroupChanges::approved);
         let mut turn = self.writes.remove(&WriteKey::new(id.step, id.kind)).unwrap_or_default();
-        // An object with a tier may become ready only through the steps that follow it, and they need the turn.
+        // A write usually keeps its turn while it is polled. An object of a type with tiers, such as a Kubernetes kind,
+        // may become ready only through the steps that follow it, so it frees the turn for them.
         let keeps_turn = !self.plan.types.get(&call.type_name).is_some_and(|pinned| pinned.has_tiers);
         self.spawn(TaskKind::Call(id), async move {
             if let Some(check) = check
@@ -234,6 +240,8 @@ impl Work {
                     if leaves_objects {
                         prepared.leave_objects();
                     }
+                    // A group, such as a Terraform module, is told the approved changes, the user's decisions and the
+                    // plan's reads.
                     if let Some(approved) = approved {
                         prepared.approve(approved.as_deref());
                         prepared.decide(&calls.slots, id.step);
@@ -449,6 +457,7 @@ impl Work {
     /// Passes a call to its lane once it has its turn.
     fn request_turn(&mut self, plugin: &dyn ResourcePlugin, queued: QueuedCall) {
         let namespace = plugin.namespace().to_owned();
+        // A poll reuses the turn that its write has kept.
         if let QueuedCall::Poll { poll, .. } = &queued
             && let Some(turn) = self.writes.remove(&WriteKey::new(poll.call.step, poll.call.kind))
         {
@@ -469,7 +478,8 @@ impl Work {
         if matches!(purpose, Purpose::Write(_)) && !is_known {
             self.write_gates.push(Arc::clone(&request.gate));
         }
-        // The first poll is made here, so that a free turn is granted within the current commit, and calls queue in order.
+        // The future is first polled here, so that a free turn is granted within the current commit, and calls queue in
+        // order.
         let mut granted = Box::pin(tokio::task::coop::unconstrained(request.granted()));
         if let Some(turn) = granted.as_mut().now_or_never() {
             self.admit(namespace, queued, turn);
@@ -481,6 +491,7 @@ impl Work {
         }
     }
 
+    /// Appends a call that has its turn to its namespace's lane.
     fn admit(&mut self, namespace: String, queued: QueuedCall, turn: Turn) {
         self.lanes.entry(namespace).or_default().waiting.push_back((queued, turn));
     }
@@ -590,6 +601,7 @@ impl Work {
         }
     }
 
+    /// Spawns and tracks a task, with its step's provider versions and the operation's `--parallelism` in effect.
     fn spawn(&mut self, task_kind: TaskKind, task: impl Future<Output = TaskOutput> + Send + 'static) {
         let step = match &task_kind {
             TaskKind::Call(call) => Some(call.step),

@@ -2,6 +2,8 @@
 //!
 //! A data source may return what another resource was sent. Which values are secret must not depend on whether it is read
 //! while planning or in an operation, nor on the calls that this process has made. So the stored rows decide.
+//!
+//! To *conceal* a value is to store only its digest. A *row* is the state's record of one resource.
 
 use crate::calls::answer::{QueryError, too_deep_message};
 use crate::secrets::redact::OperationRedactor;
@@ -41,6 +43,7 @@ impl DataSecrecy<'_> {
         }
         let digests = self.learn_from_dependencies().await.map_err(|error| error.failure())?;
         let mut places: SecretPlaces = result.secret_paths.iter().cloned().collect();
+        // A value that was secret at the last read stays secret while it is unchanged.
         let own = self.load(self.row).await.map_err(|error| error.failure())?;
         if let Some(object) = own.as_ref().and_then(|row| row.current.as_ref()) {
             object.echo.for_each_leaf(&mut |path, leaf| {
@@ -110,6 +113,7 @@ pub(crate) fn add_declared(desired: &Desired, redactor: &mut OperationRedactor) 
     }
 }
 
+/// Adds the secrets in one declared value to a redactor.
 fn add_marked(value: &Expr, redactor: &mut OperationRedactor) {
     value.for_each_leaf(&mut |_, leaf| match leaf {
         ExprLeaf::Secret(secret) => redactor.add(secret.expose()),

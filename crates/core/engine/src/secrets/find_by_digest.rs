@@ -32,7 +32,7 @@ impl Recogniser {
     /// Builds a recogniser for the secrets in these rows; `None` if they have none.
     pub(crate) fn of<'a>(rows: impl IntoIterator<Item = &'a Row>, key: &InstanceKey) -> Option<Self> {
         let rows: BTreeMap<&RowId, &Row> = rows.into_iter().map(|row| (&row.id, row)).collect();
-        let is_shown = |leaf: &StoredLeaf| match leaf {
+        let is_public_at_source = |leaf: &StoredLeaf| match leaf {
             StoredLeaf::Held { reference, row, digest } => {
                 let shown = rows.get(row).and_then(|row| shown_by(row, reference));
                 shown.is_some_and(|value| digest_of(key, &value) == *digest)
@@ -49,7 +49,7 @@ impl Recogniser {
                     let digest = leaf.digest().filter(|digest| digest.key_id == key.digest_id());
                     digests.extend(digest);
                     if let Some(digest) = digest
-                        && is_shown(leaf)
+                        && is_public_at_source(leaf)
                     {
                         shown.insert(digest.hex());
                     }
@@ -88,6 +88,7 @@ impl Recogniser {
         let mut redacted = String::new();
         let mut copied = 0;
         for range in found {
+            // Overlapping matches become one replacement.
             if range.start >= copied {
                 redacted.push_str(&text[copied..range.start]);
                 redacted.push_str(REPLACEMENT);
@@ -145,6 +146,7 @@ fn split(text: &str, part: Range<usize>, is_border: impl Fn(char) -> bool) -> Ve
     pieces
 }
 
+/// Narrows a range of a string by removing the characters at both ends for which `is_border` holds.
 fn trimmed(text: &str, part: Range<usize>, is_border: impl Fn(char) -> bool) -> Range<usize> {
     let shown = &text[part.clone()];
     let start = part.start + (shown.len() - shown.trim_start_matches(&is_border).len());

@@ -1,5 +1,8 @@
 //! Fills the secret slots of a request just before it is sent, and removes secrets from the prior properties that are
 //! sent with it.
+//!
+//! A *slot* holds one plaintext. A *fill* says which pieces, such as slots and literal text, make up the secret at one
+//! path.
 
 use formwork_core_model::{Json, Path, Secret, Segment, SlotId, Stored, StoredLeaf, as_text};
 use formwork_engine_core::{SecretFill, SecretPiece};
@@ -33,6 +36,7 @@ pub(crate) fn fill<'a>(
     });
     let Ok(filled) = filled;
     let mut filled = filled.and_then(formwork_core_model::Tree::into_plain).unwrap_or_default();
+    // The remaining fills have no leaf in the stored form.
     for (path, value) in values {
         put(&mut filled, path, value);
     }
@@ -51,6 +55,7 @@ pub(crate) fn without_secrets(stored: &Stored) -> Json {
     plain.and_then(formwork_core_model::Tree::into_plain).unwrap_or_default()
 }
 
+/// Builds a secret from its pieces. A single slot keeps its JSON type; anything else is concatenated to a string.
 fn join<'a>(
     pieces: &[SecretPiece],
     plaintext: &impl Fn(&SlotId) -> Option<&'a Secret<Json>>,

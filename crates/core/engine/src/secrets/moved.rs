@@ -2,6 +2,8 @@
 //! object that has another id.
 //!
 //! A value counts only under the keys that it had. Elsewhere it is equal by chance, as a role's name and a weak password are.
+//!
+//! *Places* are the paths at which an object's properties are stored as digests.
 
 use crate::secrets::to_digests::SecretPlaces;
 use formwork_core_model::{Digest, InstanceKey, Json, Path, Segment, Stored, digest_of};
@@ -31,6 +33,7 @@ impl DigestsByKeys {
 ///
 /// An observation and a guard's read both call this, so that their fingerprints agree.
 pub(crate) fn follow_moved(echo: &Stored, properties: &Json, key: &InstanceKey, places: &mut SecretPlaces) {
+    // Only secrets inside lists can move.
     let mut listed = DigestsByKeys::default();
     echo.for_each_leaf(&mut |path, leaf| {
         if let Some(digest) = leaf.digest()
@@ -44,6 +47,7 @@ pub(crate) fn follow_moved(echo: &Stored, properties: &Json, key: &InstanceKey, 
     if moved.is_empty() {
         return;
     }
+    // A value that the last response had in the clear under the same keys is public, even if it equals a secret.
     let shown = echo.masked();
     let is_public =
         |path: &Path, value: &Json| values_under(&shown, &keys_of(path)).iter().any(|(_, old)| *old == value);

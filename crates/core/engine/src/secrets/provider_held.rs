@@ -1,5 +1,7 @@
 //! Secrets that only a provider holds and that a call for another resource needs. They are fetched just before the
 //! call and are never stored.
+//!
+//! A *fill* lists the pieces of one secret of a call, and a *slot* holds one plaintext.
 
 use crate::calls::Calls;
 use crate::calls::answer::{CallNotMade, RawResponse};
@@ -84,7 +86,8 @@ impl Calls {
         Ok(asked)
     }
 
-    /// The inner error says why an object that was read has no such value.
+    /// Reads another resource's object with its secrets, and selects the wanted one. The inner error says why an object
+    /// that was read has no such value.
     async fn fetch_secret(
         &self,
         output: &SecretOutput,

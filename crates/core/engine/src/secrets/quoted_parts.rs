@@ -63,6 +63,7 @@ impl PartRedactor {
         pieces.join(REPLACEMENT)
     }
 
+    /// Replaces each confidential range that a text shares with the `secrets`, which are in lower case.
     fn redact_piece(&self, text: &str, secrets: &[String]) -> String {
         let mut redacted = String::new();
         let mut copied = 0;
@@ -81,6 +82,8 @@ impl PartRedactor {
         redacted
     }
 
+    /// Whether a range that a text shares with a secret must be hidden. Short ranges and public names need not be.
+    /// Anything that is not ordinary words must be. Ordinary words are hidden only if they are a value in a secret.
     fn is_confidential(&self, text: &str, part: &Range<usize>, secrets: &[String]) -> bool {
         let shared = &text[part.clone()];
         let core = shared.trim_matches(|letter: char| !letter.is_alphanumeric());
@@ -103,6 +106,7 @@ impl PartRedactor {
     }
 }
 
+/// Adds the keys and the plaintext strings of a declaration to `public`.
 fn collect_public<L>(declared: &Tree<L>, public: &mut BTreeSet<String>) {
     match declared {
         Tree::Plain(value) => {
@@ -122,6 +126,7 @@ fn collect_public<L>(declared: &Tree<L>, public: &mut BTreeSet<String>) {
     }
 }
 
+/// Adds the keys of a declaration, and the values of its `name` and `kind` members, to `public`.
 fn collect_names<L>(declared: &Tree<L>, public: &mut BTreeSet<String>) {
     match declared {
         Tree::Plain(value) => value["name"].as_str().into_iter().for_each(|name| insert_public(name, public)),
@@ -141,6 +146,7 @@ fn collect_names<L>(declared: &Tree<L>, public: &mut BTreeSet<String>) {
     }
 }
 
+/// Adds a short string to `public`, in lower case and without the punctuation at its ends.
 fn insert_public(text: &str, public: &mut BTreeSet<String>) {
     // Only names are worth the memory.
     if text.len() <= 256 {

@@ -106,6 +106,7 @@ impl OperationRedactor {
         format!("{}{rest}", kept.replace('\0', "\u{FFFD}"))
     }
 
+    /// Removes the parts of secrets from a text, apart from those that the plan declares in the clear.
     fn without_parts(&self, text: &str) -> String {
         let redacted = self.parts.redact(text);
         // Collecting a plan's names takes time, and few messages need them.
@@ -126,6 +127,7 @@ impl OperationRedactor {
         (facts.to_string().len() <= MAX_MESSAGE_BYTES).then_some(facts)
     }
 
+    /// Redacts every string and key of a JSON value.
     fn clean(&self, value: &Json) -> Json {
         match value {
             Json::String(text) => Json::String(self.text(text)),

@@ -78,6 +78,7 @@ fn role(path: &Path, is_secret: bool) -> SettingRole {
 }
 
 impl Setting {
+    /// The settings among a target's properties that refer to other resources.
     fn all(sent: &Stored) -> Vec<Self> {
         let mut all = Vec::new();
         sent.for_each_leaf(&mut |path, leaf| {
@@ -175,6 +176,7 @@ impl SecretFetcher<'_> {
             let Some(path) = path_of(&setting.reference) else { continue };
             let value = path.get(values.expose()).filter(|value| !value.is_null()).cloned();
             let now = value.and_then(|value| part_of(value, &setting.reference).ok());
+            // Credentials take their new values. Any other setting must be unchanged, or nothing is renewed.
             let before = match (setting.role(), &setting.origin) {
                 (SettingRole::Credential | SettingRole::User, _) => {
                     renewed.extend(now.map(|now| (setting.path.clone(), now)));

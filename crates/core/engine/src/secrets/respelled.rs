@@ -3,6 +3,9 @@
 //! A plugin hides its back end's normalisation by answering in the caller's spelling: a write in that of the request, and a
 //! read in that of the prior properties. Those have no secrets, so a read returns a secret's normal form, whose digest would
 //! be drift for ever. The object is therefore read once as later reads will be, and the response takes those digests.
+//!
+//! A value's *spelling* is one of its equivalent forms, such as JSON with or without spaces. To *conceal* a value is to
+//! store only its digest.
 
 use crate::calls::Calls;
 use crate::calls::answer::read_result;
@@ -62,7 +65,8 @@ pub(crate) struct SpellingRead<'a> {
 }
 
 impl SpellingRead<'_> {
-    /// Respells the response to a write. If the read fails, the response stays as it is.
+    /// Replaces the digests of the written secrets in a write's response with those that a read gives. If the read
+    /// fails, the response stays as it is.
     pub(crate) async fn after_write(self, response: &mut Stored, secrets: &WrittenSecrets) {
         let Some(read) = self.following(response).await else { return };
         let mut spellings = other_spellings(response, &read, &secrets.places);
@@ -78,7 +82,7 @@ impl SpellingRead<'_> {
         *response = with_values(response, &values);
     }
 
-    /// The read that follows a response.
+    /// Reads the object with a write's response as the prior properties; `None` if that fails, or could be stale.
     async fn following(mut self, response: &Stored) -> Option<Stored> {
         let pinned = self.calls.plan.types.get(&self.request.resource_type);
         // A read before the settle time may be stale, and the write's record must not wait that long.
@@ -98,7 +102,8 @@ impl SpellingRead<'_> {
         Some(client.read(&self.request).await.ok()??.concealed(self.secrecy))
     }
 
-    /// Respells the values at the [`marked_places`] of a step, in the read that it records.
+    /// For a step that makes values secret without a write: gives the values at its [`marked_places`] the digests that
+    /// later reads will produce.
     pub(crate) async fn before_record(mut self, recorded: &mut Stored, marked: &SecretPlaces) {
         let mut concealed = recorded.clone();
         for path in marked {

@@ -29,6 +29,7 @@ impl SecretFetcher<'_> {
         search.found
     }
 
+    /// Reads a row's object with its secrets in plaintext; `None` if that fails.
     async fn read_with_secrets(&self, row: &Row) -> Option<Json> {
         let object = row.current.as_ref()?;
         let location = self.locate(row, object).await.ok()?;
@@ -59,6 +60,7 @@ impl DigestSearch<'_> {
         }
     }
 
+    /// Keeps a value if its digest is one of the missing ones.
     fn offer(&mut self, value: &Json) {
         let digest = digest_of(self.key, value);
         if self.missing.contains(&digest) {
