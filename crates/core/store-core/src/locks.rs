@@ -51,6 +51,7 @@ impl TargetAccess {
         }
     }
 
+    /// Whether two operations cannot have these accesses at the same time. Only a use may accompany a use or a create.
     fn excludes(self, other: Self) -> bool {
         !matches!((self, other), (Self::Use, Self::Use | Self::Create) | (Self::Create, Self::Use))
     }
@@ -137,6 +138,7 @@ impl Locks {
         let mut locks = Self::of_stacks(stacks.cloned());
         let targets: Vec<&Row> = rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).collect();
         let mut accesses: BTreeMap<&Label, TargetAccess> = BTreeMap::new();
+        // The shared targets on which the plan's steps act.
         for ((stack, name), step) in uses(plan) {
             let named = || targets.iter().copied().filter(|row| row.label.as_str() == name);
             // A formation's own targets are covered by the lock of its stack.
@@ -147,6 +149,7 @@ impl Locks {
                 locks.used.push((step, row.id.clone(), row.revision));
             }
         }
+        // The targets that the plan itself declares. One that is renamed is locked under both labels.
         for step in plan.steps.iter().filter(|step| is_target_stack(&step.stack)) {
             let row = targets.iter().copied().find(|row| step.row.existing() == Some(&row.id));
             let access = access_of(plan, step, row);

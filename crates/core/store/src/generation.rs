@@ -79,6 +79,7 @@ pub(crate) fn check(database: &Path, was_used: bool) -> Result<(), Incomplete> {
     if !header.starts_with(b"SQLite format 3\0") {
         return Ok(());
     }
+    // SQLite's header has the schema cookie at offset 40, and `user_version` at offset 60.
     let (Some(schema), Some(generation)) = (number(40), number(60)) else { return Ok(()) };
     // An earlier version keeps no generation, but a file without tables has lost them with its log.
     let needs_log = generation % 2 == 1 || (schema == 0 && was_used);
@@ -103,6 +104,7 @@ pub(crate) struct Checkpoints {
 }
 
 impl Checkpoints {
+    /// Turns SQLite's automatic checkpoints off for a connection, and repairs the generation after an interrupted one.
     pub(crate) fn take_over(connection: &Connection, database: &Path) -> rusqlite::Result<Self> {
         connection.pragma_update(None, "wal_autocheckpoint", 0)?;
         // A log that starts again is cut to this size, so a larger one is in use up to its end.
@@ -123,6 +125,7 @@ impl Checkpoints {
         if before == self.changes || (self.first_attempts == 0 && size(&self.log) <= self.due) {
             return;
         }
+        // The file gets an odd generation, and the log then the next even one.
         let is_done = self.checkpoint(connection, 1, "PASSIVE").unwrap_or(false);
         drop(raise(connection, 0));
         self.first_attempts = if is_done { 0 } else { self.first_attempts.saturating_sub(1) };
@@ -152,6 +155,7 @@ impl Checkpoints {
     }
 }
 
+/// The generation, as a connection that reads both the file and the log sees it.
 fn current(connection: &Connection) -> rusqlite::Result<u32> {
     connection.pragma_query_value(None, "user_version", |row| row.get(0))
 }

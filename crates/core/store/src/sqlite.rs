@@ -65,7 +65,7 @@ impl SqliteStore {
     /// [`StoreError::Fault`].
     pub fn open(path: impl AsRef<Path>, options: &SqliteOptions) -> Result<Self, StoreError> {
         let path = path.as_ref();
-        restrict(path).map_err(|error| fault("opening the store", error))?;
+        create_owner_only(path).map_err(|error| fault("opening the store", error))?;
         let mut writer = SqliteConnection::open(path, Role::Writer, options)?;
         writer.control(Control::Begin)?;
         migrate(&mut writer, DIALECT)?;
@@ -100,7 +100,7 @@ impl SqliteStore {
 /// One connection to a store in whichever format it has.
 pub(crate) fn connect_one(path: &Path, writes: bool) -> Stored<Box<dyn Connection>> {
     if writes {
-        restrict(path).map_err(|error| fault("opening the store", error))?;
+        create_owner_only(path).map_err(|error| fault("opening the store", error))?;
     }
     let role = if writes { Role::Writer } else { Role::Reader };
     Ok(Box::new(SqliteConnection::open(path, role, &SqliteOptions::default())?))
@@ -109,7 +109,7 @@ pub(crate) fn connect_one(path: &Path, writes: bool) -> Stored<Box<dyn Connectio
 /// Makes the file, so that nobody but its owner can ever read it. SQLite gives the log and its
 /// index the same permissions.
 #[cfg(unix)]
-fn restrict(path: &Path) -> std::io::Result<()> {
+fn create_owner_only(path: &Path) -> std::io::Result<()> {
     use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
     const OWNER_ONLY: u32 = 0o600;
     let file =
@@ -118,7 +118,7 @@ fn restrict(path: &Path) -> std::io::Result<()> {
 }
 
 #[cfg(not(unix))]
-fn restrict(path: &Path) -> std::io::Result<()> {
+fn create_owner_only(path: &Path) -> std::io::Result<()> {
     std::fs::OpenOptions::new().write(true).create(true).truncate(false).open(path).map(drop)
 }
 
@@ -136,8 +136,9 @@ struct SqliteConnection {
     connection: rusqlite::Connection,
     role: Role,
     clock: Arc<dyn Clock>,
+    /// Whether a statement has failed since the last one that began or ended a transaction or a savepoint.
     spoiled: bool,
-    /// A writer's.
+    /// The checkpoints of the write-ahead log, which only a writer runs.
     checkpoints: Option<Checkpoints>,
 }
 
@@ -189,7 +190,7 @@ impl SqliteConnection {
         Ok(Self { connection, role, clock: options.clock.clone(), spoiled: false, checkpoints })
     }
 
-    /// Whether this is more than an empty file.
+    /// Prepares a statement, binds its parameters and passes it to `run`. A fault marks the current unit as failed.
     fn run<T>(
         &mut self,
         sql: &str,
@@ -296,6 +297,7 @@ impl Connection for SqliteConnection {
         Ok(())
     }
 
+    /// Does nothing: a connection to a file is never lost.
     fn revive(&mut self) -> Stored<()> {
         Ok(())
     }

@@ -1,4 +1,7 @@
 //! The record of the versions that a stack was last applied with, and the choices that follow from it.
+//!
+//! A *row* is the state's record of one resource, and its *private bytes* are a provider's own state for it. A *group*
+//! is one resource that stands for many objects, such as a Terraform module.
 
 use super::{Provider, ProviderVersions, SavedVersions, VersionChoice, raise};
 use crate::Registry;
@@ -189,6 +192,7 @@ impl<'a> Versions<'a> {
         self.load_into(&VersionChoice::current(), stack).await
     }
 
+    /// The versions of a stack, which are read once and then cached in `choice`.
     async fn load_into(
         self,
         choice: &VersionChoice,
@@ -208,10 +212,11 @@ impl<'a> Versions<'a> {
         Ok(loaded)
     }
 
+    /// Reads a stack's record of versions. Without one, derives the versions from its rows.
     async fn load(self, stack: &StackId) -> Result<StackVersions, StoreError> {
         let reader = self.store.reader();
         let object = reader.object(&record_id(stack)).await?;
-        // The rows say the same as a damaged record would, or an older version that can read them too.
+        // A damaged record is ignored. The rows give the same versions, or older ones that can read them too.
         let record = object.as_ref().and_then(|object| {
             let decoded = VersionsDoc::from_document(&object.id, &object.doc);
             decoded.inspect_err(|error| tracing::warn!("{error}")).ok()

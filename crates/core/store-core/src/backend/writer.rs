@@ -1,4 +1,6 @@
 //! Implements [`Store`] for any database that can run a transaction over [`Tables`].
+//!
+//! Each method runs the function of the same name in `rules` within one transaction.
 
 use super::{Snapshots, Tables};
 use crate::{
@@ -24,6 +26,7 @@ impl Write {
         Self { doing, stacks: Vec::new() }
     }
 
+    /// A write that relies on the leases of a guard.
     fn under(doing: &'static str, guard: &LeaseGuard) -> Self {
         Self { doing, stacks: guard.fences.iter().map(|(stack, _)| stack.clone()).collect() }
     }

@@ -30,6 +30,7 @@ pub(super) enum Injected {
 }
 
 impl Injected {
+    /// An injected error that says that the database is temporarily unavailable.
     pub(super) fn outage(doing: &'static str) -> StoreError {
         StoreError::Fault { doing, source: Box::new(Unavailable(Box::new(Self::Asked))) }
     }

@@ -1,4 +1,8 @@
 //! Leases, operations and rows in memory.
+//!
+//! This implements the table traits of [`backend`](crate::backend), which document each method. A *lease* is an
+//! operation's lock, a *row* is the state's record of one resource, and a *slot* holds one encrypted secret.
+//! `under(key, least)` lists the entries of a table whose compound key begins with `key`.
 
 use super::MemTables;
 use super::state::NumberedOperation;
@@ -145,11 +149,13 @@ impl OperationTables for MemTables<'_> {
         Ok(open.map(|known| (known.record.id.clone(), Ok(known.record.clone()))).collect())
     }
 
+    /// The operations that ended before `before` and still have a journal, earliest end first.
     fn compactable(&mut self, before: Timestamp, most: usize) -> Stored<Vec<OperationId>> {
         let ended = self.state.ended.range(..(before, OperationId::new("")));
         Ok(ended.take(most).map(|((_, id), ())| id.clone()).collect())
     }
 
+    /// Deletes a finished operation's journal and slots. Its history entries stay.
     fn drop_history(&mut self, operation: &OperationId) -> Stored<()> {
         let entries: Vec<_> = self.state.journal.under(operation, 0).map(|(number, _)| *number).collect();
         let keys: Vec<_> = entries.into_iter().map(|number| (operation.clone(), number)).collect();
@@ -204,6 +210,8 @@ impl OperationTables for MemTables<'_> {
         Ok(())
     }
 
+    /// Deletes up to `most` saved plans, oldest first, that were made before `before` or are not among the newest
+    /// `keep`.
     fn forget_plans(&mut self, before: Timestamp, keep: usize, most: usize) -> Stored<()> {
         let plans = self.state.saved_plans.iter();
         let mut ages: Vec<_> = plans.map(|(hash, plan)| (plan.created_at, *hash)).collect();
@@ -257,6 +265,7 @@ impl MemTables<'_> {
         self.state.stack_rows.under(stack, RowId::new("")).map(|(row, ())| row)
     }
 
+    /// The columns of a row that the store's rules check without decoding it.
     fn head(&self, row: &Row) -> RowHead {
         RowHead {
             id: row.id.clone(),
@@ -333,6 +342,7 @@ impl RowTables for MemTables<'_> {
         Ok(self.state.references.under(from, RowId::new("")).map(|(to, ())| to.clone()).collect())
     }
 
+    /// `(referrer, referred)` for each live row of another stack that refers to a row of this one.
     fn inbound(&mut self, stack: &StackId) -> Stored<Vec<(RowId, RowId)>> {
         let mut found = Vec::new();
         for to in self.row_ids(stack) {
@@ -342,6 +352,8 @@ impl RowTables for MemTables<'_> {
         Ok(found)
     }
 
+    /// Up to `most` live rows that refer to `row`, apart from those in its own stack and in stacks that `operation`
+    /// holds.
     fn foreign_referrers(
         &mut self,
         row: &Row,
@@ -362,6 +374,7 @@ impl RowTables for MemTables<'_> {
         Ok(found)
     }
 
+    /// The provider objects under which a row is indexed.
     fn objects_of(&mut self, row: &RowId) -> Stored<Vec<OwnedObject>> {
         let least = OwnedObject { native_id: "".into(), type_name: "".into() };
         Ok(self.state.row_objects.under(row, least).map(|(object, ())| object.clone()).collect())
@@ -379,6 +392,7 @@ impl RowTables for MemTables<'_> {
         Ok(())
     }
 
+    /// The rows that are indexed under a provider object.
     fn owners(&mut self, object: &OwnedObject) -> Stored<Vec<RowId>> {
         Ok(self.state.owners.under(object, RowId::new("")).map(|(row, ())| row.clone()).collect())
     }

@@ -156,6 +156,7 @@ impl Shared {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Runs a job as one transaction, with the fault that is scheduled for this write, if any.
     fn write<T, E: From<StoreError>>(
         &self,
         write: &Write,
@@ -185,6 +186,7 @@ impl Shared {
         }
         inner.volatile.keep();
         self.signal_events(&inner);
+        // These faults report a failure although the write is durable.
         let error = match fault {
             Some(Fault::FailAfter) => Injected::Asked.error(write.doing),
             Some(Fault::UnavailableAfter) => Injected::outage(write.doing),
@@ -194,6 +196,7 @@ impl Shared {
         Err(error.into())
     }
 
+    /// Wakes the subscribers if the newest event has changed.
     fn signal_events(&self, inner: &Inner) {
         let last = inner.volatile.events.last_key().copied().unwrap_or_default();
         self.signal.send_if_modified(|told| std::mem::replace(told, last) != last);

@@ -1,4 +1,7 @@
 //! Objects, events and audit in memory.
+//!
+//! This implements the table traits of [`backend`](crate::backend), which document each method. An *object* is a JSON
+//! document with unique keys and links to other objects.
 
 use super::MemTables;
 use super::ledger::{DuplicateKey, page};
@@ -9,7 +12,7 @@ use formwork_core_model::{ClientToken, Event, Json, OperationId, ProjectId};
 use serde::Serialize;
 use std::sync::Arc;
 
-/// A project as part of a key; what is global has none.
+/// A project as part of a key; empty for a global object.
 fn place(project: Option<&ProjectId>) -> String {
     project.map_or_else(String::new, ToString::to_string)
 }
@@ -116,6 +119,7 @@ impl ObjectTables for MemTables<'_> {
         Ok(Page { items: items.into_iter().map(|kept| kept.object.clone()).collect(), total })
     }
 
+    /// The outcome of the job that ran under an idempotency token, if one did.
     fn effect(&mut self, token: &ClientToken) -> Stored<Option<Json>> {
         Ok(self.state.effects.get(token).map(|outcome| Json::clone(outcome)))
     }
@@ -158,6 +162,7 @@ impl RecordTables for MemTables<'_> {
         Ok(Page { items: items.into_iter().map(|record| AuditRecord::clone(record)).collect(), total })
     }
 
+    /// Calls `each` with the fields of every record that the logical digest covers, in order of table and key.
     fn dump(&mut self, each: &mut dyn FnMut(&str, &[&str])) -> Stored<()> {
         let state = &self.state;
         let [

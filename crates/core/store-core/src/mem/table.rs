@@ -80,7 +80,8 @@ impl<K: Ord + Clone, V> Table<K, V> {
 }
 
 impl<A: Ord + Clone, B: Ord + Clone, V> Table<(A, B), V> {
-    /// The entries whose key begins with `first`, by the rest of the key, which is at least `least`.
+    /// The entries whose key is a pair that begins with `first`, each with the pair's second part. They start at
+    /// `least`, for which callers pass the smallest value to get all.
     pub(super) fn under(&self, first: &A, least: B) -> impl Iterator<Item = (&B, &V)> {
         let of_first = self.map.range((first.clone(), least)..).take_while(move |((a, _), _)| a == first);
         of_first.map(|((_, b), value)| (b, value))

@@ -271,7 +271,7 @@ impl StoredObject {
     }
 }
 
-/// Fails with the path of the member that is wrong.
+/// Decodes a document. The error is the path of the member that is wrong, or `None` for the document itself.
 fn decode<T: DeserializeOwned>(document: &Json) -> Result<T, Option<String>> {
     // Serde would also read a struct from an array, and from an empty one if all its fields have defaults.
     if !document.is_object() {

@@ -24,6 +24,7 @@ pub fn encode_over<T: Serialize + DeserializeOwned>(new: &T, stored: &Json) -> J
     if reencoded(&merged).as_ref() == Some(&new) { merged } else { new }
 }
 
+/// Copies into `new` the members that `stored` has and `known` lacks, at any depth.
 fn carry_over(stored: &Json, known: &Json, new: &mut Json) {
     match (stored, known, new) {
         (Json::Object(stored), Json::Object(known), Json::Object(new)) => carry_members(stored, known, new),
@@ -34,6 +35,7 @@ fn carry_over(stored: &Json, known: &Json, new: &mut Json) {
     }
 }
 
+/// [`carry_over`] for an object.
 fn carry_members(stored: &Map<String, Json>, known: &Map<String, Json>, new: &mut Map<String, Json>) {
     for (name, stored_value) in stored {
         match (known.get(name), new.get_mut(name)) {
@@ -49,6 +51,7 @@ fn carry_members(stored: &Map<String, Json>, known: &Map<String, Json>, new: &mu
     }
 }
 
+/// [`carry_over`] for an array. An unchanged item is matched by its value, and a changed one by its position.
 fn carry_items(stored: &[Json], known: &[Json], new: &mut [Json]) {
     let mut is_taken = vec![false; known.len()];
     let mut changed = Vec::new();

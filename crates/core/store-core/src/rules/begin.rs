@@ -1,4 +1,5 @@
-//! Beginning an operation: leases, bases, and everything it starts with.
+//! Begins an operation: checks that its locks are free and that the rows (state entries) which its plan is based on are
+//! unchanged, takes its leases, and stores everything that it starts with.
 
 use super::{commit, lease, objects, rows};
 use crate::backend::{RowHead, Stored, Tables};
@@ -6,11 +7,12 @@ use crate::{Begin, Begun, DomainError, HistoryEntry, Link, Locks, ObjectWrite};
 use formwork_core_model::{Plan, RowRef, RowState, StackId, StepId, WireCode};
 use std::collections::BTreeSet;
 
-/// [`Store::begin`](crate::Store::begin).
+/// Implements [`Store::begin`](crate::Store::begin). If a lock is held or the plan is outdated, nothing is written.
 pub(crate) fn begin(tables: &mut dyn Tables, begin: Begin) -> Stored<Begun> {
     if let Some(holder) = lease::blocker(tables, &begin.locks.wanted)? {
         return Ok(Begun::Held(holder));
     }
+    // The plan is outdated if a row or a target has changed since it was made.
     let states = |stack: &_| {
         let heads = tables.row_heads(stack)?.into_iter();
         Stored::Ok(
@@ -28,6 +30,7 @@ pub(crate) fn begin(tables: &mut dyn Tables, begin: Begin) -> Stored<Begun> {
             return Err(DomainError::NotFound { id }.into());
         }
     }
+    // The checks have passed: take the leases, and store the operation.
     let operation = &begin.operation.id;
     let leases = lease::leases_for(tables, operation, &begin.locks.wanted)?;
     let guard = lease::grant(tables, leases, operation, &begin.owner, begin.ttl_millis)?;
@@ -103,6 +106,7 @@ fn write_objects(tables: &mut dyn Tables, writes: Vec<ObjectWrite>, stacks: &[St
             return Err(DomainError::NotFound { id }.into());
         }
     }
+    // An object cannot be deleted while a stack outside this operation needs it.
     for id in deleted {
         let is_foreign = |from: &str| stacks.iter().all(|stack| stack.as_str() != from);
         let links = tables.links_to(&id, usize::MAX)?;

@@ -20,8 +20,9 @@ fn id_of(operation: &OperationId) -> String {
     format!("cancel_{operation}")
 }
 
-/// [`Store::request_cancel`](crate::Store::request_cancel).
+/// Stores a request to cancel an operation, unless it has ended or has a request that is at least as strong.
 pub(crate) fn request_cancel(tables: &mut dyn Tables, operation: &OperationId, force: bool) -> Stored<()> {
+    // Only an unfinished operation has leases.
     if tables.leases_of(operation)?.is_empty() {
         return Ok(());
     }
@@ -35,7 +36,7 @@ pub(crate) fn request_cancel(tables: &mut dyn Tables, operation: &OperationId, f
     super::objects::write_all(tables, writes)
 }
 
-/// [`Reader::cancel_request`](crate::Reader::cancel_request).
+/// Whether the stored request to cancel an operation is forced; `None` if there is no request.
 pub(crate) fn cancel_request(tables: &mut dyn Tables, operation: &OperationId) -> Stored<Option<bool>> {
     Ok(CancelRequest::decode_found(tables.object(&id_of(operation))?)?.map(|request| request.doc.force))
 }

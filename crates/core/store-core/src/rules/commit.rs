@@ -1,11 +1,13 @@
 //! Commits the units of a running operation, and compacts old journals.
+//!
+//! A *unit* is the content of one commit: journal entries, the rows (state entries) that they change, and events.
 
 use super::{cancel, lease, objects, rows};
 use crate::backend::{Lease, Stored, Tables};
 use crate::{Finish, LeaseGuard, StoreError, Unit};
 use formwork_core_model::{JournalEntry, OperationId, Timestamp};
 
-/// [`Store::commit`](crate::Store::commit).
+/// Stores a unit if the guard's leases are still held, and ends the operation if the unit says so.
 pub(crate) fn commit(tables: &mut dyn Tables, guard: &LeaseGuard, unit: Unit) -> Stored<()> {
     let leases = lease::held(tables, guard)?;
     append(tables, &guard.operation, &unit.entries)?;
@@ -60,7 +62,7 @@ fn close(tables: &mut dyn Tables, operation: &OperationId, leases: Vec<Lease>, f
     lease::release(tables, leases)
 }
 
-/// [`Store::compact`](crate::Store::compact).
+/// Deletes the journals and secrets of up to `most` operations that ended before `before`. Returns their number.
 pub(crate) fn compact(tables: &mut dyn Tables, before: Timestamp, most: usize) -> Stored<usize> {
     let operations = tables.compactable(before, most)?;
     for operation in &operations {

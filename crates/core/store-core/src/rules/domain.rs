@@ -1,4 +1,7 @@
 //! Runs a job over objects at most once per token.
+//!
+//! An *object* is a JSON document in the store. The *token* is an idempotency token, and the *fence* shows that the
+//! caller still holds its stack's lease.
 
 use super::{lease, objects::Objects};
 use crate::backend::Tables;
@@ -11,7 +14,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 #[error("the transaction on objects panicked")]
 struct JobPanicked;
 
-/// [`Store::domain`](crate::Store::domain).
+/// Checks the fence, and then returns the outcome that is stored under the token, or else runs the job and stores its
+/// outcome.
 pub(crate) fn domain(
     tables: &mut dyn Tables,
     fence: Option<(StackId, Fence)>,

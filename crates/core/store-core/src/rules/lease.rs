@@ -1,6 +1,7 @@
-//! Leases: which operation may write for a stack or a target, and until when.¶A lease has a *fence*, a number that
-//! rises whenever the lease changes its holder. A write that carries an older fence is rejected, so a process that has
-//! lost its lease stores nothing.
+//! Leases: which operation may write for a stack or a target, and until when.
+//!
+//! A lease has a *fence*, a number that rises whenever the lease changes its holder. A write that carries an older fence
+//! is rejected, so a process that has lost its lease stores nothing.
 
 use crate::backend::{Holder, Lease, Stored, Tables};
 use crate::locks::{is_temporary, own_lease};
@@ -14,7 +15,7 @@ impl Lease {
         Self { stack: stack.clone(), fence: Fence(0), holder: None }
     }
 
-    /// Returns the lease with a new holder and the next fence.
+    /// Gives the lease a new holder and the next fence.
     fn pass_to(&mut self, holder: Holder) {
         self.fence = Fence(self.fence.0 + 1);
         self.holder = Some(holder);
@@ -123,7 +124,8 @@ pub(super) fn release(tables: &mut dyn Tables, leases: Vec<Lease>) -> Stored<()>
     Ok(())
 }
 
-/// [`Store::renew`](crate::Store::renew).
+/// Makes the guard's leases expire `ttl_millis` from now. One that has expired is renewed too, unless it was taken
+/// over.
 pub(crate) fn renew(tables: &mut dyn Tables, guard: &LeaseGuard, ttl_millis: u64) -> Stored<()> {
     let expires_at = tables.now()?.plus(ttl_millis);
     for mut lease in not_taken(tables, guard)? {
@@ -135,7 +137,7 @@ pub(crate) fn renew(tables: &mut dyn Tables, guard: &LeaseGuard, ttl_millis: u64
     Ok(())
 }
 
-/// [`Store::take_over`](crate::Store::take_over).
+/// Gives an unfinished operation's leases to `owner` under new fences, if they have expired or their holder is `dead`.
 pub(crate) fn take_over(
     tables: &mut dyn Tables,
     operation: &OperationId,

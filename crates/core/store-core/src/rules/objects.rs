@@ -1,4 +1,7 @@
 //! Objects of in-process types: versions, unique keys, links.
+//!
+//! An *object* here is a JSON document in the store. An *in-process type* is a resource type whose objects Formwork
+//! keeps itself.
 
 use crate::backend::{Stored, Tables};
 use crate::{
@@ -19,6 +22,7 @@ pub(super) fn write_all(tables: &mut dyn Tables, writes: Vec<ObjectWrite>) -> St
     Ok(())
 }
 
+/// Stores a new object at version 1. Fails if its id or one of its unique keys is taken.
 fn insert(tables: &mut dyn Tables, new: NewObject) -> Stored<StoredObject> {
     if tables.object(&new.id)?.is_some() {
         let value = new.id.clone();
@@ -42,6 +46,8 @@ fn insert(tables: &mut dyn Tables, new: NewObject) -> Stored<StoredObject> {
     Ok(object)
 }
 
+/// Replaces an object's document, keys and links, and raises its version. Fails if it is missing, is not at the
+/// expected version, or wants a key that is taken.
 fn update(tables: &mut dyn Tables, change: ObjectChange) -> Stored<StoredObject> {
     let Some(mut object) = tables.object(&change.id)? else {
         return Err(DomainError::NotFound { id: change.id }.into());
@@ -101,7 +107,7 @@ pub fn domain_tx(tables: &mut dyn Tables) -> impl DomainTx + '_ {
     Objects(tables)
 }
 
-/// A job learns of a fault of the store as an error of its own kind.
+/// Converts an error of the store to the type of error that a job returns.
 fn for_job(error: StoreError) -> DomainError {
     match error {
         StoreError::Object(error) => error,

@@ -1,5 +1,6 @@
-//! Writes ledger rows, with their revisions, references and observations.¶The *ledger* is Formwork's state, and a
-//! *row* is its record of one resource.
+//! Writes ledger rows, with their revisions, references and observations.
+//!
+//! The *ledger* is Formwork's state, and a *row* is its record of one resource.
 
 use crate::backend::{RowHead, Standing, Stored, Tables, is_going};
 use crate::{Claim, LeaseGuard, Lock, ObservationWrite, OwnedObject, StoreError, TargetAccess};
@@ -19,6 +20,8 @@ pub(super) fn write(tables: &mut dyn Tables, guard: &LeaseGuard, row: Row) -> St
     put(tables, guard, row, before)
 }
 
+/// Stores a row that the guard's operation may write, and updates the indexes of its references and objects. `before`
+/// describes the stored version, if there is one.
 fn put(tables: &mut dyn Tables, guard: &LeaseGuard, mut row: Row, before: Option<RowHead>) -> Stored<()> {
     let may_write = |stack, label| access(guard, stack, label) > Some(TargetAccess::Use);
     let is_held = may_write(&row.stack, &row.label)
@@ -27,6 +30,7 @@ fn put(tables: &mut dyn Tables, guard: &LeaseGuard, mut row: Row, before: Option
         // An operation changes the stacks and targets that it holds, and no others (INV-14).
         return Err(StoreError::LeaseLost { operation: guard.operation.clone() });
     }
+    // This write begins the row's deletion.
     if is_going(&row) && !before.as_ref().is_some_and(|head| head.going) {
         ensure_unreferenced(tables, &row, guard)?;
     }
@@ -102,9 +106,11 @@ pub(super) fn claim(tables: &mut dyn Tables, claim: Claim) -> Stored<()> {
     Ok(())
 }
 
-/// A delete begins with its intent, so that is where references are checked again; once the effect
-/// may have happened, its outcome must always be storable. Writers take turns, so no reference can
-/// be added in between. In all stacks and targets that the operation holds, the plan's order decides.
+/// Fails if a row outside the operation's locks refers to a row whose deletion begins. Within those locks, the plan's
+/// order decides.
+///
+/// The check runs when the delete's intent is stored, because once the delete may have happened its outcome must always
+/// be storable. Writers take turns, so no reference can be added in between.
 fn ensure_unreferenced(tables: &mut dyn Tables, row: &Row, guard: &LeaseGuard) -> Stored<()> {
     let mut by = tables.foreign_referrers(row, &guard.operation, MOST_REFERRERS + guard.fences.len())?;
     by.retain(|from| access(guard, &from.stack, &from.label).is_none());
@@ -119,8 +125,10 @@ fn sorted(references: &[RowId]) -> Vec<RowId> {
     to
 }
 
-/// [`Store::observe`](crate::Store::observe). It does not raise the revision: what was seen is no
-/// change of the ledger, and must not make a plan outdated.
+/// Stores the results of reads in their rows, and returns how many it stored. A row is skipped if its stack is leased
+/// or its object was written since the read began.
+///
+/// The revision does not rise: an observation is no change of the ledger, and must not make a plan outdated.
 pub(crate) fn observe(tables: &mut dyn Tables, observations: Vec<ObservationWrite>) -> Stored<usize> {
     let now = tables.now()?;
     let mut written = 0;

@@ -51,6 +51,7 @@ pub(super) struct PostgresConnection {
     session: Option<Session>,
     /// When connecting last failed, and why.
     refused: Option<(Instant, Arc<SessionError>)>,
+    /// Whether a statement has failed, after which PostgreSQL accepts only a rollback.
     spoiled: bool,
 }
 
@@ -60,7 +61,8 @@ impl PostgresConnection {
         Ok(Self { settings: settings.clone(), role, session: Some(session), refused: None, spoiled: false })
     }
 
-    /// A session that was lost while it was idle shows only now. Nothing was done in it, so another one is tried.
+    /// Begins a transaction. A session that was lost while it was idle fails only here. Nothing was done in it, so a
+    /// new session is tried once.
     fn begin(&mut self, statement: &'static str) -> Stored<()> {
         let attempt =
             |this: &mut Self| this.with("beginning a transaction", |session| session.control(statement));
@@ -70,6 +72,7 @@ impl PostgresConnection {
         }
     }
 
+    /// Runs a request on the session. A failure marks the transaction as failed, and drops a session that is lost.
     fn with<T>(
         &mut self,
         doing: &'static str,
@@ -122,6 +125,7 @@ impl SqlTx for PostgresConnection {
 }
 
 impl Connection for PostgresConnection {
+    /// Runs the statement that begins or ends a transaction or a savepoint.
     fn control(&mut self, control: Control) -> Stored<()> {
         let mut run = |statement, doing| self.with(doing, |session| session.control(statement));
         match control {
@@ -137,6 +141,7 @@ impl Connection for PostgresConnection {
         Ok(())
     }
 
+    /// Opens a new session if the last one was lost. For a short while after a failure, returns that failure again.
     fn revive(&mut self) -> Result<(), StoreError> {
         if self.session.is_some() {
             return Ok(());

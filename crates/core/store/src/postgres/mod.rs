@@ -101,6 +101,7 @@ pub(crate) fn connect_one(url: &str, writes: bool) -> Stored<Box<dyn Connection>
     Ok(Box::new(connection))
 }
 
+/// Opens the writing connection, creates or migrates the schema, and opens the reading connections.
 fn connect(settings: &Arc<Settings>, readers: usize) -> Stored<PostgresStore> {
     let mut writer = PostgresConnection::open(settings, Role::Writer)?;
     writer.control(Control::Begin)?;
@@ -112,7 +113,8 @@ fn connect(settings: &Arc<Settings>, readers: usize) -> Stored<PostgresStore> {
     PostgresStore::over(writer, reading)
 }
 
-/// `CREATE SCHEMA IF NOT EXISTS` would need the right to create schemas even if this one exists.
+/// Creates the schema if it is missing, and fails if the role may not use or create it. `CREATE SCHEMA IF NOT EXISTS`
+/// would need the right to create schemas even if this one exists.
 fn ensure_schema(writer: &mut PostgresConnection) -> Stored<()> {
     let mut privileges = (None, None);
     writer.query(PRIVILEGES, &[], &mut |row| {

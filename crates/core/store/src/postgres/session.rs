@@ -55,7 +55,8 @@ impl SessionError {
     }
 }
 
-/// It must neither be made nor dropped where an async runtime runs.
+/// A connection with its own runtime and its prepared statements. It must be neither made nor dropped where an async
+/// runtime runs.
 pub(super) struct Session {
     /// `None` only while it is dropped.
     parts: Option<(Runtime, Connected)>,
@@ -75,6 +76,7 @@ impl Session {
         }
     }
 
+    /// Runs statements without parameters that begin or end a transaction or a savepoint.
     pub(super) fn control(&self, statements: &str) -> Result<(), SessionError> {
         self.run(CONTROL, async |client| client.batch_execute(statements).await)
     }
@@ -93,7 +95,8 @@ impl Session {
         }
     }
 
-    /// `None` behind a pooler, where the next transaction may be in a server process that has not prepared it.
+    /// The prepared statement for a text, from the cache if possible. `None` behind a pooler, where the next
+    /// transaction may be in a server process that has not prepared it.
     fn prepared(&mut self, sql: &str) -> Result<Option<Statement>, SessionError> {
         if self.parts.as_ref().is_some_and(|(_, connected)| connected.is_pooled) {
             return Ok(None);
@@ -109,6 +112,7 @@ impl Session {
         Ok(Some(statement))
     }
 
+    /// Blocks until a request is answered, or `limit` has passed.
     fn run<T>(
         &self,
         limit: Duration,
@@ -122,7 +126,7 @@ impl Session {
 }
 
 impl Drop for Session {
-    /// Says goodbye, or the server would log a lost client for every command.
+    /// Ends the session properly. Otherwise the server would log a lost client for every command.
     fn drop(&mut self) {
         let Some((runtime, Connected { client, task, .. })) = self.parts.take() else { return };
         drop(client);

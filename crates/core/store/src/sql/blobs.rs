@@ -56,6 +56,7 @@ pub(super) fn is_packed(body: &str) -> bool {
     body.starts_with('#')
 }
 
+/// Splits a packed record into its header and its text; `None` if it is damaged.
 fn split(body: &str) -> Option<(Header, &str)> {
     let (header, text) = body.strip_prefix('#')?.split_once('\n')?;
     Some((serde_json::from_str(header).ok()?, text))
@@ -111,7 +112,8 @@ impl io::Write for Output<'_> {
 }
 
 impl SqlTables<'_> {
-    /// A record as it is stored: plain JSON if it shares nothing. What can't be read again is not written (INV-18).
+    /// A record as it is stored: plain JSON if it shares nothing. A record that could not be read again is rejected
+    /// (INV-18). `kind` and `id` name it in errors.
     pub(super) fn pack(
         &mut self,
         kind: &str,
@@ -122,6 +124,7 @@ impl SqlTables<'_> {
         let unreadable = |reason: String| StoreError::Unreadable { record: format!("{kind} {id}"), reason };
         let out = RefCell::new(Vec::with_capacity(512));
         let mut header = Header::default();
+        // The serialiser passes on only I/O errors, so an error of the store is kept here.
         let mut fault = None;
         let share = |value: &str| {
             let hash = hash('v', value);
@@ -182,6 +185,7 @@ impl SqlTables<'_> {
         };
         let (header, text) = split(body).ok_or_else(damaged)?;
         let mut text = text.to_owned();
+        // Reassemble the text from its chunks, and then put the large strings back.
         if !header.chunks.is_empty() {
             for chunk in &header.chunks {
                 let inflated = self.one("SELECT body FROM blobs WHERE id = $1", params![*chunk], |row| {
@@ -212,6 +216,7 @@ impl SqlTables<'_> {
         Ok(whole)
     }
 
+    /// Stores a chunk compressed, unless it is stored already, and returns the id of its blob.
     fn put_chunk(&mut self, chunk: &str) -> Stored<u64> {
         let hash = hash('c', chunk);
         if let Some(found) = self.find_blob(&hash)? {

@@ -15,6 +15,7 @@ const SHORTEST_RUN: usize = 16;
 /// The average length of a run of events. A reader of one page unpacks the whole run that the page is in.
 const EVENT_RUN: u32 = 512;
 
+/// Whether an entry only says that a step had nothing to do.
 fn is_quiet(entry: &JournalEntry) -> bool {
     matches!(entry.entry, Entry::Settled { outcome: Outcome::NoOp, .. })
 }
@@ -49,6 +50,7 @@ impl SqlTables<'_> {
         text.map(|text| decode("plan", id, &text)).transpose()
     }
 
+    /// Appends journal entries. A long run of entries about unchanged resources becomes one record.
     pub(super) fn insert_entries(&mut self, entries: &[JournalEntry]) -> Stored<()> {
         const INSERT: &str = "INSERT INTO journal (operation, sequence, body) VALUES ($1, $2, $3)";
         for run in entries.chunk_by(|first, second| is_quiet(first) && is_quiet(second)) {
@@ -101,6 +103,7 @@ impl SqlTables<'_> {
         Ok(last)
     }
 
+    /// Stores one record that holds `count` events under the number of the last of them, and returns that number.
     fn insert_event_record(&mut self, operation: &str, body: &str, count: usize) -> Stored<u64> {
         // Writers take turns, so a number is visible only when all lower ones are: a cursor that
         // passed it has missed nothing. And none is given out while this job runs but by it.
@@ -117,6 +120,7 @@ impl SqlTables<'_> {
         Ok(sequence)
     }
 
+    /// Up to `limit` events of an operation that are numbered above `after`, in order.
     pub(super) fn read_events(
         &mut self,
         operation: &OperationId,

@@ -1,4 +1,7 @@
 //! The ledger's rows in SQL.
+//!
+//! A *row* is the record of one resource in the *ledger*, which is Formwork's state. A *slot* holds one of its
+//! encrypted secrets. The trait [`RowTables`] documents each query.
 
 use super::blobs::{Sharing, is_packed};
 use super::{SqlRow, SqlTables, decode, params, unseal};
@@ -38,6 +41,7 @@ fn decode_rows(texts: &[(String, String)]) -> Stored<Vec<Row>> {
     })
 }
 
+/// Reads the columns of a row that need no decoding of its body.
 fn head(found: &dyn SqlRow) -> Stored<RowHead> {
     Ok(RowHead {
         id: found.text(0)?.into(),
@@ -51,6 +55,7 @@ fn head(found: &dyn SqlRow) -> Stored<RowHead> {
 }
 
 impl SqlTables<'_> {
+    /// Runs an `INSERT` or `UPDATE` that takes all of a row's columns, with the id last.
     fn put_row(&mut self, sql: &str, row: &Row) -> Stored<()> {
         let id = row.id.as_str();
         let body = self.pack("row", id, row, Sharing::Known)?;
@@ -162,6 +167,7 @@ impl RowTables for SqlTables<'_> {
         )
     }
 
+    /// `(referrer, referred)` for each live row of another stack that refers to a row of this one.
     fn inbound(&mut self, stack: &StackId) -> Stored<Vec<(RowId, RowId)>> {
         self.all(
             "SELECT f.from_row, f.to_row FROM rows t JOIN row_refs f ON f.to_row = t.id \
@@ -172,6 +178,8 @@ impl RowTables for SqlTables<'_> {
         )
     }
 
+    /// Up to `most` live rows that refer to `row`, apart from those in its own stack and in stacks that `operation`
+    /// holds.
     fn foreign_referrers(
         &mut self,
         row: &Row,
@@ -192,6 +200,7 @@ impl RowTables for SqlTables<'_> {
         )
     }
 
+    /// The provider objects under which a row is indexed.
     fn objects_of(&mut self, row: &RowId) -> Stored<Vec<OwnedObject>> {
         self.all(
             "SELECT native_id, type FROM row_objects WHERE row_id = $1 ORDER BY native_id, type",
@@ -211,6 +220,7 @@ impl RowTables for SqlTables<'_> {
         Ok(())
     }
 
+    /// The rows that are indexed under a provider object.
     fn owners(&mut self, object: &OwnedObject) -> Stored<Vec<RowId>> {
         self.all(
             "SELECT row_id FROM row_objects WHERE native_id = $1 AND type = $2 ORDER BY row_id",

@@ -143,6 +143,7 @@ impl<'a> SqlTables<'a> {
         self.tx.execute(sql, params)
     }
 
+    /// Runs a query, and converts each row of the result with `read`.
     fn all<T>(
         &mut self,
         sql: &str,
@@ -157,6 +158,7 @@ impl<'a> SqlTables<'a> {
         Ok(found)
     }
 
+    /// Runs a query, and returns its first row, converted with `read`.
     fn one<T>(
         &mut self,
         sql: &str,
@@ -188,7 +190,7 @@ fn decode<T: DeserializeOwned>(kind: &str, id: &str, text: &str) -> Stored<T> {
         .map_err(|error| StoreError::Unreadable { record: format!("{kind} {id}"), reason: error.to_string() })
 }
 
-/// A sealed value from its text.
+/// Parses the text of an encrypted value. It does not decrypt it.
 fn unseal(kind: &str, id: &str, text: &str) -> Stored<formwork_core_model::Sealed> {
     formwork_core_model::Sealed::parse(text)
         .map_err(|error| StoreError::Unreadable { record: format!("{kind} {id}"), reason: error.to_string() })

@@ -1,4 +1,7 @@
 //! Leases and operations in SQL.
+//!
+//! A *lease* is an operation's lock on a stack or a target, and its *fence* rises with each new holder. A *slot* holds
+//! one encrypted secret. The traits [`LeaseTables`] and [`OperationTables`] document each query.
 
 use super::blobs::Sharing;
 use super::{SqlRow, SqlTables, decode, encode, params, unseal};
@@ -27,6 +30,7 @@ fn lease(row: &dyn SqlRow) -> Stored<Lease> {
 }
 
 impl LeaseTables for SqlTables<'_> {
+    /// The database's time, which is read once for each job.
     fn now(&mut self) -> Stored<Timestamp> {
         if let Some(now) = self.now {
             return Ok(now);
@@ -186,6 +190,7 @@ impl OperationTables for SqlTables<'_> {
         })
     }
 
+    /// The operations that ended before `before` and still have a journal, earliest end first.
     fn compactable(&mut self, before: Timestamp, most: usize) -> Stored<Vec<OperationId>> {
         self.all(
             "SELECT id FROM operations WHERE compacted = 0 AND finished_at < $1 \
@@ -195,6 +200,7 @@ impl OperationTables for SqlTables<'_> {
         )
     }
 
+    /// Deletes a finished operation's journal and slots, and marks it as compacted. Its history entries stay.
     fn drop_history(&mut self, operation: &OperationId) -> Stored<()> {
         let id = operation.as_str();
         self.execute("DELETE FROM journal WHERE operation = $1", params![id])?;
@@ -246,6 +252,7 @@ impl OperationTables for SqlTables<'_> {
         Ok(self.read_plan(operation.as_str(), usize::MAX)?.map(Arc::new))
     }
 
+    /// An operation's plan, in which very large strings may be empty.
     fn plan_outline(&mut self, operation: &OperationId) -> Stored<Option<Arc<Plan>>> {
         Ok(self.read_plan(operation.as_str(), LONGEST_IN_OUTLINE)?.map(Arc::new))
     }
@@ -287,6 +294,8 @@ impl OperationTables for SqlTables<'_> {
         Ok(())
     }
 
+    /// Deletes up to `most` saved plans that were made before `before`, and up to `most` that are not among the newest
+    /// `keep`.
     fn forget_plans(&mut self, before: Timestamp, keep: usize, most: usize) -> Stored<()> {
         self.execute(
             "DELETE FROM saved_plans WHERE hash IN (SELECT hash FROM saved_plans WHERE created_at < $1 \

@@ -1,4 +1,7 @@
 //! Objects, events and audit in SQL.
+//!
+//! An *object* is a JSON document with unique keys and links to other objects. The traits [`ObjectTables`] and
+//! [`RecordTables`] document each query.
 
 use super::blobs::is_packed;
 use super::history::numbered;
@@ -7,7 +10,7 @@ use crate::{AuditRecord, Link, ListQuery, Page, StoredObject, UniqueKey};
 use formwork_core_model::{ClientToken, Event, JournalEntry, Json, OperationId, ProjectId};
 use formwork_store_core::backend::{DUMPED, ObjectTables, RecordTables, Stored};
 
-/// A project as a column; what is global has none.
+/// A project as a column; empty for a global record.
 fn place(project: Option<&ProjectId>) -> &str {
     project.map_or("", ProjectId::as_str)
 }
@@ -31,7 +34,7 @@ fn object(row: &dyn SqlRow) -> Stored<StoredObject> {
     })
 }
 
-/// Which objects a list is of: a condition with its parameters.
+/// The `WHERE` condition of a list of objects, with its parameters.
 fn wanted(query: &ListQuery) -> (String, Vec<Param<'_>>) {
     let mut condition = "type = $1".to_owned();
     let mut params = vec![Param::from(&query.type_name)];
@@ -158,6 +161,7 @@ impl ObjectTables for SqlTables<'_> {
         Ok(Page { items, total })
     }
 
+    /// The outcome of the job that ran under an idempotency token, if one did.
     fn effect(&mut self, token: &ClientToken) -> Stored<Option<Json>> {
         let id = token.to_string();
         self.one("SELECT outcome FROM object_effects WHERE token = $1", params![&id], |row| {
@@ -198,7 +202,7 @@ const DUMP: [(usize, &str); DUMPED.len()] = [
 ];
 
 impl SqlTables<'_> {
-    /// The last event that was stored here.
+    /// The number of the last event that this job has stored, if it has stored any.
     pub(super) fn last_event(&self) -> Option<u64> {
         self.last_event
     }
@@ -267,6 +271,7 @@ impl RecordTables for SqlTables<'_> {
         Ok(Page { items, total })
     }
 
+    /// Calls `each` with the fields of every record that the logical digest covers, in order of table and key.
     fn dump(&mut self, each: &mut dyn FnMut(&str, &[&str])) -> Stored<()> {
         for (table, (columns, sql)) in DUMPED.into_iter().zip(DUMP) {
             let records = self.all(sql, &[], |row| {

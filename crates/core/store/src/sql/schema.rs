@@ -1,4 +1,6 @@
 //! The tables in SQL and their versions.
+//!
+//! A *format* is a version of the schema. A *row* is the state's record of one resource.
 
 use super::{SqlTables, SqlTx, decode, params};
 use crate::{HistoryEntry, HistoryKey, StoreError};
@@ -128,6 +130,7 @@ pub(crate) fn migrate(tx: &mut dyn SqlTx, dialect: Dialect) -> Stored<()> {
     for statement in missing.copied().flatten() {
         tx.execute(&spelled(statement, dialect), &[])?;
     }
+    // A table that a later format added is filled from the existing records.
     if found == 1 {
         index_objects(tx)?;
     }
@@ -203,6 +206,7 @@ pub(super) fn require_known_format(tx: &mut dyn SqlTx) -> Stored<u32> {
     }
 }
 
+/// Fills in a statement's placeholders for one database.
 fn spelled(statement: &str, dialect: Dialect) -> String {
     let Dialect { text, clustered, serial } = dialect;
     statement.replace("{text}", text).replace("{clustered}", clustered).replace("{serial}", serial)

@@ -77,10 +77,12 @@ impl<Database: 'static> Backend for SqlStore<Database> {
         self.signal.subscribe()
     }
 
+    /// Makes every later write check that the store still belongs to the instance key with this id.
     fn expect_key(&self, key_id: String) {
         self.key_id.get_or_init(|| key_id.into());
     }
 
+    /// Queues a job for the writing thread, and waits until the transaction that includes it has been committed.
     async fn write<T, E>(
         &self,
         write: Write,
@@ -102,6 +104,7 @@ impl<Database: 'static> Backend for SqlStore<Database> {
                 Err(lost) => Err(lost.while_(doing).into()),
             };
             let keep = done.is_ok();
+            // The job's result is held back until the writer knows whether the commit succeeded.
             let notify = Box::new(move |durable: Result<(), JobError>| {
                 let told = match (done, durable) {
                     (Ok(value), Ok(())) => Ok(value),

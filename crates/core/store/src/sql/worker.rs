@@ -1,6 +1,7 @@
-//! The threads that own database connections: one writer and several readers.¶The writer uses *group commit*: it runs
-//! the waiting jobs in one transaction, so that they share one fsync. A *unit* is the writes of one job, which are
-//! kept or rolled back together.
+//! The threads that own database connections: one writer and several readers.
+//!
+//! The writer uses *group commit*: it runs the waiting jobs in one transaction, so that they share one fsync. A *unit* is
+//! the writes of one job, which are kept or rolled back together.
 
 use super::{SqlTables, SqlTx};
 use crate::StoreError;
@@ -67,6 +68,7 @@ pub(super) enum JobError {
 }
 
 impl JobError {
+    /// Converts it to a fault of the store. `doing` completes "the store failed while …".
     pub(super) fn while_(self, doing: &'static str) -> StoreError {
         StoreError::Fault { doing, source: Box::new(self) }
     }
@@ -123,6 +125,7 @@ fn join(thread: Option<JoinHandle<()>>) {
     }
 }
 
+/// The writer's loop. Each group waits briefly for as many jobs as the previous one had.
 fn write_groups(
     mut connection: impl Connection,
     mut queue: mpsc::Receiver<WriteJob>,
@@ -187,6 +190,7 @@ fn write_group(
     size
 }
 
+/// Publishes the number of the newest event, unless a higher one is published already.
 fn raise(signal: &watch::Sender<u64>, last: u64) {
     signal.send_if_modified(|told| {
         let newer = last > *told;
@@ -296,6 +300,7 @@ impl Drop for Readers {
     }
 }
 
+/// A reader's loop: runs each job in a transaction of its own, until the queue is closed.
 fn read_all(mut connection: impl Connection, queue: &Mutex<mpsc::Receiver<ReadJob>>) {
     loop {
         // One thread waits at the queue, the others for their turn to wait.

@@ -1,4 +1,6 @@
 //! Copies a ledger to a backup, and a backup to an empty ledger.
+//!
+//! The *ledger* is Formwork's database.
 
 use super::file::{LAYOUT, Reader, Writer};
 use super::layout::tables_of;
@@ -97,6 +99,7 @@ impl Ledger {
         let dialect = self.dialect;
         self.transaction(|tables, format| {
             require_empty(tables, format)?;
+            // The tables are created in the backup's format, filled, and only then migrated.
             if format > 0 {
                 for table in tables_of(format)? {
                     tables.execute(&format!("DROP TABLE {}", table.name), &[])?;
@@ -138,6 +141,7 @@ impl Ledger {
     }
 }
 
+/// Fails if any table but `meta` has a record.
 fn require_empty(tables: &mut SqlTables<'_>, format: u32) -> Result<(), AdminError> {
     for table in tables_of(format)?.into_iter().filter(|table| table.name != "meta") {
         let any = format!("SELECT COUNT(*) FROM (SELECT 1 FROM {} LIMIT 1) AS found", table.name);

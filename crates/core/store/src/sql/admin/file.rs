@@ -47,10 +47,12 @@ pub struct BackupSummary {
     pub tables: BTreeMap<String, u64>,
 }
 
+/// The line that begins a table.
 fn heading(table: &Table) -> Json {
     json!({ "table": table.name, "columns": table.column_names() })
 }
 
+/// The last line, with the hash of all lines before it.
 fn ending(hash: &blake3::Hasher) -> Json {
     json!({ "blake3": hash.finalize().to_hex().as_str() })
 }
@@ -101,7 +103,8 @@ fn damaged(why: impl Into<String>) -> AdminError {
     AdminError::Damaged(why.into())
 }
 
-/// An error of the operating system is about reading; any other comes from the decompressor.
+/// Classifies a failed read. An error of the operating system is reported as it is; any other comes from the
+/// decompressor, and means that the backup is damaged.
 fn unreadable(error: io::Error) -> AdminError {
     match error.kind() {
         _ if error.raw_os_error().is_some() => AdminError::Read(error),
@@ -114,6 +117,7 @@ impl<R: Read> Reader<R> {
     /// Reads the header.
     pub(super) fn new(input: R) -> Result<Self, AdminError> {
         let mut input = BufReader::new(input);
+        // The first byte of gzip's magic number.
         if !input.fill_buf().map_err(AdminError::Read)?.starts_with(&[0x1f]) {
             return Err(AdminError::NotABackup);
         }
@@ -130,6 +134,7 @@ impl<R: Read> Reader<R> {
         Ok(Self { input, hash: blake3::Hasher::new(), line, header })
     }
 
+    /// Adds the current line to the hash, and reads the next one.
     fn advance(&mut self) -> Result<(), AdminError> {
         self.hash.update(&self.line);
         self.line.clear();
@@ -137,6 +142,7 @@ impl<R: Read> Reader<R> {
         if self.line.ends_with(b"\n") { Ok(()) } else { Err(damaged("it ends too early")) }
     }
 
+    /// Whether the current line is this JSON value.
     fn is_at(&self, expected: &Json) -> bool {
         serde_json::from_slice::<Json>(&self.line).is_ok_and(|found| found == *expected)
     }

@@ -1,4 +1,6 @@
 //! The tables of a format, and how to read and fill any of them in bounded memory.
+//!
+//! A *format* is a version of the store's schema.
 
 use super::AdminError;
 use crate::StoreError;
@@ -68,7 +70,7 @@ pub(super) fn param(value: &Json) -> Param<'_> {
     }
 }
 
-/// `$first, $first+1, …`
+/// A list of `count` SQL placeholders: `$first, $first+1, …`
 pub(super) fn places(first: usize, count: usize) -> String {
     (first..first + count).map(|place| format!("${place}")).collect::<Vec<_>>().join(", ")
 }
@@ -91,6 +93,7 @@ impl Table {
         record.len() == self.columns.len() && self.columns.iter().zip(record).all(fits)
     }
 
+    /// Converts a row of a result that has all of the table's columns to a record.
     fn read(&self, row: &dyn SqlRow) -> Stored<Record> {
         let value = |(at, column): (usize, &Column)| {
             if column.is_text {
@@ -124,6 +127,7 @@ impl SqlTables<'_> {
             };
             let rest = format!("FROM {name} {after} ORDER BY {key} LIMIT ${}", last.len() + 1);
             let params = |limit: usize| last.iter().map(param).chain([limit.into()]).collect::<Vec<_>>();
+            // Read the sizes of the next records first, to find how many fit into a page.
             let sql = format!("SELECT CAST({bytes} AS BIGINT) {rest}");
             let mut total = 0;
             let fitting =

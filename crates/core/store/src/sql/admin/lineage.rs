@@ -1,4 +1,6 @@
 //! Decides whether a new backup of a ledger has everything that an earlier backup has, and so may replace it.
+//!
+//! The *ledger* is Formwork's database.
 
 use super::file::Reader;
 use super::layout::{Record, Table};
@@ -60,12 +62,15 @@ impl Lineage {
         }
     }
 
-    /// Compares a ledger with a backup that was taken at a time.
+    /// Why this ledger may lack data that a backup, taken at `taken_at`, has; `None` if the ledger continues the
+    /// backup.
     pub(super) fn loss(&self, backup: &Self, taken_at: Timestamp) -> Option<Loss> {
         if backup.founded.is_some() && backup.founded != self.founded {
             return Some(Loss::OtherLedger);
         }
         let restored_at = |lineage: &Self| lineage.restore.map(|restore| restore.restored_at);
+        // The backup is an earlier state of this ledger if no restore lies between them, or if the ledger was restored
+        // from this backup or a later one.
         let is_ancestor = restored_at(self) == restored_at(backup)
             || self.restore.is_some_and(|restore| taken_at <= restore.taken_at);
         (!is_ancestor || backup.operations > self.operations).then_some(Loss::LaterChanges)

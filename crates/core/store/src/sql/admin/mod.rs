@@ -2,6 +2,8 @@
 //!
 //! Everything here blocks, so it must not run on a thread of an async runtime. Tables and columns are taken from the
 //! schema's migrations, so a new table is backed up, restored and re-encrypted without a change here.
+//!
+//! The *ledger* is Formwork's database, and its *format* is the version of its schema.
 
 mod backup;
 mod file;
@@ -149,6 +151,8 @@ impl Ledger {
         self.run(Control::BeginSnapshot, job)
     }
 
+    /// Runs a job in a transaction that `begin` starts, and commits only if the job succeeds. Fails if the format is
+    /// newer than this program knows.
     fn run<T>(
         &mut self,
         begin: Control,

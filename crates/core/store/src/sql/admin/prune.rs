@@ -84,6 +84,7 @@ impl Ledger {
         if prune.dry_run {
             return Ok(found);
         }
+        // A review's outcome is that of its operation, so it is copied before the operation is deleted.
         if found.operations > 0 {
             let reviews = self.snapshot(|tables, _| Ok(tables.reviews_without_outcome()?))?;
             for ids in reviews.chunks(OBJECTS) {
@@ -169,6 +170,7 @@ const BEFORE_A_GAP: &str = "DELETE FROM history WHERE number IN (\
     AND (key LIKE 'created/%' OR key LIKE 'property/%' OR key LIKE 'earlier/%' OR key LIKE 'unindexed/%')";
 
 impl SqlTables<'_> {
+    /// Counts the operations, saved plans and, with `audit`, audit records that pruning would delete.
     fn prunable(&mut self, before: Timestamp, audit: bool) -> Stored<Pruned> {
         let mut count = |from: &str| self.count(&format!("SELECT COUNT(*) {from}"), params![before]);
         Ok(Pruned {
@@ -201,6 +203,7 @@ impl SqlTables<'_> {
         Ok((next, rules.prunable(&mut domain_tx(self), old)?))
     }
 
+    /// Deletes one batch of the oldest prunable operations, with all their records. Returns their number.
     fn prune_operations(&mut self, before: Timestamp) -> Stored<usize> {
         let sql = format!("SELECT id, number {PRUNABLE} ORDER BY number LIMIT $2");
         let found =
@@ -226,6 +229,8 @@ impl SqlTables<'_> {
         Ok(found.len())
     }
 
+    /// Deletes one batch of a table's records whose column `time` is before `before`. `key` is its primary key's
+    /// column.
     fn prune_table(&mut self, table: &str, key: &str, time: &str, before: Timestamp) -> Stored<usize> {
         let sql = format!(
             "DELETE FROM {table} WHERE {key} IN (SELECT {key} FROM {table} WHERE {time} < $1 LIMIT $2)"

@@ -1,4 +1,6 @@
 //! The changes that a restore and pruning make to the records of reviews, which `formwork-control` defines.
+//!
+//! A *review* is a plan that was submitted for approval.
 
 use crate::sql::SqlTables;
 use crate::{ListQuery, StoredObject};

@@ -79,6 +79,8 @@ impl LaterAccess {
                 let later = self.objects.get(&(type_name.to_owned(), object.id.clone()));
                 // A data directory's new token may have the id of its old one.
                 let later = later.filter(|doc| type_name != TOKEN || doc["digest"] == object.doc["digest"]);
+                // A credential that the later backup lacks is deleted, and a user gets the later password. Other
+                // differences are only reported.
                 match later {
                     None if CREDENTIALS.contains(&type_name) => {
                         tables.delete_object(&object.id)?;
@@ -94,6 +96,7 @@ impl LaterAccess {
                 }
             }
         }
+        // Copy the marks of revoked tokens, so that no data directory registers such a token again.
         for ((type_name, id), doc) in self.objects.iter().filter(|((type_name, _), _)| type_name == MARK) {
             tables.delete_object(id)?;
             tables.insert_object(&StoredObject {

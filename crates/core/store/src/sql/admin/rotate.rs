@@ -1,4 +1,7 @@
 //! Encrypts every sealed value of a ledger for a new instance key.
+//!
+//! A *sealed* value is an encrypted one, and the *ledger* is Formwork's database. The *instance key* encrypts all of
+//! its secrets.
 
 use super::layout::{Record, Table, param, places, tables_of};
 use super::{AdminError, Ledger};
@@ -38,6 +41,7 @@ impl Ledger {
             if old.descends_from(new.id()) {
                 return Err(AdminError::UsedKey);
             }
+            // A lease that has not expired means that a server is running an operation.
             let sql = "SELECT operation FROM leases WHERE expires_at > $1 LIMIT 1";
             let now = tables.now()?;
             if let Some(operation) = tables.one(sql, params![now], |row| Ok(row.text(0)?.into()))? {
@@ -75,6 +79,7 @@ impl SqlTables<'_> {
         record: &Record,
         rewrap: &impl Fn(&Sealed) -> Option<Sealed>,
     ) -> Stored<u64> {
+        // The record of the instance key is rewritten separately.
         if table.name == "objects" && record.first().is_some_and(|id| id == InstanceRecord::ID) {
             return Ok(0);
         }

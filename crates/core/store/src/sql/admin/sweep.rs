@@ -3,6 +3,8 @@
 //! A writer refers to an existing blob only after finding it by its hash. So a blob that seems unused is first *retired*:
 //! its hash is replaced, and it can gain no reference. A second scan then finds those that gained one before that.
 //! A retired blob that is still in use stays readable, and only is not shared with later records.
+//!
+//! A *blob* is a piece of text that several records share.
 
 use super::{AdminError, Ledger};
 use crate::sql::blobs::{PACKED, blobs_of};
@@ -27,6 +29,7 @@ impl Ledger {
         self.delete_if_unused(retired)
     }
 
+    /// Replaces the hashes of these blobs, so that no writer can find them.
     fn retire(&mut self, blobs: &[u64]) -> Result<Vec<Retired>, AdminError> {
         let mut retired = Vec::new();
         for batch in blobs.chunks(BATCH) {
@@ -43,6 +46,7 @@ impl Ledger {
         Ok(retired)
     }
 
+    /// Scans the records again, and deletes the retired blobs to which still none refers.
     fn delete_if_unused(&mut self, mut retired: Vec<Retired>) -> Result<(), AdminError> {
         if retired.is_empty() {
             return Ok(());
@@ -63,6 +67,7 @@ impl Ledger {
 }
 
 impl SqlTables<'_> {
+    /// The ids of the blobs to which no record refers. Fails if a packed record is too damaged to tell.
     fn unused_blobs(&mut self) -> Result<BTreeSet<u64>, AdminError> {
         let mut unused = BTreeSet::from_iter(self.all("SELECT id FROM blobs", &[], |row| row.number(0))?);
         for table in PACKED {
