@@ -7,7 +7,7 @@ use crate::generation::{self, Checkpoints, Incomplete};
 use crate::sql::{Connection, Control, Dialect, Param, SqlRow, SqlStore, SqlTx, migrate};
 use crate::{Clock, StoreError, SystemClock};
 use formwork_core_model::Timestamp;
-use formwork_store_core::backend::Stored;
+use formwork_store_core::backend::StoreResult;
 use rusqlite::config::DbConfig;
 use rusqlite::types::{ToSqlOutput, ValueRef};
 use rusqlite::{OpenFlags, ToSql};
@@ -72,7 +72,7 @@ impl SqliteStore {
         writer.control(Control::Commit)?;
         let readers = (0..options.readers.max(1))
             .map(|_| SqliteConnection::open(path, Role::Reader, options))
-            .collect::<Stored<_>>()?;
+            .collect::<StoreResult<_>>()?;
         Self::over(writer, readers)
     }
 
@@ -98,7 +98,7 @@ impl SqliteStore {
 }
 
 /// One connection to a store in whichever format it has.
-pub(crate) fn connect_one(path: &Path, writes: bool) -> Stored<Box<dyn Connection>> {
+pub(crate) fn connect_one(path: &Path, writes: bool) -> StoreResult<Box<dyn Connection>> {
     if writes {
         create_owner_only(path).map_err(|error| fault("opening the store", error))?;
     }
@@ -156,7 +156,7 @@ impl Drop for SqliteConnection {
 struct NoTransaction;
 
 impl SqliteConnection {
-    fn open(path: &Path, role: Role, options: &SqliteOptions) -> Stored<Self> {
+    fn open(path: &Path, role: Role, options: &SqliteOptions) -> StoreResult<Self> {
         let access = match role {
             Role::Writer => OpenFlags::SQLITE_OPEN_READ_WRITE,
             Role::Reader => OpenFlags::SQLITE_OPEN_READ_ONLY,
@@ -195,8 +195,8 @@ impl SqliteConnection {
         &mut self,
         sql: &str,
         params: &[Param<'_>],
-        run: impl FnOnce(&mut rusqlite::Statement<'_>) -> Stored<T>,
-    ) -> Stored<T> {
+        run: impl FnOnce(&mut rusqlite::Statement<'_>) -> StoreResult<T>,
+    ) -> StoreResult<T> {
         // Some errors roll the whole transaction back; what follows must not stand alone.
         if self.connection.is_autocommit() {
             self.spoiled = true;
@@ -229,12 +229,12 @@ impl ToSql for Param<'_> {
 }
 
 impl SqlRow for rusqlite::Row<'_> {
-    fn maybe_text(&self, column: usize) -> Stored<Option<&str>> {
+    fn maybe_text(&self, column: usize) -> StoreResult<Option<&str>> {
         let value = self.get_ref(column).map_err(|error| fault("reading a record", error))?;
         value.as_str_or_null().map_err(|error| damaged(column, &error))
     }
 
-    fn maybe_int(&self, column: usize) -> Stored<Option<i64>> {
+    fn maybe_int(&self, column: usize) -> StoreResult<Option<i64>> {
         let value = self.get_ref(column).map_err(|error| fault("reading a record", error))?;
         value.as_i64_or_null().map_err(|error| damaged(column, &error))
     }
@@ -246,7 +246,7 @@ fn damaged(column: usize, error: &rusqlite::types::FromSqlError) -> StoreError {
 }
 
 impl SqlTx for SqliteConnection {
-    fn execute(&mut self, sql: &str, params: &[Param<'_>]) -> Stored<u64> {
+    fn execute(&mut self, sql: &str, params: &[Param<'_>]) -> StoreResult<u64> {
         self.run(sql, params, |statement| {
             let changed = statement.raw_execute().map_err(|error| fault("writing a record", error))?;
             Ok(changed as u64)
@@ -257,8 +257,8 @@ impl SqlTx for SqliteConnection {
         &mut self,
         sql: &str,
         params: &[Param<'_>],
-        each: &mut dyn FnMut(&dyn SqlRow) -> Stored<()>,
-    ) -> Stored<()> {
+        each: &mut dyn FnMut(&dyn SqlRow) -> StoreResult<()>,
+    ) -> StoreResult<()> {
         self.run(sql, params, |statement| {
             let mut rows = statement.raw_query();
             while let Some(row) = rows.next().map_err(|error| fault("reading a record", error))? {
@@ -268,13 +268,13 @@ impl SqlTx for SqliteConnection {
         })
     }
 
-    fn now(&mut self) -> Stored<Timestamp> {
+    fn now(&mut self) -> StoreResult<Timestamp> {
         Ok(self.clock.now())
     }
 }
 
 impl Connection for SqliteConnection {
-    fn control(&mut self, control: Control) -> Stored<()> {
+    fn control(&mut self, control: Control) -> StoreResult<()> {
         let (statement, doing) = match (control, self.role) {
             (Control::Begin, Role::Writer) => ("BEGIN IMMEDIATE", "beginning a transaction"),
             (Control::Begin, Role::Reader) | (Control::BeginSnapshot, _) => {
@@ -298,7 +298,7 @@ impl Connection for SqliteConnection {
     }
 
     /// Does nothing: a connection to a file is never lost.
-    fn revive(&mut self) -> Stored<()> {
+    fn revive(&mut self) -> StoreResult<()> {
         Ok(())
     }
 

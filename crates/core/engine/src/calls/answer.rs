@@ -225,7 +225,7 @@ impl QueryError {
 
 /// Extracts the object from the response to a read; `None` if it does not exist.
 pub(crate) fn read_result(raw: RawResponse<ReadResult>) -> Result<Option<LiveProperties>, QueryError> {
-    let result = answered(raw)?;
+    let result = response_or_error(raw)?;
     match (result.error_code, result.resource_properties) {
         (Some(OperationErrorCode::NotFound), _) => Ok(None),
         (Some(code), _) => Err(QueryError::Refused { code, message: result.status_message }),
@@ -239,7 +239,7 @@ pub(crate) fn read_result(raw: RawResponse<ReadResult>) -> Result<Option<LivePro
 
 /// Extracts the object from the response to an import; `None` if it does not exist.
 pub(crate) fn imported(raw: RawResponse<Option<Imported>>) -> Result<Option<Imported>, QueryError> {
-    let found = answered(raw)?;
+    let found = response_or_error(raw)?;
     let declaration = found.as_ref().and_then(|object| Some(object.declaration.as_ref()?.expose()));
     if too_deep(found.as_ref().map(|object| &object.properties)) || too_deep(declaration) {
         return Err(QueryError::Malformed(too_deep_message()));
@@ -249,7 +249,7 @@ pub(crate) fn imported(raw: RawResponse<Option<Imported>>) -> Result<Option<Impo
 
 /// Extracts the page from the response to a list.
 pub(crate) fn page(raw: RawResponse<ListResult>) -> Result<ListResult, QueryError> {
-    let result = answered(raw)?;
+    let result = response_or_error(raw)?;
     match result.error_code {
         None if result.resource_properties.values().any(|properties| too_deep(Some(properties))) => {
             Err(QueryError::Malformed(too_deep_message()))
@@ -260,7 +260,7 @@ pub(crate) fn page(raw: RawResponse<ListResult>) -> Result<ListResult, QueryErro
 }
 
 /// Unwraps the response to a query. A plugin error and a missed deadline become a [`QueryError`].
-pub(crate) fn answered<T>(raw: RawResponse<T>) -> Result<T, QueryError> {
+pub(crate) fn response_or_error<T>(raw: RawResponse<T>) -> Result<T, QueryError> {
     match raw {
         RawResponse::Answer(Ok(result)) => Ok(result),
         RawResponse::Answer(Err(error)) => Err(QueryError::Failed(error)),

@@ -101,7 +101,7 @@ impl Calls {
 
 /// Unwraps a response, or converts its error to a redacted failure.
 fn answer<T>(raw: RawResponse<T>, redactor: &OperationRedactor) -> Result<T, Failure> {
-    crate::calls::answer::answered(raw).map_err(|error: QueryError| error.failure(redactor))
+    crate::calls::answer::response_or_error(raw).map_err(|error: QueryError| error.failure(redactor))
 }
 
 /// Fails if the provider has reported problems with a step's final values.

@@ -8,7 +8,7 @@
 
 mod secrets;
 
-use crate::calls::answer::{QueryError, answered};
+use crate::calls::answer::{QueryError, response_or_error};
 use crate::calls::rate::Share;
 use crate::concurrency::Purpose;
 use crate::private::{FreshPrivate, send_reads, with_requests};
@@ -126,7 +126,7 @@ impl Observer {
                 let request = request.clone();
                 async move { plugin.read_data(&context, request).await }
             };
-            let result = client.call_with_retries(type_name, Purpose::Read, ask, answered).await;
+            let result = client.call_with_retries(type_name, Purpose::Read, ask, response_or_error).await;
             let result = result.map_err(|error| query_failure(&error, &redactor))?;
             let mut opinion = messages(&result.problems, &result.warnings, &redactor);
             if result.problems.is_empty() {
@@ -171,7 +171,7 @@ impl Observer {
             let request = request.clone();
             async move { plugin.plan_change(&context, request).await }
         };
-        let answer = client.call_with_retries(type_name, Purpose::Question, ask, answered).await;
+        let answer = client.call_with_retries(type_name, Purpose::Question, ask, response_or_error).await;
         let answer = answer.map_err(|error| query_failure(&error, &redactor))?;
         let mut changes = answer.changes;
         if !is_group && question.object.is_none() {

@@ -4,7 +4,7 @@
 //! Only credentials are renewed. A new address or file needs a plan, which checks where the target then leads.
 
 use super::fetch::{SecretFetcher, part_of, path_of};
-use crate::calls::answer::answered;
+use crate::calls::answer::response_or_error;
 use crate::calls::bounded;
 use crate::calls::rate::Share;
 use crate::concurrency::Requester;
@@ -221,7 +221,7 @@ impl SecretFetcher<'_> {
         let context = CallContext::observing(self.project.clone(), self.actor.clone(), deadline);
         let response = bounded(plugin.namespace(), TIMEOUT_MILLIS, plugin.read_data(&context, request)).await;
         // The provider's error message is dropped, because it may contain the credential.
-        let result = answered(response).ok().filter(|result| result.problems.is_empty());
+        let result = response_or_error(response).ok().filter(|result| result.problems.is_empty());
         result.map(|result| result.properties).ok_or_else(|| unusable("it cannot be read now"))
     }
 }

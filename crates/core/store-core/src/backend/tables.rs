@@ -17,7 +17,7 @@ use formwork_core_model::{
 use std::sync::Arc;
 
 /// The result of a table operation.
-pub type Stored<T> = Result<T, StoreError>;
+pub type StoreResult<T> = Result<T, StoreError>;
 
 /// The lease of a stack, or of another [`Lock`](crate::Lock). A stack's fence is kept when the lease is released.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -66,7 +66,7 @@ pub struct RowHead {
 /// Whether an update keeps the stack and position of a row. Most updates do, and can skip the index on
 /// those two columns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Standing {
+pub enum RowPlacement {
     /// Both are unchanged.
     Kept,
     /// At least one has changed.
@@ -75,11 +75,11 @@ pub enum Standing {
 
 impl RowHead {
     /// Compares the stored stack and position with those of the new version of the row.
-    pub fn standing(&self, row: &Row) -> Standing {
+    pub fn placement(&self, row: &Row) -> RowPlacement {
         if self.stack == row.stack && self.position == row.position {
-            Standing::Kept
+            RowPlacement::Kept
         } else {
-            Standing::Moved
+            RowPlacement::Moved
         }
     }
 }
@@ -93,176 +93,190 @@ pub fn is_going(row: &Row) -> bool {
 /// Leases, and the clock by which they expire.
 pub trait LeaseTables {
     /// Returns the store's time, which may be constant within a transaction.
-    fn now(&mut self) -> Stored<Timestamp>;
+    fn now(&mut self) -> StoreResult<Timestamp>;
     /// Whether stale fences are rejected. Only the simulator's mutation check turns this off.
     fn enforces_fences(&self) -> bool {
         true
     }
     /// Returns the lease of a stack, if it has ever been granted.
-    fn lease(&mut self, stack: &StackId) -> Stored<Option<Lease>>;
+    fn lease(&mut self, stack: &StackId) -> StoreResult<Option<Lease>>;
     /// Returns the leases of an operation, sorted by stack.
-    fn leases_of(&mut self, operation: &OperationId) -> Stored<Vec<Lease>>;
+    fn leases_of(&mut self, operation: &OperationId) -> StoreResult<Vec<Lease>>;
     /// Returns the leases that have a holder, sorted by operation and stack.
-    fn held_leases(&mut self) -> Stored<Vec<Lease>>;
+    fn held_leases(&mut self) -> StoreResult<Vec<Lease>>;
     /// Inserts or replaces a lease.
-    fn put_lease(&mut self, lease: &Lease) -> Stored<()>;
+    fn put_lease(&mut self, lease: &Lease) -> StoreResult<()>;
     /// Deletes a lease with its fence.
-    fn delete_lease(&mut self, stack: &StackId) -> Stored<()>;
+    fn delete_lease(&mut self, stack: &StackId) -> StoreResult<()>;
 }
 
 /// Operations with their plans, journals and encrypted inputs.
 pub trait OperationTables {
     /// Returns the record of an operation.
-    fn operation(&mut self, id: &OperationId) -> Stored<Option<OperationRecord>>;
+    fn operation(&mut self, id: &OperationId) -> StoreResult<Option<OperationRecord>>;
     /// Inserts an operation and its plan.
-    fn insert_operation(&mut self, record: &OperationRecord, plan: &Arc<Plan>) -> Stored<()>;
+    fn insert_operation(&mut self, record: &OperationRecord, plan: &Arc<Plan>) -> StoreResult<()>;
     /// Replaces the record of an operation with its final version.
-    fn close_operation(&mut self, record: &OperationRecord) -> Stored<()>;
+    fn close_operation(&mut self, record: &OperationRecord) -> StoreResult<()>;
     /// Returns a page of a stack's operations, oldest first.
-    fn operations(&mut self, stack: &StackId, limit: usize, offset: usize) -> Stored<Page<OperationRecord>>;
+    fn operations(
+        &mut self,
+        stack: &StackId,
+        limit: usize,
+        offset: usize,
+    ) -> StoreResult<Page<OperationRecord>>;
     /// Returns a project's operations numbered below `before`, newest first, with their numbers.
     fn latest_operations(
         &mut self,
         project: &ProjectId,
         before: Option<u64>,
         limit: usize,
-    ) -> Stored<Vec<(u64, Stored<OperationRecord>)>>;
+    ) -> StoreResult<Vec<(u64, StoreResult<OperationRecord>)>>;
     /// Returns the unfinished operations, oldest first. Each has its own result, so that an unreadable record
     /// does not hide the others.
-    fn open_operations(&mut self) -> Stored<Vec<(OperationId, Stored<OperationRecord>)>>;
+    fn open_operations(&mut self) -> StoreResult<Vec<(OperationId, StoreResult<OperationRecord>)>>;
     /// Returns the operations that ended before `before` and still have a journal, earliest end first.
-    fn compactable(&mut self, before: Timestamp, most: usize) -> Stored<Vec<OperationId>>;
+    fn compactable(&mut self, before: Timestamp, most: usize) -> StoreResult<Vec<OperationId>>;
     /// Deletes the journal and slots of a finished operation and marks it as compacted.
-    fn drop_history(&mut self, operation: &OperationId) -> Stored<()>;
+    fn drop_history(&mut self, operation: &OperationId) -> StoreResult<()>;
 
     /// Inserts history entries of a stored operation.
-    fn insert_history(&mut self, operation: &OperationId, entries: &[HistoryEntry]) -> Stored<()>;
+    fn insert_history(&mut self, operation: &OperationId, entries: &[HistoryEntry]) -> StoreResult<()>;
     /// Returns the history entries with a key whose operations are numbered below `before`, newest first.
-    fn history(&mut self, key: &HistoryKey, before: Option<u64>, limit: usize) -> Stored<Vec<FoundEntry>>;
+    fn history(
+        &mut self,
+        key: &HistoryKey,
+        before: Option<u64>,
+        limit: usize,
+    ) -> StoreResult<Vec<FoundEntry>>;
     /// Returns the history entry of an operation.
-    fn history_of(&mut self, operation: &OperationId, key: &HistoryKey) -> Stored<Option<Json>>;
+    fn history_of(&mut self, operation: &OperationId, key: &HistoryKey) -> StoreResult<Option<Json>>;
 
     /// Returns the plan of an operation.
-    fn plan(&mut self, operation: &OperationId) -> Stored<Option<Arc<Plan>>>;
+    fn plan(&mut self, operation: &OperationId) -> StoreResult<Option<Arc<Plan>>>;
     /// Returns the plan of an operation, in which very large strings may be empty.
-    fn plan_outline(&mut self, operation: &OperationId) -> Stored<Option<Arc<Plan>>> {
+    fn plan_outline(&mut self, operation: &OperationId) -> StoreResult<Option<Arc<Plan>>> {
         self.plan(operation)
     }
     /// Returns the saved plan with this hash.
-    fn saved_plan(&mut self, hash: &PlanHash) -> Stored<Option<SavedPlan>>;
+    fn saved_plan(&mut self, hash: &PlanHash) -> StoreResult<Option<SavedPlan>>;
     /// Deletes saved plans that were created before `before` or are not among the newest `keep`. Deletes the
     /// oldest first, and roughly `most` at most.
-    fn forget_plans(&mut self, before: Timestamp, keep: usize, most: usize) -> Stored<()>;
+    fn forget_plans(&mut self, before: Timestamp, keep: usize, most: usize) -> StoreResult<()>;
     /// Inserts or replaces a saved plan.
-    fn save_plan(&mut self, plan: &SavedPlan) -> Stored<()>;
+    fn save_plan(&mut self, plan: &SavedPlan) -> StoreResult<()>;
 
     /// Returns the number of the journal's next entry.
-    fn next_sequence(&mut self, operation: &OperationId) -> Stored<u64>;
+    fn next_sequence(&mut self, operation: &OperationId) -> StoreResult<u64>;
     /// Appends an entry to its operation's journal.
-    fn append_entry(&mut self, entry: &JournalEntry) -> Stored<()>;
+    fn append_entry(&mut self, entry: &JournalEntry) -> StoreResult<()>;
     /// Appends consecutive entries of one operation. A backend may store several as one record.
-    fn append_entries(&mut self, entries: &[JournalEntry]) -> Stored<()> {
+    fn append_entries(&mut self, entries: &[JournalEntry]) -> StoreResult<()> {
         entries.iter().try_for_each(|entry| self.append_entry(entry))
     }
     /// Returns the journal of an operation, in order.
-    fn journal(&mut self, operation: &OperationId) -> Stored<Vec<JournalEntry>>;
+    fn journal(&mut self, operation: &OperationId) -> StoreResult<Vec<JournalEntry>>;
 
     /// Returns the encrypted inputs of an operation.
-    fn slots(&mut self, operation: &OperationId) -> Stored<Vec<(SlotId, Sealed)>>;
+    fn slots(&mut self, operation: &OperationId) -> StoreResult<Vec<(SlotId, Sealed)>>;
     /// Inserts an encrypted input of an operation.
-    fn insert_slot(&mut self, operation: &OperationId, slot: &SlotId, sealed: &Sealed) -> Stored<()>;
+    fn insert_slot(&mut self, operation: &OperationId, slot: &SlotId, sealed: &Sealed) -> StoreResult<()>;
     /// Deletes the encrypted inputs of an operation.
-    fn wipe_slots(&mut self, operation: &OperationId) -> Stored<()>;
+    fn wipe_slots(&mut self, operation: &OperationId) -> StoreResult<()>;
 }
 
 /// The ledger: rows and their indexes.
 pub trait RowTables {
     /// Returns a row.
-    fn row(&mut self, id: &RowId) -> Stored<Option<Row>>;
+    fn row(&mut self, id: &RowId) -> StoreResult<Option<Row>>;
     /// Returns a stack's rows, sorted by position and then id.
-    fn rows(&mut self, stack: &StackId) -> Stored<Vec<Row>>;
+    fn rows(&mut self, stack: &StackId) -> StoreResult<Vec<Row>>;
     /// Returns the head of a row.
-    fn row_head(&mut self, id: &RowId) -> Stored<Option<RowHead>>;
+    fn row_head(&mut self, id: &RowId) -> StoreResult<Option<RowHead>>;
     /// Returns the heads of a stack's rows.
-    fn row_heads(&mut self, stack: &StackId) -> Stored<Vec<RowHead>>;
+    fn row_heads(&mut self, stack: &StackId) -> StoreResult<Vec<RowHead>>;
     /// Inserts a row.
-    fn insert_row(&mut self, row: &Row) -> Stored<()>;
+    fn insert_row(&mut self, row: &Row) -> StoreResult<()>;
     /// Replaces a row.
-    fn update_row(&mut self, row: &Row, standing: Standing) -> Stored<()>;
+    fn update_row(&mut self, row: &Row, placement: RowPlacement) -> StoreResult<()>;
     /// Replaces the list of rows that a row refers to. `to` is sorted.
-    fn set_references(&mut self, from: &RowId, to: &[RowId]) -> Stored<()>;
+    fn set_references(&mut self, from: &RowId, to: &[RowId]) -> StoreResult<()>;
     /// Returns the rows that a row refers to, sorted.
-    fn references(&mut self, from: &RowId) -> Stored<Vec<RowId>>;
+    fn references(&mut self, from: &RowId) -> StoreResult<Vec<RowId>>;
     /// Returns `(referrer, referred)` for the live rows of other stacks that refer to this stack, sorted.
-    fn inbound(&mut self, stack: &StackId) -> Stored<Vec<(RowId, RowId)>>;
+    fn inbound(&mut self, stack: &StackId) -> StoreResult<Vec<(RowId, RowId)>>;
     /// Returns up to `most` live rows that refer to `row`, sorted by stack and label. Rows in its own stack and in
     /// the stacks that `operation` holds are excluded.
-    fn foreign_referrers(&mut self, row: &Row, operation: &OperationId, most: usize)
-    -> Stored<Vec<Referrer>>;
+    fn foreign_referrers(
+        &mut self,
+        row: &Row,
+        operation: &OperationId,
+        most: usize,
+    ) -> StoreResult<Vec<Referrer>>;
     /// Returns the provider objects under which a row is indexed, sorted.
-    fn objects_of(&mut self, row: &RowId) -> Stored<Vec<OwnedObject>>;
+    fn objects_of(&mut self, row: &RowId) -> StoreResult<Vec<OwnedObject>>;
     /// Replaces the provider objects under which a row is indexed. `objects` is sorted.
-    fn set_objects(&mut self, row: &RowId, objects: &[OwnedObject]) -> Stored<()>;
+    fn set_objects(&mut self, row: &RowId, objects: &[OwnedObject]) -> StoreResult<()>;
     /// Returns the rows indexed under a provider object, sorted.
-    fn owners(&mut self, object: &OwnedObject) -> Stored<Vec<RowId>>;
+    fn owners(&mut self, object: &OwnedObject) -> StoreResult<Vec<RowId>>;
     /// Returns the encrypted secrets of a row.
-    fn row_slots(&mut self, row: &RowId) -> Stored<Vec<(SlotId, Sealed)>>;
+    fn row_slots(&mut self, row: &RowId) -> StoreResult<Vec<(SlotId, Sealed)>>;
     /// Stores an encrypted secret of a row; `None` deletes it.
-    fn put_row_slot(&mut self, row: &RowId, slot: &SlotId, sealed: Option<&Sealed>) -> Stored<()>;
+    fn put_row_slot(&mut self, row: &RowId, slot: &SlotId, sealed: Option<&Sealed>) -> StoreResult<()>;
 }
 
 /// Objects of in-process types and of `control`.
 pub trait ObjectTables {
     /// Returns an object.
-    fn object(&mut self, id: &str) -> Stored<Option<StoredObject>>;
+    fn object(&mut self, id: &str) -> StoreResult<Option<StoredObject>>;
     /// Inserts an object, which comes last in lists.
-    fn insert_object(&mut self, object: &StoredObject) -> Stored<()>;
+    fn insert_object(&mut self, object: &StoredObject) -> StoreResult<()>;
     /// Replaces an object.
-    fn update_object(&mut self, object: &StoredObject) -> Stored<()>;
+    fn update_object(&mut self, object: &StoredObject) -> StoreResult<()>;
     /// Deletes an object with its keys and links. Returns whether it existed.
-    fn delete_object(&mut self, id: &str) -> Stored<bool>;
+    fn delete_object(&mut self, id: &str) -> StoreResult<bool>;
     /// Returns the id of the object that has a unique key.
     fn key_owner(
         &mut self,
         project: Option<&ProjectId>,
         type_name: &str,
         key: &UniqueKey,
-    ) -> Stored<Option<String>>;
+    ) -> StoreResult<Option<String>>;
     /// Replaces an object's unique keys.
-    fn set_keys(&mut self, object: &StoredObject, keys: &[UniqueKey]) -> Stored<()>;
+    fn set_keys(&mut self, object: &StoredObject, keys: &[UniqueKey]) -> StoreResult<()>;
     /// Replaces an object's links.
-    fn set_links(&mut self, id: &str, links: &[Link]) -> Stored<()>;
+    fn set_links(&mut self, id: &str, links: &[Link]) -> StoreResult<()>;
     /// Returns `(id, type, field)` for up to `most` objects that link to `id`, sorted.
-    fn links_to(&mut self, id: &str, most: usize) -> Stored<Vec<(String, String, String)>>;
+    fn links_to(&mut self, id: &str, most: usize) -> StoreResult<Vec<(String, String, String)>>;
     /// Returns a page of objects, oldest first.
-    fn objects(&mut self, query: &ListQuery) -> Stored<Page<StoredObject>>;
+    fn objects(&mut self, query: &ListQuery) -> StoreResult<Page<StoredObject>>;
     /// Returns the outcome stored under an idempotency token.
-    fn effect(&mut self, token: &ClientToken) -> Stored<Option<Json>>;
+    fn effect(&mut self, token: &ClientToken) -> StoreResult<Option<Json>>;
     /// Stores an outcome under an idempotency token.
-    fn put_effect(&mut self, token: &ClientToken, outcome: &Json) -> Stored<()>;
+    fn put_effect(&mut self, token: &ClientToken, outcome: &Json) -> StoreResult<()>;
 }
 
 /// Events, the audit log, and the dump from which the digest is computed.
 pub trait RecordTables {
     /// Stores an event under the next number and returns that number.
-    fn append_event(&mut self, event: &Event) -> Stored<u64>;
+    fn append_event(&mut self, event: &Event) -> StoreResult<u64>;
     /// Stores events under the next numbers. A backend may store several as one record.
-    fn append_events(&mut self, events: &[Event]) -> Stored<()> {
+    fn append_events(&mut self, events: &[Event]) -> StoreResult<()> {
         events.iter().try_for_each(|event| self.append_event(event).map(drop))
     }
     /// Returns up to `limit` events of an operation numbered above `after`, in order.
-    fn events(&mut self, operation: &OperationId, after: u64, limit: usize) -> Stored<Vec<Event>>;
+    fn events(&mut self, operation: &OperationId, after: u64, limit: usize) -> StoreResult<Vec<Event>>;
     /// Appends a record to the audit log.
-    fn append_audit(&mut self, record: &AuditRecord) -> Stored<()>;
+    fn append_audit(&mut self, record: &AuditRecord) -> StoreResult<()>;
     /// Returns a page of the audit log, newest first.
     fn audit_log(
         &mut self,
         project: Option<&ProjectId>,
         limit: usize,
         offset: usize,
-    ) -> Stored<Page<AuditRecord>>;
+    ) -> StoreResult<Page<AuditRecord>>;
     /// Calls `each` with the fields of every record of the [`DUMPED`] tables, in order of table and key.
-    fn dump(&mut self, each: &mut dyn FnMut(&str, &[&str])) -> Stored<()>;
+    fn dump(&mut self, each: &mut dyn FnMut(&str, &[&str])) -> StoreResult<()>;
 }
 
 /// All tables, within one transaction.

@@ -7,7 +7,7 @@
 use super::MemTables;
 use super::state::NumberedOperation;
 use crate::backend::{
-    Holder, Lease, LeaseTables, OperationTables, RowHead, RowTables, Standing, Stored, is_going,
+    Holder, Lease, LeaseTables, OperationTables, RowHead, RowPlacement, RowTables, StoreResult, is_going,
 };
 use crate::{FoundEntry, HistoryEntry, HistoryKey, OwnedObject, Page, Referrer, SavedPlan, StoreError};
 use formwork_core_model::{
@@ -42,7 +42,7 @@ pub(super) fn page<T>(all: impl Iterator<Item = T>, limit: usize, offset: usize)
 }
 
 impl LeaseTables for MemTables<'_> {
-    fn now(&mut self) -> Stored<Timestamp> {
+    fn now(&mut self) -> StoreResult<Timestamp> {
         Ok(self.now)
     }
 
@@ -50,21 +50,21 @@ impl LeaseTables for MemTables<'_> {
         self.check_fence
     }
 
-    fn lease(&mut self, stack: &StackId) -> Stored<Option<Lease>> {
+    fn lease(&mut self, stack: &StackId) -> StoreResult<Option<Lease>> {
         Ok(self.state.leases.get(stack).cloned())
     }
 
-    fn leases_of(&mut self, operation: &OperationId) -> Stored<Vec<Lease>> {
+    fn leases_of(&mut self, operation: &OperationId) -> StoreResult<Vec<Lease>> {
         let stacks = self.state.leased.under(operation, StackId::new(""));
         Ok(stacks.filter_map(|(stack, ())| self.state.leases.get(stack).cloned()).collect())
     }
 
-    fn held_leases(&mut self) -> Stored<Vec<Lease>> {
+    fn held_leases(&mut self) -> StoreResult<Vec<Lease>> {
         let held = self.state.leased.iter();
         Ok(held.filter_map(|((_, stack), ())| self.state.leases.get(stack).cloned()).collect())
     }
 
-    fn delete_lease(&mut self, stack: &StackId) -> Stored<()> {
+    fn delete_lease(&mut self, stack: &StackId) -> StoreResult<()> {
         let state = &mut *self.state;
         if let Some(Lease { holder: Some(Holder { operation, .. }), .. }) = state.leases.get(stack) {
             state.leased.remove(&(operation.clone(), stack.clone()));
@@ -73,7 +73,7 @@ impl LeaseTables for MemTables<'_> {
         Ok(())
     }
 
-    fn put_lease(&mut self, lease: &Lease) -> Stored<()> {
+    fn put_lease(&mut self, lease: &Lease) -> StoreResult<()> {
         let state = &mut *self.state;
         if let Some(Lease { holder: Some(Holder { operation, .. }), .. }) = state.leases.get(&lease.stack) {
             state.leased.remove(&(operation.clone(), lease.stack.clone()));
@@ -87,11 +87,11 @@ impl LeaseTables for MemTables<'_> {
 }
 
 impl OperationTables for MemTables<'_> {
-    fn operation(&mut self, id: &OperationId) -> Stored<Option<OperationRecord>> {
+    fn operation(&mut self, id: &OperationId) -> StoreResult<Option<OperationRecord>> {
         Ok(self.state.operations.get(id).map(|known| known.record.clone()))
     }
 
-    fn insert_operation(&mut self, record: &OperationRecord, plan: &Arc<Plan>) -> Stored<()> {
+    fn insert_operation(&mut self, record: &OperationRecord, plan: &Arc<Plan>) -> StoreResult<()> {
         let state = &mut *self.state;
         if state.operations.get(&record.id).is_some() {
             return Err(DuplicateKey::error(&record.id));
@@ -110,7 +110,7 @@ impl OperationTables for MemTables<'_> {
         Ok(())
     }
 
-    fn close_operation(&mut self, record: &OperationRecord) -> Stored<()> {
+    fn close_operation(&mut self, record: &OperationRecord) -> StoreResult<()> {
         let state = &mut *self.state;
         let Some(number) = state.operations.get(&record.id).map(|known| known.number) else {
             return Ok(());
@@ -125,7 +125,12 @@ impl OperationTables for MemTables<'_> {
         Ok(())
     }
 
-    fn operations(&mut self, stack: &StackId, limit: usize, offset: usize) -> Stored<Page<OperationRecord>> {
+    fn operations(
+        &mut self,
+        stack: &StackId,
+        limit: usize,
+        offset: usize,
+    ) -> StoreResult<Page<OperationRecord>> {
         let ids = self.state.stack_operations.under(stack, 0).map(|(_, id)| id);
         let Page { items, total } = page(ids, limit, offset);
         let records = items.into_iter().filter_map(|id| self.state.operations.get(id));
@@ -137,26 +142,26 @@ impl OperationTables for MemTables<'_> {
         project: &ProjectId,
         before: Option<u64>,
         limit: usize,
-    ) -> Stored<Vec<(u64, Stored<OperationRecord>)>> {
+    ) -> StoreResult<Vec<(u64, StoreResult<OperationRecord>)>> {
         let keys = (project.clone(), 0)..(project.clone(), before.unwrap_or(u64::MAX));
         let ids = self.state.project_operations.range(keys).rev().take(limit);
         let records = ids.filter_map(|((_, number), id)| Some((*number, self.state.operations.get(id)?)));
         Ok(records.map(|(number, known)| (number, Ok(known.record.clone()))).collect())
     }
 
-    fn open_operations(&mut self) -> Stored<Vec<(OperationId, Stored<OperationRecord>)>> {
+    fn open_operations(&mut self) -> StoreResult<Vec<(OperationId, StoreResult<OperationRecord>)>> {
         let open = self.state.open.iter().filter_map(|(_, id)| self.state.operations.get(id));
         Ok(open.map(|known| (known.record.id.clone(), Ok(known.record.clone()))).collect())
     }
 
     /// The operations that ended before `before` and still have a journal, earliest end first.
-    fn compactable(&mut self, before: Timestamp, most: usize) -> Stored<Vec<OperationId>> {
+    fn compactable(&mut self, before: Timestamp, most: usize) -> StoreResult<Vec<OperationId>> {
         let ended = self.state.ended.range(..(before, OperationId::new("")));
         Ok(ended.take(most).map(|((_, id), ())| id.clone()).collect())
     }
 
     /// Deletes a finished operation's journal and slots. Its history entries stay.
-    fn drop_history(&mut self, operation: &OperationId) -> Stored<()> {
+    fn drop_history(&mut self, operation: &OperationId) -> StoreResult<()> {
         let entries: Vec<_> = self.state.journal.under(operation, 0).map(|(number, _)| *number).collect();
         let keys: Vec<_> = entries.into_iter().map(|number| (operation.clone(), number)).collect();
         self.state.journal.remove_all(&keys);
@@ -168,7 +173,7 @@ impl OperationTables for MemTables<'_> {
         Ok(())
     }
 
-    fn insert_history(&mut self, operation: &OperationId, entries: &[HistoryEntry]) -> Stored<()> {
+    fn insert_history(&mut self, operation: &OperationId, entries: &[HistoryEntry]) -> StoreResult<()> {
         let Some(number) = self.state.operations.get(operation).map(|known| known.number) else {
             return Ok(());
         };
@@ -182,7 +187,12 @@ impl OperationTables for MemTables<'_> {
         Ok(())
     }
 
-    fn history(&mut self, key: &HistoryKey, before: Option<u64>, limit: usize) -> Stored<Vec<FoundEntry>> {
+    fn history(
+        &mut self,
+        key: &HistoryKey,
+        before: Option<u64>,
+        limit: usize,
+    ) -> StoreResult<Vec<FoundEntry>> {
         let state = &*self.state;
         let entries = state.history.range((key.clone(), 0)..(key.clone(), before.unwrap_or(u64::MAX)));
         let found = entries.rev().take(limit).filter_map(|((_, number), body)| {
@@ -192,27 +202,27 @@ impl OperationTables for MemTables<'_> {
         Ok(found.collect())
     }
 
-    fn history_of(&mut self, operation: &OperationId, key: &HistoryKey) -> Stored<Option<Json>> {
+    fn history_of(&mut self, operation: &OperationId, key: &HistoryKey) -> StoreResult<Option<Json>> {
         let Some(known) = self.state.operations.get(operation) else { return Ok(None) };
         Ok(self.state.history.get(&(key.clone(), known.number)).map(|body| Json::clone(body)))
     }
 
-    fn plan(&mut self, operation: &OperationId) -> Stored<Option<Arc<Plan>>> {
+    fn plan(&mut self, operation: &OperationId) -> StoreResult<Option<Arc<Plan>>> {
         Ok(self.state.plans.get(operation).cloned())
     }
 
-    fn saved_plan(&mut self, hash: &PlanHash) -> Stored<Option<SavedPlan>> {
+    fn saved_plan(&mut self, hash: &PlanHash) -> StoreResult<Option<SavedPlan>> {
         Ok(self.state.saved_plans.get(hash).map(|plan| SavedPlan::clone(plan)))
     }
 
-    fn save_plan(&mut self, plan: &SavedPlan) -> Stored<()> {
+    fn save_plan(&mut self, plan: &SavedPlan) -> StoreResult<()> {
         self.state.saved_plans.insert(plan.hash, Arc::new(plan.clone()));
         Ok(())
     }
 
     /// Deletes up to `most` saved plans, oldest first, that were made before `before` or are not among the newest
     /// `keep`.
-    fn forget_plans(&mut self, before: Timestamp, keep: usize, most: usize) -> Stored<()> {
+    fn forget_plans(&mut self, before: Timestamp, keep: usize, most: usize) -> StoreResult<()> {
         let plans = self.state.saved_plans.iter();
         let mut ages: Vec<_> = plans.map(|(hash, plan)| (plan.created_at, *hash)).collect();
         ages.sort_unstable();
@@ -223,27 +233,27 @@ impl OperationTables for MemTables<'_> {
         Ok(())
     }
 
-    fn next_sequence(&mut self, operation: &OperationId) -> Stored<u64> {
+    fn next_sequence(&mut self, operation: &OperationId) -> StoreResult<u64> {
         let of_it = (operation.clone(), 0)..=(operation.clone(), u64::MAX);
         Ok(self.state.journal.range(of_it).next_back().map_or(0, |((_, last), _)| last + 1))
     }
 
-    fn append_entry(&mut self, entry: &JournalEntry) -> Stored<()> {
+    fn append_entry(&mut self, entry: &JournalEntry) -> StoreResult<()> {
         self.state.journal.insert((entry.operation.clone(), entry.sequence), Arc::new(entry.clone()));
         Ok(())
     }
 
-    fn journal(&mut self, operation: &OperationId) -> Stored<Vec<JournalEntry>> {
+    fn journal(&mut self, operation: &OperationId) -> StoreResult<Vec<JournalEntry>> {
         let entries = self.state.journal.under(operation, 0);
         Ok(entries.map(|(_, entry)| JournalEntry::clone(entry)).collect())
     }
 
-    fn slots(&mut self, operation: &OperationId) -> Stored<Vec<(SlotId, Sealed)>> {
+    fn slots(&mut self, operation: &OperationId) -> StoreResult<Vec<(SlotId, Sealed)>> {
         let slots = self.state.slots.under(operation, SlotId::new(""));
         Ok(slots.map(|(slot, sealed)| (slot.clone(), sealed.clone())).collect())
     }
 
-    fn insert_slot(&mut self, operation: &OperationId, slot: &SlotId, sealed: &Sealed) -> Stored<()> {
+    fn insert_slot(&mut self, operation: &OperationId, slot: &SlotId, sealed: &Sealed) -> StoreResult<()> {
         let key = (operation.clone(), slot.clone());
         if self.state.slots.get(&key).is_some() {
             return Err(DuplicateKey::error(slot));
@@ -252,7 +262,7 @@ impl OperationTables for MemTables<'_> {
         Ok(())
     }
 
-    fn wipe_slots(&mut self, operation: &OperationId) -> Stored<()> {
+    fn wipe_slots(&mut self, operation: &OperationId) -> StoreResult<()> {
         let slots = self.state.slots.under(operation, SlotId::new(""));
         let keys: Vec<_> = slots.map(|(slot, _)| (operation.clone(), slot.clone())).collect();
         self.state.slots.remove_all(&keys);
@@ -287,27 +297,27 @@ impl MemTables<'_> {
 }
 
 impl RowTables for MemTables<'_> {
-    fn row(&mut self, id: &RowId) -> Stored<Option<Row>> {
+    fn row(&mut self, id: &RowId) -> StoreResult<Option<Row>> {
         Ok(self.state.rows.get(id).map(|row| Row::clone(row)))
     }
 
-    fn rows(&mut self, stack: &StackId) -> Stored<Vec<Row>> {
+    fn rows(&mut self, stack: &StackId) -> StoreResult<Vec<Row>> {
         let rows = self.row_ids(stack).filter_map(|id| self.state.rows.get(id));
         let mut rows: Vec<_> = rows.map(|row| Row::clone(row)).collect();
         rows.sort_by_key(|row| row.position);
         Ok(rows)
     }
 
-    fn row_head(&mut self, id: &RowId) -> Stored<Option<RowHead>> {
+    fn row_head(&mut self, id: &RowId) -> StoreResult<Option<RowHead>> {
         Ok(self.state.rows.get(id).map(|row| self.head(row)))
     }
 
-    fn row_heads(&mut self, stack: &StackId) -> Stored<Vec<RowHead>> {
+    fn row_heads(&mut self, stack: &StackId) -> StoreResult<Vec<RowHead>> {
         let rows = self.row_ids(stack).filter_map(|id| self.state.rows.get(id));
         Ok(rows.map(|row| self.head(row)).collect())
     }
 
-    fn insert_row(&mut self, row: &Row) -> Stored<()> {
+    fn insert_row(&mut self, row: &Row) -> StoreResult<()> {
         if self.state.rows.get(&row.id).is_some() {
             return Err(DuplicateKey::error(&row.id));
         }
@@ -316,7 +326,7 @@ impl RowTables for MemTables<'_> {
         Ok(())
     }
 
-    fn update_row(&mut self, row: &Row, _: Standing) -> Stored<()> {
+    fn update_row(&mut self, row: &Row, _: RowPlacement) -> StoreResult<()> {
         if let Some(before) = self.state.rows.get(&row.id).filter(|before| before.stack != row.stack) {
             let place = (before.stack.clone(), row.id.clone());
             self.state.stack_rows.remove(&place);
@@ -326,7 +336,7 @@ impl RowTables for MemTables<'_> {
         Ok(())
     }
 
-    fn set_references(&mut self, from: &RowId, to: &[RowId]) -> Stored<()> {
+    fn set_references(&mut self, from: &RowId, to: &[RowId]) -> StoreResult<()> {
         for old in self.references(from)? {
             self.state.references.remove(&(from.clone(), old.clone()));
             self.state.referrers.remove(&(old, from.clone()));
@@ -338,12 +348,12 @@ impl RowTables for MemTables<'_> {
         Ok(())
     }
 
-    fn references(&mut self, from: &RowId) -> Stored<Vec<RowId>> {
+    fn references(&mut self, from: &RowId) -> StoreResult<Vec<RowId>> {
         Ok(self.state.references.under(from, RowId::new("")).map(|(to, ())| to.clone()).collect())
     }
 
     /// `(referrer, referred)` for each live row of another stack that refers to a row of this one.
-    fn inbound(&mut self, stack: &StackId) -> Stored<Vec<(RowId, RowId)>> {
+    fn inbound(&mut self, stack: &StackId) -> StoreResult<Vec<(RowId, RowId)>> {
         let mut found = Vec::new();
         for to in self.row_ids(stack) {
             found.extend(self.foreign(to, stack).map(|from| (from.id.clone(), to.clone())));
@@ -359,7 +369,7 @@ impl RowTables for MemTables<'_> {
         row: &Row,
         operation: &OperationId,
         most: usize,
-    ) -> Stored<Vec<Referrer>> {
+    ) -> StoreResult<Vec<Referrer>> {
         let held: BTreeSet<StackId> =
             self.leases_of(operation)?.into_iter().map(|lease| lease.stack).collect();
         let referrer = |from: &Arc<Row>| Referrer {
@@ -375,12 +385,12 @@ impl RowTables for MemTables<'_> {
     }
 
     /// The provider objects under which a row is indexed.
-    fn objects_of(&mut self, row: &RowId) -> Stored<Vec<OwnedObject>> {
+    fn objects_of(&mut self, row: &RowId) -> StoreResult<Vec<OwnedObject>> {
         let least = OwnedObject { native_id: "".into(), type_name: "".into() };
         Ok(self.state.row_objects.under(row, least).map(|(object, ())| object.clone()).collect())
     }
 
-    fn set_objects(&mut self, row: &RowId, objects: &[OwnedObject]) -> Stored<()> {
+    fn set_objects(&mut self, row: &RowId, objects: &[OwnedObject]) -> StoreResult<()> {
         for old in self.objects_of(row)? {
             self.state.row_objects.remove(&(row.clone(), old.clone()));
             self.state.owners.remove(&(old, row.clone()));
@@ -393,16 +403,16 @@ impl RowTables for MemTables<'_> {
     }
 
     /// The rows that are indexed under a provider object.
-    fn owners(&mut self, object: &OwnedObject) -> Stored<Vec<RowId>> {
+    fn owners(&mut self, object: &OwnedObject) -> StoreResult<Vec<RowId>> {
         Ok(self.state.owners.under(object, RowId::new("")).map(|(row, ())| row.clone()).collect())
     }
 
-    fn row_slots(&mut self, row: &RowId) -> Stored<Vec<(SlotId, Sealed)>> {
+    fn row_slots(&mut self, row: &RowId) -> StoreResult<Vec<(SlotId, Sealed)>> {
         let slots = self.state.row_slots.under(row, SlotId::new(""));
         Ok(slots.map(|(slot, sealed)| (slot.clone(), sealed.clone())).collect())
     }
 
-    fn put_row_slot(&mut self, row: &RowId, slot: &SlotId, sealed: Option<&Sealed>) -> Stored<()> {
+    fn put_row_slot(&mut self, row: &RowId, slot: &SlotId, sealed: Option<&Sealed>) -> StoreResult<()> {
         let key = (row.clone(), slot.clone());
         match sealed {
             Some(sealed) => self.state.row_slots.insert(key, sealed.clone()),

@@ -6,7 +6,7 @@
 use super::MemTables;
 use super::ledger::{DuplicateKey, page};
 use super::state::IndexedObject;
-use crate::backend::{DUMPED, Lease, ObjectTables, RecordTables, Stored};
+use crate::backend::{DUMPED, Lease, ObjectTables, RecordTables, StoreResult};
 use crate::{AuditRecord, Link, ListQuery, Page, StoreError, StoredObject, UniqueKey};
 use formwork_core_model::{ClientToken, Event, Json, OperationId, ProjectId};
 use serde::Serialize;
@@ -32,11 +32,11 @@ impl MemTables<'_> {
 }
 
 impl ObjectTables for MemTables<'_> {
-    fn object(&mut self, id: &str) -> Stored<Option<StoredObject>> {
+    fn object(&mut self, id: &str) -> StoreResult<Option<StoredObject>> {
         Ok(self.state.objects.get(id).map(|kept| kept.object.clone()))
     }
 
-    fn insert_object(&mut self, object: &StoredObject) -> Stored<()> {
+    fn insert_object(&mut self, object: &StoredObject) -> StoreResult<()> {
         let state = &mut *self.state;
         if state.objects.get(&object.id).is_some() {
             return Err(DuplicateKey::error(&object.id));
@@ -49,12 +49,12 @@ impl ObjectTables for MemTables<'_> {
         Ok(())
     }
 
-    fn update_object(&mut self, object: &StoredObject) -> Stored<()> {
+    fn update_object(&mut self, object: &StoredObject) -> StoreResult<()> {
         self.change_object(&object.id, |kept| kept.object = object.clone());
         Ok(())
     }
 
-    fn delete_object(&mut self, id: &str) -> Stored<bool> {
+    fn delete_object(&mut self, id: &str) -> StoreResult<bool> {
         let Some(kept) = self.state.objects.get(id).cloned() else { return Ok(false) };
         self.set_keys(&kept.object, &[])?;
         self.set_links(id, &[])?;
@@ -68,12 +68,12 @@ impl ObjectTables for MemTables<'_> {
         project: Option<&ProjectId>,
         type_name: &str,
         key: &UniqueKey,
-    ) -> Stored<Option<String>> {
+    ) -> StoreResult<Option<String>> {
         let place = (place(project), type_name.to_owned(), key.clone());
         Ok(self.state.keys.get(&place).cloned())
     }
 
-    fn set_keys(&mut self, object: &StoredObject, keys: &[UniqueKey]) -> Stored<()> {
+    fn set_keys(&mut self, object: &StoredObject, keys: &[UniqueKey]) -> StoreResult<()> {
         let before = self.state.objects.get(&object.id).map(|kept| kept.keys.clone()).unwrap_or_default();
         let at = |key| (place(object.project.as_ref()), object.type_name.clone(), key);
         for key in before {
@@ -86,7 +86,7 @@ impl ObjectTables for MemTables<'_> {
         Ok(())
     }
 
-    fn set_links(&mut self, id: &str, links: &[Link]) -> Stored<()> {
+    fn set_links(&mut self, id: &str, links: &[Link]) -> StoreResult<()> {
         for Link { field, to } in self.links_of(id) {
             self.state.linkers.remove(&(to, (id.to_owned(), field)));
         }
@@ -97,7 +97,7 @@ impl ObjectTables for MemTables<'_> {
         Ok(())
     }
 
-    fn links_to(&mut self, id: &str, most: usize) -> Stored<Vec<(String, String, String)>> {
+    fn links_to(&mut self, id: &str, most: usize) -> StoreResult<Vec<(String, String, String)>> {
         let id = id.to_owned();
         let linkers = self.state.linkers.under(&id, (String::new(), String::new()));
         let typed = linkers.filter_map(|((from, field), ())| {
@@ -107,7 +107,7 @@ impl ObjectTables for MemTables<'_> {
         Ok(typed.take(most).collect())
     }
 
-    fn objects(&mut self, query: &ListQuery) -> Stored<Page<StoredObject>> {
+    fn objects(&mut self, query: &ListQuery) -> StoreResult<Page<StoredObject>> {
         let all = self.state.typed.under(&query.type_name, 0);
         let all = all.filter_map(|(_, id)| self.state.objects.get(id));
         let wanted = all.filter(|kept| {
@@ -120,31 +120,31 @@ impl ObjectTables for MemTables<'_> {
     }
 
     /// The outcome of the job that ran under an idempotency token, if one did.
-    fn effect(&mut self, token: &ClientToken) -> Stored<Option<Json>> {
+    fn effect(&mut self, token: &ClientToken) -> StoreResult<Option<Json>> {
         Ok(self.state.effects.get(token).map(|outcome| Json::clone(outcome)))
     }
 
-    fn put_effect(&mut self, token: &ClientToken, outcome: &Json) -> Stored<()> {
+    fn put_effect(&mut self, token: &ClientToken, outcome: &Json) -> StoreResult<()> {
         self.state.effects.insert(*token, Arc::new(outcome.clone()));
         Ok(())
     }
 }
 
 impl RecordTables for MemTables<'_> {
-    fn append_event(&mut self, event: &Event) -> Stored<u64> {
+    fn append_event(&mut self, event: &Event) -> StoreResult<u64> {
         let sequence = self.state.events.next_number();
         self.state.operation_events.insert((event.operation.clone(), sequence), ());
         self.state.events.insert(sequence, Arc::new(Event { sequence, ..event.clone() }));
         Ok(sequence)
     }
 
-    fn events(&mut self, operation: &OperationId, after: u64, limit: usize) -> Stored<Vec<Event>> {
+    fn events(&mut self, operation: &OperationId, after: u64, limit: usize) -> StoreResult<Vec<Event>> {
         let numbers = self.state.operation_events.under(operation, after.saturating_add(1));
         let events = numbers.filter_map(|(number, ())| self.state.events.get(number));
         Ok(events.take(limit).map(|event| Event::clone(event)).collect())
     }
 
-    fn append_audit(&mut self, record: &AuditRecord) -> Stored<()> {
+    fn append_audit(&mut self, record: &AuditRecord) -> StoreResult<()> {
         let number = self.state.audit.next_number();
         self.state.audit.insert(number, Arc::new(record.clone()));
         Ok(())
@@ -155,7 +155,7 @@ impl RecordTables for MemTables<'_> {
         project: Option<&ProjectId>,
         limit: usize,
         offset: usize,
-    ) -> Stored<Page<AuditRecord>> {
+    ) -> StoreResult<Page<AuditRecord>> {
         let all = self.state.audit.range(..).rev().map(|(_, record)| record);
         let wanted = all.filter(|record| project.is_none() || record.project.as_ref() == project);
         let Page { items, total } = page(wanted, limit, offset);
@@ -163,7 +163,7 @@ impl RecordTables for MemTables<'_> {
     }
 
     /// Calls `each` with the fields of every record that the logical digest covers, in order of table and key.
-    fn dump(&mut self, each: &mut dyn FnMut(&str, &[&str])) -> Stored<()> {
+    fn dump(&mut self, each: &mut dyn FnMut(&str, &[&str])) -> StoreResult<()> {
         let state = &self.state;
         let [
             lease,
@@ -236,7 +236,7 @@ impl RecordTables for MemTables<'_> {
 }
 
 /// A record as the other stores write it.
-fn text(record: &impl Serialize) -> Stored<String> {
+fn text(record: &impl Serialize) -> StoreResult<String> {
     serde_json::to_string(record)
         .map_err(|error| StoreError::Fault { doing: "writing a record", source: Box::new(error) })
 }

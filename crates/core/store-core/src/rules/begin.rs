@@ -2,20 +2,20 @@
 //! unchanged, takes its leases, and stores everything that it starts with.
 
 use super::{commit, lease, objects, rows};
-use crate::backend::{RowHead, Stored, Tables};
+use crate::backend::{RowHead, StoreResult, Tables};
 use crate::{Begin, Begun, DomainError, HistoryEntry, Link, Locks, ObjectWrite};
 use formwork_core_model::{Plan, RowRef, RowState, StackId, StepId, WireCode};
 use std::collections::BTreeSet;
 
 /// Implements [`Store::begin`](crate::Store::begin). If a lock is held or the plan is outdated, nothing is written.
-pub(crate) fn begin(tables: &mut dyn Tables, begin: Begin) -> Stored<Begun> {
+pub(crate) fn begin(tables: &mut dyn Tables, begin: Begin) -> StoreResult<Begun> {
     if let Some(holder) = lease::blocker(tables, &begin.locks.wanted)? {
         return Ok(Begun::Held(holder));
     }
     // The plan is outdated if a row or a target has changed since it was made.
     let states = |stack: &_| {
         let heads = tables.row_heads(stack)?.into_iter();
-        Stored::Ok(
+        StoreResult::Ok(
             heads.map(|RowHead { id, label, revision, .. }| RowState { id, label, revision }).collect(),
         )
     };
@@ -59,7 +59,7 @@ pub(crate) fn begin(tables: &mut dyn Tables, begin: Begin) -> Stored<Begun> {
 }
 
 /// A step whose target has changed since planning, or that deletes a target which has gained a resource.
-fn moved_target(tables: &mut dyn Tables, begin: &Begin) -> Stored<Option<StepId>> {
+fn moved_target(tables: &mut dyn Tables, begin: &Begin) -> StoreResult<Option<StepId>> {
     let Locks { used, deleted, .. } = &begin.locks;
     for (step, target, revision) in used {
         if tables.row_head(target)?.is_none_or(|head| head.revision != *revision) {
@@ -86,7 +86,7 @@ fn rows_of(plan: &Plan) -> BTreeSet<&RowRef> {
 }
 
 /// Writes the objects of an operation on `stacks`, unless that leaves a [needed](Link::needs) one missing.
-fn write_objects(tables: &mut dyn Tables, writes: Vec<ObjectWrite>, stacks: &[StackId]) -> Stored<()> {
+fn write_objects(tables: &mut dyn Tables, writes: Vec<ObjectWrite>, stacks: &[StackId]) -> StoreResult<()> {
     let mut needed = Vec::new();
     let mut deleted = Vec::new();
     for write in &writes {

@@ -1,6 +1,6 @@
 //! Requests to cancel an operation. They are stored, so that any process can make one and the owner can act on it.
 
-use crate::backend::{Stored, Tables};
+use crate::backend::{StoreResult, Tables};
 use crate::{ObjectWrite, Record};
 use formwork_core_model::OperationId;
 use serde::{Deserialize, Serialize};
@@ -21,7 +21,11 @@ fn id_of(operation: &OperationId) -> String {
 }
 
 /// Stores a request to cancel an operation, unless it has ended or has a request that is at least as strong.
-pub(crate) fn request_cancel(tables: &mut dyn Tables, operation: &OperationId, force: bool) -> Stored<()> {
+pub(crate) fn request_cancel(
+    tables: &mut dyn Tables,
+    operation: &OperationId,
+    force: bool,
+) -> StoreResult<()> {
     // Only an unfinished operation has leases.
     if tables.leases_of(operation)?.is_empty() {
         return Ok(());
@@ -37,11 +41,11 @@ pub(crate) fn request_cancel(tables: &mut dyn Tables, operation: &OperationId, f
 }
 
 /// Whether the stored request to cancel an operation is forced; `None` if there is no request.
-pub(crate) fn cancel_request(tables: &mut dyn Tables, operation: &OperationId) -> Stored<Option<bool>> {
+pub(crate) fn cancel_request(tables: &mut dyn Tables, operation: &OperationId) -> StoreResult<Option<bool>> {
     Ok(CancelRequest::decode_found(tables.object(&id_of(operation))?)?.map(|request| request.doc.force))
 }
 
 /// Deletes the request of an operation that ends.
-pub(super) fn forget(tables: &mut dyn Tables, operation: &OperationId) -> Stored<()> {
+pub(super) fn forget(tables: &mut dyn Tables, operation: &OperationId) -> StoreResult<()> {
     tables.delete_object(&id_of(operation)).map(drop)
 }

@@ -3,12 +3,12 @@
 //! A *unit* is the content of one commit: journal entries, the rows (state entries) that they change, and events.
 
 use super::{cancel, lease, objects, rows};
-use crate::backend::{Lease, Stored, Tables};
+use crate::backend::{Lease, StoreResult, Tables};
 use crate::{Finish, LeaseGuard, StoreError, Unit};
 use formwork_core_model::{JournalEntry, OperationId, Timestamp};
 
 /// Stores a unit if the guard's leases are still held, and ends the operation if the unit says so.
-pub(crate) fn commit(tables: &mut dyn Tables, guard: &LeaseGuard, unit: Unit) -> Stored<()> {
+pub(crate) fn commit(tables: &mut dyn Tables, guard: &LeaseGuard, unit: Unit) -> StoreResult<()> {
     let leases = lease::held(tables, guard)?;
     append(tables, &guard.operation, &unit.entries)?;
     for row in unit.rows {
@@ -30,7 +30,7 @@ pub(super) fn append(
     tables: &mut dyn Tables,
     operation: &OperationId,
     entries: &[JournalEntry],
-) -> Stored<()> {
+) -> StoreResult<()> {
     if entries.is_empty() {
         return Ok(());
     }
@@ -48,7 +48,12 @@ pub(super) fn append(
 }
 
 /// Ends an operation: its record is final, its leases are free, its plaintexts are gone.
-fn close(tables: &mut dyn Tables, operation: &OperationId, leases: Vec<Lease>, finish: Finish) -> Stored<()> {
+fn close(
+    tables: &mut dyn Tables,
+    operation: &OperationId,
+    leases: Vec<Lease>,
+    finish: Finish,
+) -> StoreResult<()> {
     let Some(mut record) = tables.operation(operation)? else {
         return Err(StoreError::LeaseLost { operation: operation.clone() });
     };
@@ -63,7 +68,7 @@ fn close(tables: &mut dyn Tables, operation: &OperationId, leases: Vec<Lease>, f
 }
 
 /// Deletes the journals and secrets of up to `most` operations that ended before `before`. Returns their number.
-pub(crate) fn compact(tables: &mut dyn Tables, before: Timestamp, most: usize) -> Stored<usize> {
+pub(crate) fn compact(tables: &mut dyn Tables, before: Timestamp, most: usize) -> StoreResult<usize> {
     let operations = tables.compactable(before, most)?;
     for operation in &operations {
         tables.drop_history(operation)?;

@@ -3,7 +3,7 @@
 //! A lease has a *fence*, a number that rises whenever the lease changes its holder. A write that carries an older fence
 //! is rejected, so a process that has lost its lease stores nothing.
 
-use crate::backend::{Holder, Lease, Stored, Tables};
+use crate::backend::{Holder, Lease, StoreResult, Tables};
 use crate::locks::{is_temporary, own_lease};
 use crate::{LeaseGuard, LeaseHolder, Lock, StoreError, TakenOver};
 use formwork_core_model::{Fence, OperationId, OwnerId, StackId, Timestamp};
@@ -41,7 +41,7 @@ pub(crate) fn holder_of(lease: Lease) -> Option<LeaseHolder> {
 
 /// The holder of a lock that excludes one of `wanted`. A lease that ran out still belongs to its operation until that
 /// is recovered: two unfinished operations never share a stack.
-pub(crate) fn blocker(tables: &mut dyn Tables, wanted: &[Lock]) -> Stored<Option<LeaseHolder>> {
+pub(crate) fn blocker(tables: &mut dyn Tables, wanted: &[Lock]) -> StoreResult<Option<LeaseHolder>> {
     let held: Vec<(Lock, Lease)> =
         tables.held_leases()?.into_iter().map(|lease| (Lock::of_lease(&lease.stack), lease)).collect();
     let in_the_way = wanted.iter().find_map(|lock| held.iter().find(|(other, _)| lock.excludes(other)));
@@ -53,7 +53,7 @@ pub(super) fn leases_for(
     tables: &mut dyn Tables,
     operation: &OperationId,
     wanted: &[Lock],
-) -> Stored<Vec<Lease>> {
+) -> StoreResult<Vec<Lease>> {
     let mut in_order: BTreeSet<_> = wanted.iter().map(|lock| lock.lease_id(operation)).collect();
     if in_order.is_empty() {
         in_order.insert(own_lease(operation));
@@ -68,7 +68,7 @@ pub(super) fn grant(
     operation: &OperationId,
     owner: &OwnerId,
     ttl_millis: u64,
-) -> Stored<LeaseGuard> {
+) -> StoreResult<LeaseGuard> {
     let since = tables.now()?;
     let expires_at = since.plus(ttl_millis);
     for lease in &mut leases {
@@ -83,7 +83,7 @@ pub(super) fn grant(
 
 /// The guard's leases, if each is still under the guard's fence, belongs to its operation and has
 /// not run out by the store's clock.
-pub(super) fn held(tables: &mut dyn Tables, guard: &LeaseGuard) -> Stored<Vec<Lease>> {
+pub(super) fn held(tables: &mut dyn Tables, guard: &LeaseGuard) -> StoreResult<Vec<Lease>> {
     let leases = not_taken(tables, guard)?;
     if tables.enforces_fences() {
         let now = tables.now()?;
@@ -95,7 +95,7 @@ pub(super) fn held(tables: &mut dyn Tables, guard: &LeaseGuard) -> Stored<Vec<Le
 }
 
 /// The guard's leases, if each is still under the guard's fence and belongs to its operation.
-fn not_taken(tables: &mut dyn Tables, guard: &LeaseGuard) -> Stored<Vec<Lease>> {
+fn not_taken(tables: &mut dyn Tables, guard: &LeaseGuard) -> StoreResult<Vec<Lease>> {
     let leases = tables.leases_of(&guard.operation)?;
     let as_guarded = leases.iter().map(|lease| (&lease.stack, lease.fence));
     let same = as_guarded.eq(guard.fences.iter().map(|(stack, fence)| (stack, *fence)));
@@ -107,13 +107,13 @@ fn not_taken(tables: &mut dyn Tables, guard: &LeaseGuard) -> Stored<Vec<Lease>> 
 }
 
 /// Whether a fence is the newest of its stack and its lease is running.
-pub(super) fn is_newest(tables: &mut dyn Tables, stack: &StackId, fence: Fence) -> Stored<bool> {
+pub(super) fn is_newest(tables: &mut dyn Tables, stack: &StackId, fence: Fence) -> StoreResult<bool> {
     let now = tables.now()?;
     Ok(tables.lease(stack)?.is_some_and(|lease| lease.fence == fence && lease.is_running(now)))
 }
 
 /// Releases leases; the fences of stacks stay.
-pub(super) fn release(tables: &mut dyn Tables, leases: Vec<Lease>) -> Stored<()> {
+pub(super) fn release(tables: &mut dyn Tables, leases: Vec<Lease>) -> StoreResult<()> {
     for lease in leases {
         if is_temporary(&lease.stack) {
             tables.delete_lease(&lease.stack)?;
@@ -126,7 +126,7 @@ pub(super) fn release(tables: &mut dyn Tables, leases: Vec<Lease>) -> Stored<()>
 
 /// Makes the guard's leases expire `ttl_millis` from now. One that has expired is renewed too, unless it was taken
 /// over.
-pub(crate) fn renew(tables: &mut dyn Tables, guard: &LeaseGuard, ttl_millis: u64) -> Stored<()> {
+pub(crate) fn renew(tables: &mut dyn Tables, guard: &LeaseGuard, ttl_millis: u64) -> StoreResult<()> {
     let expires_at = tables.now()?.plus(ttl_millis);
     for mut lease in not_taken(tables, guard)? {
         if let Some(holder) = &mut lease.holder {
@@ -144,7 +144,7 @@ pub(crate) fn take_over(
     owner: &OwnerId,
     dead: Option<&OwnerId>,
     ttl_millis: u64,
-) -> Stored<TakenOver> {
+) -> StoreResult<TakenOver> {
     let now = tables.now()?;
     // An operation has leases exactly as long as it is not finished.
     let leases = tables.leases_of(operation)?;

@@ -3,7 +3,7 @@
 //! An *object* here is a JSON document in the store. An *in-process type* is a resource type whose objects Formwork
 //! keeps itself.
 
-use crate::backend::{Stored, Tables};
+use crate::backend::{StoreResult, Tables};
 use crate::{
     AuditRecord, DomainError, DomainTx, ListQuery, NewObject, ObjectChange, ObjectWrite, Page, StoreError,
     StoredObject, UniqueKey,
@@ -11,7 +11,7 @@ use crate::{
 use formwork_core_model::{ProjectId, Timestamp};
 
 /// Carries out writes that belong to another transaction.
-pub(super) fn write_all(tables: &mut dyn Tables, writes: Vec<ObjectWrite>) -> Stored<()> {
+pub(super) fn write_all(tables: &mut dyn Tables, writes: Vec<ObjectWrite>) -> StoreResult<()> {
     for write in writes {
         match write {
             ObjectWrite::Insert(object) => drop(insert(tables, object)?),
@@ -23,7 +23,7 @@ pub(super) fn write_all(tables: &mut dyn Tables, writes: Vec<ObjectWrite>) -> St
 }
 
 /// Stores a new object at version 1. Fails if its id or one of its unique keys is taken.
-fn insert(tables: &mut dyn Tables, new: NewObject) -> Stored<StoredObject> {
+fn insert(tables: &mut dyn Tables, new: NewObject) -> StoreResult<StoredObject> {
     if tables.object(&new.id)?.is_some() {
         let value = new.id.clone();
         let by = new.id;
@@ -48,7 +48,7 @@ fn insert(tables: &mut dyn Tables, new: NewObject) -> Stored<StoredObject> {
 
 /// Replaces an object's document, keys and links, and raises its version. Fails if it is missing, is not at the
 /// expected version, or wants a key that is taken.
-fn update(tables: &mut dyn Tables, change: ObjectChange) -> Stored<StoredObject> {
+fn update(tables: &mut dyn Tables, change: ObjectChange) -> StoreResult<StoredObject> {
     let Some(mut object) = tables.object(&change.id)? else {
         return Err(DomainError::NotFound { id: change.id }.into());
     };
@@ -74,7 +74,7 @@ fn distinct<T: Ord>(mut items: Vec<T>) -> Vec<T> {
     items
 }
 
-fn ensure_keys_free(tables: &mut dyn Tables, object: &StoredObject, keys: &[UniqueKey]) -> Stored<()> {
+fn ensure_keys_free(tables: &mut dyn Tables, object: &StoredObject, keys: &[UniqueKey]) -> StoreResult<()> {
     for UniqueKey { key, value } in keys {
         let wanted = UniqueKey { key: key.clone(), value: value.clone() };
         if let Some(by) = tables.key_owner(object.project.as_ref(), &object.type_name, &wanted)?
@@ -92,7 +92,7 @@ pub(crate) fn find(
     project: Option<&ProjectId>,
     type_name: &str,
     key: &UniqueKey,
-) -> Stored<Option<StoredObject>> {
+) -> StoreResult<Option<StoredObject>> {
     match tables.key_owner(project, type_name, key)? {
         Some(id) => tables.object(&id),
         None => Ok(None),

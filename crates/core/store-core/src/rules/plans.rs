@@ -1,7 +1,7 @@
 //! Saved plans: how many are kept, and for how long.
 
 use crate::SavedPlan;
-use crate::backend::{Stored, Tables};
+use crate::backend::{StoreResult, Tables};
 use formwork_core_model::Timestamp;
 
 /// For how long a plan is kept: 30 days.
@@ -13,7 +13,7 @@ const AT_ONCE: usize = 50;
 
 /// [`Store::save_plan`](crate::Store::save_plan). Nobody applies a plan that is long outdated, so
 /// each save clears away some that are old.
-pub(crate) fn save_plan(tables: &mut dyn Tables, plan: &SavedPlan) -> Stored<()> {
+pub(crate) fn save_plan(tables: &mut dyn Tables, plan: &SavedPlan) -> StoreResult<()> {
     tables.save_plan(plan)?;
     let before = Timestamp(plan.created_at.0.saturating_sub(KEPT_MILLIS));
     tables.forget_plans(before, KEPT, AT_ONCE)

@@ -2,7 +2,7 @@
 //!
 //! The *ledger* is Formwork's state, and a *row* is its record of one resource.
 
-use crate::backend::{RowHead, Standing, Stored, Tables, is_going};
+use crate::backend::{RowHead, RowPlacement, StoreResult, Tables, is_going};
 use crate::{Claim, LeaseGuard, Lock, ObservationWrite, OwnedObject, StoreError, TargetAccess};
 use formwork_core_model::{Label, Row, RowId, StackId};
 
@@ -10,19 +10,24 @@ use formwork_core_model::{Label, Row, RowId, StackId};
 const MOST_REFERRERS: usize = 10;
 
 /// Stores a row that must not exist yet, with revision 1.
-pub(super) fn insert(tables: &mut dyn Tables, guard: &LeaseGuard, row: Row) -> Stored<()> {
+pub(super) fn insert(tables: &mut dyn Tables, guard: &LeaseGuard, row: Row) -> StoreResult<()> {
     put(tables, guard, row, None)
 }
 
 /// Stores the new state of a row and increments its revision.
-pub(super) fn write(tables: &mut dyn Tables, guard: &LeaseGuard, row: Row) -> Stored<()> {
+pub(super) fn write(tables: &mut dyn Tables, guard: &LeaseGuard, row: Row) -> StoreResult<()> {
     let before = tables.row_head(&row.id)?;
     put(tables, guard, row, before)
 }
 
 /// Stores a row that the guard's operation may write, and updates the indexes of its references and objects. `before`
 /// describes the stored version, if there is one.
-fn put(tables: &mut dyn Tables, guard: &LeaseGuard, mut row: Row, before: Option<RowHead>) -> Stored<()> {
+fn put(
+    tables: &mut dyn Tables,
+    guard: &LeaseGuard,
+    mut row: Row,
+    before: Option<RowHead>,
+) -> StoreResult<()> {
     let may_write = |stack, label| access(guard, stack, label) > Some(TargetAccess::Use);
     let is_held = may_write(&row.stack, &row.label)
         && before.as_ref().is_none_or(|head| may_write(&head.stack, &head.label));
@@ -37,7 +42,7 @@ fn put(tables: &mut dyn Tables, guard: &LeaseGuard, mut row: Row, before: Option
     row.revision = before.as_ref().map_or(1, |head| head.revision + 1);
     match &before {
         None => tables.insert_row(&row)?,
-        Some(head) => tables.update_row(&row, head.standing(&row))?,
+        Some(head) => tables.update_row(&row, head.placement(&row))?,
     }
     let is_new = before.is_none();
     if before.is_some_and(|head| head.refers) || !row.references.is_empty() {
@@ -76,7 +81,7 @@ pub fn objects_of(row: &Row) -> Vec<OwnedObject> {
 
 /// Whether a row that is found by an object has it, or is about to take it over. A claim of an
 /// operation that ended without taking the object counts no more.
-fn has_or_takes(tables: &mut dyn Tables, row: &RowId, object: &OwnedObject) -> Stored<bool> {
+fn has_or_takes(tables: &mut dyn Tables, row: &RowId, object: &OwnedObject) -> StoreResult<bool> {
     let row = match tables.row(row) {
         Ok(Some(row)) => row,
         Ok(None) => return Ok(false),
@@ -89,7 +94,7 @@ fn has_or_takes(tables: &mut dyn Tables, row: &RowId, object: &OwnedObject) -> S
 }
 
 /// Indexes a row under an object that it is about to import, until the row is written again.
-pub(super) fn claim(tables: &mut dyn Tables, claim: Claim) -> Stored<()> {
+pub(super) fn claim(tables: &mut dyn Tables, claim: Claim) -> StoreResult<()> {
     let Claim { row, object, elsewhere } = claim;
     for owner in
         tables.owners(&object)?.into_iter().filter(|owner| *owner != row && !elsewhere.contains(owner))
@@ -111,7 +116,7 @@ pub(super) fn claim(tables: &mut dyn Tables, claim: Claim) -> Stored<()> {
 ///
 /// The check runs when the delete's intent is stored, because once the delete may have happened its outcome must always
 /// be storable. Writers take turns, so no reference can be added in between.
-fn ensure_unreferenced(tables: &mut dyn Tables, row: &Row, guard: &LeaseGuard) -> Stored<()> {
+fn ensure_unreferenced(tables: &mut dyn Tables, row: &Row, guard: &LeaseGuard) -> StoreResult<()> {
     let mut by = tables.foreign_referrers(row, &guard.operation, MOST_REFERRERS + guard.fences.len())?;
     by.retain(|from| access(guard, &from.stack, &from.label).is_none());
     by.truncate(MOST_REFERRERS);
@@ -129,7 +134,7 @@ fn sorted(references: &[RowId]) -> Vec<RowId> {
 /// or its object was written since the read began.
 ///
 /// The revision does not rise: an observation is no change of the ledger, and must not make a plan outdated.
-pub(crate) fn observe(tables: &mut dyn Tables, observations: Vec<ObservationWrite>) -> Stored<usize> {
+pub(crate) fn observe(tables: &mut dyn Tables, observations: Vec<ObservationWrite>) -> StoreResult<usize> {
     let now = tables.now()?;
     let mut written = 0;
     for seen in observations {
@@ -148,7 +153,7 @@ pub(crate) fn observe(tables: &mut dyn Tables, observations: Vec<ObservationWrit
         }
         object.drifted_since = seen.drifted.then(|| object.drifted_since.unwrap_or(seen.at));
         object.observed = Some((seen.properties, seen.at));
-        tables.update_row(&row, Standing::Kept)?;
+        tables.update_row(&row, RowPlacement::Kept)?;
         written += 1;
     }
     Ok(written)

@@ -6,7 +6,7 @@ use crate::sql::{Connection, Control, Param, SqlRow, SqlTx};
 use crate::{StoreError, Unavailable};
 use formwork_core_model::Timestamp;
 use formwork_libpq::Settings;
-use formwork_store_core::backend::Stored;
+use formwork_store_core::backend::StoreResult;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -56,14 +56,14 @@ pub(super) struct PostgresConnection {
 }
 
 impl PostgresConnection {
-    pub(super) fn open(settings: &Arc<Settings>, role: Role) -> Stored<Self> {
+    pub(super) fn open(settings: &Arc<Settings>, role: Role) -> StoreResult<Self> {
         let session = Session::open(settings).map_err(|error| fault("connecting to the database", error))?;
         Ok(Self { settings: settings.clone(), role, session: Some(session), refused: None, spoiled: false })
     }
 
     /// Begins a transaction. A session that was lost while it was idle fails only here. Nothing was done in it, so a
     /// new session is tried once.
-    fn begin(&mut self, statement: &'static str) -> Stored<()> {
+    fn begin(&mut self, statement: &'static str) -> StoreResult<()> {
         let attempt =
             |this: &mut Self| this.with("beginning a transaction", |session| session.control(statement));
         match attempt(self) {
@@ -77,7 +77,7 @@ impl PostgresConnection {
         &mut self,
         doing: &'static str,
         request: impl FnOnce(&mut Session) -> Result<T, SessionError>,
-    ) -> Stored<T> {
+    ) -> StoreResult<T> {
         self.session.as_mut().ok_or(SessionError::Closed).and_then(request).map_err(|error| {
             self.spoiled = true;
             if error.ends_session() {
@@ -89,17 +89,17 @@ impl PostgresConnection {
 }
 
 impl SqlRow for tokio_postgres::Row {
-    fn maybe_text(&self, column: usize) -> Stored<Option<&str>> {
+    fn maybe_text(&self, column: usize) -> StoreResult<Option<&str>> {
         self.try_get(column).map_err(|error| fault("reading a record", error))
     }
 
-    fn maybe_int(&self, column: usize) -> Stored<Option<i64>> {
+    fn maybe_int(&self, column: usize) -> StoreResult<Option<i64>> {
         self.try_get(column).map_err(|error| fault("reading a record", error))
     }
 }
 
 impl SqlTx for PostgresConnection {
-    fn execute(&mut self, sql: &str, params: &[Param<'_>]) -> Stored<u64> {
+    fn execute(&mut self, sql: &str, params: &[Param<'_>]) -> StoreResult<u64> {
         self.with("writing a record", |session| session.execute(sql, params))
     }
 
@@ -107,13 +107,13 @@ impl SqlTx for PostgresConnection {
         &mut self,
         sql: &str,
         params: &[Param<'_>],
-        each: &mut dyn FnMut(&dyn SqlRow) -> Stored<()>,
-    ) -> Stored<()> {
+        each: &mut dyn FnMut(&dyn SqlRow) -> StoreResult<()>,
+    ) -> StoreResult<()> {
         let rows = self.with("reading a record", |session| session.query(sql, params))?;
         rows.iter().try_for_each(|row| each(row))
     }
 
-    fn now(&mut self) -> Stored<Timestamp> {
+    fn now(&mut self) -> StoreResult<Timestamp> {
         let mut now = Timestamp::default();
         let sql = "SELECT CAST(EXTRACT(EPOCH FROM clock_timestamp()) * 1000 AS BIGINT)";
         self.query(sql, &[], &mut |row| {
@@ -126,7 +126,7 @@ impl SqlTx for PostgresConnection {
 
 impl Connection for PostgresConnection {
     /// Runs the statement that begins or ends a transaction or a savepoint.
-    fn control(&mut self, control: Control) -> Stored<()> {
+    fn control(&mut self, control: Control) -> StoreResult<()> {
         let mut run = |statement, doing| self.with(doing, |session| session.control(statement));
         match control {
             Control::Commit => run("COMMIT", "committing"),

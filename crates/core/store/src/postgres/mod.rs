@@ -11,7 +11,7 @@ use crate::StoreError;
 use crate::sql::{Connection, Control, Dialect, SqlStore, SqlTx as _, migrate};
 use connection::{PostgresConnection, Role};
 use formwork_libpq::{Settings, Surroundings};
-use formwork_store_core::backend::Stored;
+use formwork_store_core::backend::StoreResult;
 use std::error::Error;
 use std::sync::Arc;
 use std::thread;
@@ -84,13 +84,13 @@ impl PostgresStore {
     }
 }
 
-fn settings_of(url: &str) -> Stored<Arc<Settings>> {
+fn settings_of(url: &str) -> StoreResult<Arc<Settings>> {
     let settings = Settings::resolve(url, &Surroundings::of_process());
     settings.map(Arc::new).map_err(|error| fault("reading the connection settings", error))
 }
 
 /// One connection to a store in whichever format it has. It must be made and dropped outside an async runtime.
-pub(crate) fn connect_one(url: &str, writes: bool) -> Stored<Box<dyn Connection>> {
+pub(crate) fn connect_one(url: &str, writes: bool) -> StoreResult<Box<dyn Connection>> {
     let role = if writes { Role::Writer } else { Role::Reader };
     let mut connection = PostgresConnection::open(&settings_of(url)?, role)?;
     if writes {
@@ -102,20 +102,20 @@ pub(crate) fn connect_one(url: &str, writes: bool) -> Stored<Box<dyn Connection>
 }
 
 /// Opens the writing connection, creates or migrates the schema, and opens the reading connections.
-fn connect(settings: &Arc<Settings>, readers: usize) -> Stored<PostgresStore> {
+fn connect(settings: &Arc<Settings>, readers: usize) -> StoreResult<PostgresStore> {
     let mut writer = PostgresConnection::open(settings, Role::Writer)?;
     writer.control(Control::Begin)?;
     ensure_schema(&mut writer)?;
     migrate(&mut writer, DIALECT)?;
     writer.control(Control::Commit)?;
     let reading =
-        (0..readers).map(|_| PostgresConnection::open(settings, Role::Reader)).collect::<Stored<_>>()?;
+        (0..readers).map(|_| PostgresConnection::open(settings, Role::Reader)).collect::<StoreResult<_>>()?;
     PostgresStore::over(writer, reading)
 }
 
 /// Creates the schema if it is missing, and fails if the role may not use or create it. `CREATE SCHEMA IF NOT EXISTS`
 /// would need the right to create schemas even if this one exists.
-fn ensure_schema(writer: &mut PostgresConnection) -> Stored<()> {
+fn ensure_schema(writer: &mut PostgresConnection) -> StoreResult<()> {
     let mut privileges = (None, None);
     writer.query(PRIVILEGES, &[], &mut |row| {
         privileges = (row.maybe_int(0)?, row.maybe_int(1)?);

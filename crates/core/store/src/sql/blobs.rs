@@ -10,7 +10,7 @@ use base64::{Engine as _, prelude::BASE64_STANDARD};
 use flate2::Compression;
 use flate2::read::{DeflateDecoder, DeflateEncoder};
 use formwork_core_model::{Unreadable, is_storable};
-use formwork_store_core::backend::Stored;
+use formwork_store_core::backend::StoreResult;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::cell::RefCell;
@@ -120,7 +120,7 @@ impl SqlTables<'_> {
         id: &str,
         record: &(impl Serialize + ?Sized),
         sharing: Sharing<'_>,
-    ) -> Stored<String> {
+    ) -> StoreResult<String> {
         let unreadable = |reason: String| StoreError::Unreadable { record: format!("{kind} {id}"), reason };
         let out = RefCell::new(Vec::with_capacity(512));
         let mut header = Header::default();
@@ -152,7 +152,7 @@ impl SqlTables<'_> {
                 header.chunks = chunks(&rewritten)
                     .into_iter()
                     .map(|chunk| self.put_chunk(chunk))
-                    .collect::<Stored<_>>()?;
+                    .collect::<StoreResult<_>>()?;
             }
             Sharing::Known | Sharing::Values if header.values.is_empty() => return Ok(text),
             Sharing::Known | Sharing::Values => {}
@@ -162,12 +162,12 @@ impl SqlTables<'_> {
     }
 
     /// A record from its stored form, packed or not.
-    pub(super) fn unpack<T: DeserializeOwned>(&mut self, kind: &str, id: &str, body: &str) -> Stored<T> {
+    pub(super) fn unpack<T: DeserializeOwned>(&mut self, kind: &str, id: &str, body: &str) -> StoreResult<T> {
         if is_packed(body) { decode(kind, id, &self.expand(kind, id, body)?) } else { decode(kind, id, body) }
     }
 
     /// The JSON of a packed record.
-    pub(super) fn expand(&mut self, kind: &str, id: &str, body: &str) -> Stored<String> {
+    pub(super) fn expand(&mut self, kind: &str, id: &str, body: &str) -> StoreResult<String> {
         self.expand_up_to(kind, id, body, usize::MAX)
     }
 
@@ -178,7 +178,7 @@ impl SqlTables<'_> {
         id: &str,
         body: &str,
         longest: usize,
-    ) -> Stored<String> {
+    ) -> StoreResult<String> {
         let damaged = || StoreError::Unreadable {
             record: format!("{kind} {id}"),
             reason: "a blob that it refers to is missing or damaged".to_owned(),
@@ -217,7 +217,7 @@ impl SqlTables<'_> {
     }
 
     /// Stores a chunk compressed, unless it is stored already, and returns the id of its blob.
-    fn put_chunk(&mut self, chunk: &str) -> Stored<u64> {
+    fn put_chunk(&mut self, chunk: &str) -> StoreResult<u64> {
         let hash = hash('c', chunk);
         if let Some(found) = self.find_blob(&hash)? {
             return Ok(found);
@@ -229,11 +229,11 @@ impl SqlTables<'_> {
         self.insert_blob(&hash, &BASE64_STANDARD.encode(deflated))
     }
 
-    fn find_blob(&mut self, hash: &str) -> Stored<Option<u64>> {
+    fn find_blob(&mut self, hash: &str) -> StoreResult<Option<u64>> {
         self.one("SELECT id FROM blobs WHERE hash = $1", params![hash], |row| row.number(0))
     }
 
-    fn insert_blob(&mut self, hash: &str, body: &str) -> Stored<u64> {
+    fn insert_blob(&mut self, hash: &str, body: &str) -> StoreResult<u64> {
         let next = self.one("SELECT COALESCE(MAX(id), 0) + 1 FROM blobs", &[], |row| row.number(0))?;
         let id = next.unwrap_or_default();
         self.execute("INSERT INTO blobs (id, hash, body) VALUES ($1, $2, $3)", params![id, hash, body])?;

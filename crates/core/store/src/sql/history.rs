@@ -6,7 +6,7 @@
 use super::blobs::{Sharing, is_packed};
 use super::{SqlTables, decode, encode, params};
 use formwork_core_model::{Action, Entry, Event, EventAction, JournalEntry, OperationId, Outcome, Plan};
-use formwork_store_core::backend::Stored;
+use formwork_store_core::backend::StoreResult;
 use serde::de::DeserializeOwned;
 
 /// The fewest entries or events that are stored as a run.
@@ -32,7 +32,7 @@ fn same_run(first: &Event, second: &Event) -> bool {
 }
 
 impl SqlTables<'_> {
-    pub(super) fn insert_plan(&mut self, id: &str, plan: &Plan) -> Stored<()> {
+    pub(super) fn insert_plan(&mut self, id: &str, plan: &Plan) -> StoreResult<()> {
         let repeats = plan.steps.iter().any(|step| step.action == Action::NoOp);
         let body = self.pack("plan", id, plan, if repeats { Sharing::Whole(id) } else { Sharing::Values })?;
         self.execute("INSERT INTO plans (operation, body) VALUES ($1, $2)", params![id, &body])?;
@@ -40,7 +40,7 @@ impl SqlTables<'_> {
     }
 
     /// Reads a plan. Strings of more than `longest` bytes may be empty in it.
-    pub(super) fn read_plan(&mut self, id: &str, longest: usize) -> Stored<Option<Plan>> {
+    pub(super) fn read_plan(&mut self, id: &str, longest: usize) -> StoreResult<Option<Plan>> {
         let sql = "SELECT body FROM plans WHERE operation = $1";
         let body = self.one(sql, params![id], |row| Ok(row.text(0)?.to_owned()))?;
         let text = match body {
@@ -51,7 +51,7 @@ impl SqlTables<'_> {
     }
 
     /// Appends journal entries. A long run of entries about unchanged resources becomes one record.
-    pub(super) fn insert_entries(&mut self, entries: &[JournalEntry]) -> Stored<()> {
+    pub(super) fn insert_entries(&mut self, entries: &[JournalEntry]) -> StoreResult<()> {
         const INSERT: &str = "INSERT INTO journal (operation, sequence, body) VALUES ($1, $2, $3)";
         for run in entries.chunk_by(|first, second| is_quiet(first) && is_quiet(second)) {
             if run.len() >= SHORTEST_RUN
@@ -71,7 +71,7 @@ impl SqlTables<'_> {
         Ok(())
     }
 
-    pub(super) fn read_journal(&mut self, id: &str) -> Stored<Vec<JournalEntry>> {
+    pub(super) fn read_journal(&mut self, id: &str) -> StoreResult<Vec<JournalEntry>> {
         let sql = "SELECT body FROM journal WHERE operation = $1 ORDER BY sequence";
         let mut entries = Vec::new();
         for body in self.all(sql, params![id], |row| Ok(row.text(0)?.to_owned()))? {
@@ -81,7 +81,7 @@ impl SqlTables<'_> {
     }
 
     /// Stores events under the next numbers, and returns the last of those.
-    pub(super) fn insert_events(&mut self, events: &[Event]) -> Stored<u64> {
+    pub(super) fn insert_events(&mut self, events: &[Event]) -> StoreResult<u64> {
         let mut last = 0;
         for run in events.chunk_by(same_run) {
             if run.len() >= SHORTEST_RUN {
@@ -104,7 +104,7 @@ impl SqlTables<'_> {
     }
 
     /// Stores one record that holds `count` events under the number of the last of them, and returns that number.
-    fn insert_event_record(&mut self, operation: &str, body: &str, count: usize) -> Stored<u64> {
+    fn insert_event_record(&mut self, operation: &str, body: &str, count: usize) -> StoreResult<u64> {
         // Writers take turns, so a number is visible only when all lower ones are: a cursor that
         // passed it has missed nothing. And none is given out while this job runs but by it.
         let before = match self.last_event {
@@ -126,7 +126,7 @@ impl SqlTables<'_> {
         operation: &OperationId,
         after: u64,
         limit: usize,
-    ) -> Stored<Vec<Event>> {
+    ) -> StoreResult<Vec<Event>> {
         let id = operation.as_str();
         let records = self.all(
             "SELECT sequence, body FROM events WHERE operation = $1 AND sequence > $2 \
@@ -153,7 +153,7 @@ impl SqlTables<'_> {
         kind: &str,
         id: &str,
         body: &str,
-    ) -> Stored<Vec<T>> {
+    ) -> StoreResult<Vec<T>> {
         if !is_packed(body) {
             return Ok(vec![decode(kind, id, body)?]);
         }

@@ -7,11 +7,11 @@ use super::blobs::{Sharing, is_packed};
 use super::{SqlRow, SqlTables, decode, params, unseal};
 use crate::{OwnedObject, Referrer};
 use formwork_core_model::{OperationId, Row, RowId, Sealed, SlotId, StackId};
-use formwork_store_core::backend::{RowHead, RowTables, Standing, Stored, is_going};
+use formwork_store_core::backend::{RowHead, RowPlacement, RowTables, StoreResult, is_going};
 use std::thread;
 
 /// A row's id and stored text.
-fn stored(found: &dyn SqlRow) -> Stored<(String, String)> {
+fn stored(found: &dyn SqlRow) -> StoreResult<(String, String)> {
     Ok((found.text(0)?.to_owned(), found.text(1)?.to_owned()))
 }
 
@@ -19,8 +19,8 @@ fn stored(found: &dyn SqlRow) -> Stored<(String, String)> {
 const WORTH_A_THREAD: usize = 1_000;
 
 /// Rows from their ids and texts, in their order. That is the longest part of planning a large stack.
-fn decode_rows(texts: &[(String, String)]) -> Stored<Vec<Row>> {
-    let decode_into = |mut rows: Vec<Row>, texts: &[(String, String)]| -> Stored<Vec<Row>> {
+fn decode_rows(texts: &[(String, String)]) -> StoreResult<Vec<Row>> {
+    let decode_into = |mut rows: Vec<Row>, texts: &[(String, String)]| -> StoreResult<Vec<Row>> {
         for (id, text) in texts {
             rows.push(decode("row", id, text)?);
         }
@@ -42,7 +42,7 @@ fn decode_rows(texts: &[(String, String)]) -> Stored<Vec<Row>> {
 }
 
 /// Reads the columns of a row that need no decoding of its body.
-fn head(found: &dyn SqlRow) -> Stored<RowHead> {
+fn head(found: &dyn SqlRow) -> StoreResult<RowHead> {
     Ok(RowHead {
         id: found.text(0)?.into(),
         stack: found.text(1)?.into(),
@@ -56,7 +56,7 @@ fn head(found: &dyn SqlRow) -> Stored<RowHead> {
 
 impl SqlTables<'_> {
     /// Runs an `INSERT` or `UPDATE` that takes all of a row's columns, with the id last.
-    fn put_row(&mut self, sql: &str, row: &Row) -> Stored<()> {
+    fn put_row(&mut self, sql: &str, row: &Row) -> StoreResult<()> {
         let id = row.id.as_str();
         let body = self.pack("row", id, row, Sharing::Known)?;
         self.execute(
@@ -78,12 +78,12 @@ impl SqlTables<'_> {
 }
 
 impl RowTables for SqlTables<'_> {
-    fn row(&mut self, id: &RowId) -> Stored<Option<Row>> {
+    fn row(&mut self, id: &RowId) -> StoreResult<Option<Row>> {
         let found = self.one("SELECT id, body FROM rows WHERE id = $1", params![id.as_str()], stored)?;
         found.map(|(id, body)| self.unpack("row", &id, &body)).transpose()
     }
 
-    fn rows(&mut self, stack: &StackId) -> Stored<Vec<Row>> {
+    fn rows(&mut self, stack: &StackId) -> StoreResult<Vec<Row>> {
         let texts = self.all(
             "SELECT id, body FROM rows WHERE stack = $1 ORDER BY position, id",
             params![stack.as_str()],
@@ -95,7 +95,7 @@ impl RowTables for SqlTables<'_> {
         decode_rows(&texts)
     }
 
-    fn row_head(&mut self, id: &RowId) -> Stored<Option<RowHead>> {
+    fn row_head(&mut self, id: &RowId) -> StoreResult<Option<RowHead>> {
         self.one(
             "SELECT id, stack, label, position, revision, going, refers FROM rows WHERE id = $1",
             params![id.as_str()],
@@ -103,7 +103,7 @@ impl RowTables for SqlTables<'_> {
         )
     }
 
-    fn row_heads(&mut self, stack: &StackId) -> Stored<Vec<RowHead>> {
+    fn row_heads(&mut self, stack: &StackId) -> StoreResult<Vec<RowHead>> {
         self.all(
             "SELECT id, stack, label, position, revision, going, refers FROM rows WHERE stack = $1",
             params![stack.as_str()],
@@ -111,7 +111,7 @@ impl RowTables for SqlTables<'_> {
         )
     }
 
-    fn insert_row(&mut self, row: &Row) -> Stored<()> {
+    fn insert_row(&mut self, row: &Row) -> StoreResult<()> {
         self.put_row(
             "INSERT INTO rows (stack, label, position, revision, live, going, refers, body, id) \
              VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9)",
@@ -119,10 +119,10 @@ impl RowTables for SqlTables<'_> {
         )
     }
 
-    fn update_row(&mut self, row: &Row, standing: Standing) -> Stored<()> {
-        match standing {
+    fn update_row(&mut self, row: &Row, placement: RowPlacement) -> StoreResult<()> {
+        match placement {
             // SQLite writes an index again whose columns are named here, whatever their values are.
-            Standing::Kept => {
+            RowPlacement::Kept => {
                 let id = row.id.as_str();
                 let body = self.pack("row", id, row, Sharing::Known)?;
                 self.execute(
@@ -140,7 +140,7 @@ impl RowTables for SqlTables<'_> {
                 )?;
                 Ok(())
             }
-            Standing::Moved => self.put_row(
+            RowPlacement::Moved => self.put_row(
                 "UPDATE rows SET stack = $1, label = $2, position = $3, revision = $4, live = $5, \
                  going = $6, refers = $7, body = $8 WHERE id = $9",
                 row,
@@ -148,7 +148,7 @@ impl RowTables for SqlTables<'_> {
         }
     }
 
-    fn set_references(&mut self, from: &RowId, to: &[RowId]) -> Stored<()> {
+    fn set_references(&mut self, from: &RowId, to: &[RowId]) -> StoreResult<()> {
         self.execute("DELETE FROM row_refs WHERE from_row = $1", params![from.as_str()])?;
         for to in to {
             self.execute(
@@ -159,7 +159,7 @@ impl RowTables for SqlTables<'_> {
         Ok(())
     }
 
-    fn references(&mut self, from: &RowId) -> Stored<Vec<RowId>> {
+    fn references(&mut self, from: &RowId) -> StoreResult<Vec<RowId>> {
         self.all(
             "SELECT to_row FROM row_refs WHERE from_row = $1 ORDER BY to_row",
             params![from.as_str()],
@@ -168,7 +168,7 @@ impl RowTables for SqlTables<'_> {
     }
 
     /// `(referrer, referred)` for each live row of another stack that refers to a row of this one.
-    fn inbound(&mut self, stack: &StackId) -> Stored<Vec<(RowId, RowId)>> {
+    fn inbound(&mut self, stack: &StackId) -> StoreResult<Vec<(RowId, RowId)>> {
         self.all(
             "SELECT f.from_row, f.to_row FROM rows t JOIN row_refs f ON f.to_row = t.id \
              JOIN rows s ON s.id = f.from_row WHERE t.stack = $1 AND s.stack <> $1 AND s.live = 1 \
@@ -185,7 +185,7 @@ impl RowTables for SqlTables<'_> {
         row: &Row,
         operation: &OperationId,
         most: usize,
-    ) -> Stored<Vec<Referrer>> {
+    ) -> StoreResult<Vec<Referrer>> {
         self.all(
             "SELECT s.stack, s.label, s.id FROM row_refs f JOIN rows s ON s.id = f.from_row \
              WHERE f.to_row = $1 AND s.stack <> $2 AND s.live = 1 \
@@ -201,7 +201,7 @@ impl RowTables for SqlTables<'_> {
     }
 
     /// The provider objects under which a row is indexed.
-    fn objects_of(&mut self, row: &RowId) -> Stored<Vec<OwnedObject>> {
+    fn objects_of(&mut self, row: &RowId) -> StoreResult<Vec<OwnedObject>> {
         self.all(
             "SELECT native_id, type FROM row_objects WHERE row_id = $1 ORDER BY native_id, type",
             params![row.as_str()],
@@ -209,7 +209,7 @@ impl RowTables for SqlTables<'_> {
         )
     }
 
-    fn set_objects(&mut self, row: &RowId, objects: &[OwnedObject]) -> Stored<()> {
+    fn set_objects(&mut self, row: &RowId, objects: &[OwnedObject]) -> StoreResult<()> {
         self.execute("DELETE FROM row_objects WHERE row_id = $1", params![row.as_str()])?;
         for object in objects {
             self.execute(
@@ -221,7 +221,7 @@ impl RowTables for SqlTables<'_> {
     }
 
     /// The rows that are indexed under a provider object.
-    fn owners(&mut self, object: &OwnedObject) -> Stored<Vec<RowId>> {
+    fn owners(&mut self, object: &OwnedObject) -> StoreResult<Vec<RowId>> {
         self.all(
             "SELECT row_id FROM row_objects WHERE native_id = $1 AND type = $2 ORDER BY row_id",
             params![object.native_id.as_str(), object.type_name.as_str()],
@@ -229,7 +229,7 @@ impl RowTables for SqlTables<'_> {
         )
     }
 
-    fn row_slots(&mut self, row: &RowId) -> Stored<Vec<(SlotId, Sealed)>> {
+    fn row_slots(&mut self, row: &RowId) -> StoreResult<Vec<(SlotId, Sealed)>> {
         self.all(
             "SELECT slot, sealed FROM row_slots WHERE row_id = $1 ORDER BY slot",
             params![row.as_str()],
@@ -240,7 +240,7 @@ impl RowTables for SqlTables<'_> {
         )
     }
 
-    fn put_row_slot(&mut self, row: &RowId, slot: &SlotId, sealed: Option<&Sealed>) -> Stored<()> {
+    fn put_row_slot(&mut self, row: &RowId, slot: &SlotId, sealed: Option<&Sealed>) -> StoreResult<()> {
         match sealed {
             Some(sealed) => self.execute(
                 "INSERT INTO row_slots (row_id, slot, sealed) VALUES ($1, $2, $3) \

@@ -21,7 +21,7 @@ pub(crate) use worker::{Connection, Control};
 
 use crate::StoreError;
 use formwork_core_model::{Timestamp, Unreadable, is_storable, read_stored};
-use formwork_store_core::backend::Stored;
+use formwork_store_core::backend::StoreResult;
 use serde::{Serialize, de::DeserializeOwned};
 
 /// A parameter of a statement.
@@ -85,25 +85,25 @@ use params;
 
 /// A row of a result.
 pub(crate) trait SqlRow {
-    fn maybe_text(&self, column: usize) -> Stored<Option<&str>>;
-    fn maybe_int(&self, column: usize) -> Stored<Option<i64>>;
+    fn maybe_text(&self, column: usize) -> StoreResult<Option<&str>>;
+    fn maybe_int(&self, column: usize) -> StoreResult<Option<i64>>;
 }
 
 impl dyn SqlRow + '_ {
-    fn text(&self, column: usize) -> Stored<&str> {
+    fn text(&self, column: usize) -> StoreResult<&str> {
         self.maybe_text(column).map(Option::unwrap_or_default)
     }
 
     /// A counter.
-    fn number(&self, column: usize) -> Stored<u64> {
+    fn number(&self, column: usize) -> StoreResult<u64> {
         Ok(self.maybe_int(column)?.map_or(0, |number| u64::try_from(number).unwrap_or_default()))
     }
 
-    fn flag(&self, column: usize) -> Stored<bool> {
+    fn flag(&self, column: usize) -> StoreResult<bool> {
         Ok(self.maybe_int(column)?.is_some_and(|number| number != 0))
     }
 
-    fn time(&self, column: usize) -> Stored<Timestamp> {
+    fn time(&self, column: usize) -> StoreResult<Timestamp> {
         Ok(Timestamp(self.maybe_int(column)?.unwrap_or_default()))
     }
 }
@@ -111,18 +111,18 @@ impl dyn SqlRow + '_ {
 /// Statements within one transaction.
 pub(crate) trait SqlTx {
     /// Runs a statement without a result, and returns the number of rows that it changed.
-    fn execute(&mut self, sql: &str, params: &[Param<'_>]) -> Stored<u64>;
+    fn execute(&mut self, sql: &str, params: &[Param<'_>]) -> StoreResult<u64>;
 
     /// Runs a query and passes its rows.
     fn query(
         &mut self,
         sql: &str,
         params: &[Param<'_>],
-        each: &mut dyn FnMut(&dyn SqlRow) -> Stored<()>,
-    ) -> Stored<()>;
+        each: &mut dyn FnMut(&dyn SqlRow) -> StoreResult<()>,
+    ) -> StoreResult<()>;
 
     /// The clock that leases run by.
-    fn now(&mut self) -> Stored<Timestamp>;
+    fn now(&mut self) -> StoreResult<Timestamp>;
 }
 
 /// The tables, in SQL.
@@ -139,7 +139,7 @@ impl<'a> SqlTables<'a> {
         Self { tx, now: None, last_event: None }
     }
 
-    fn execute(&mut self, sql: &str, params: &[Param<'_>]) -> Stored<u64> {
+    fn execute(&mut self, sql: &str, params: &[Param<'_>]) -> StoreResult<u64> {
         self.tx.execute(sql, params)
     }
 
@@ -148,8 +148,8 @@ impl<'a> SqlTables<'a> {
         &mut self,
         sql: &str,
         params: &[Param<'_>],
-        mut read: impl FnMut(&dyn SqlRow) -> Stored<T>,
-    ) -> Stored<Vec<T>> {
+        mut read: impl FnMut(&dyn SqlRow) -> StoreResult<T>,
+    ) -> StoreResult<Vec<T>> {
         let mut found = Vec::new();
         self.tx.query(sql, params, &mut |row| {
             found.push(read(row)?);
@@ -163,19 +163,19 @@ impl<'a> SqlTables<'a> {
         &mut self,
         sql: &str,
         params: &[Param<'_>],
-        read: impl FnMut(&dyn SqlRow) -> Stored<T>,
-    ) -> Stored<Option<T>> {
+        read: impl FnMut(&dyn SqlRow) -> StoreResult<T>,
+    ) -> StoreResult<Option<T>> {
         self.all(sql, params, read).map(|found| found.into_iter().next())
     }
 
-    fn count(&mut self, sql: &str, params: &[Param<'_>]) -> Stored<usize> {
+    fn count(&mut self, sql: &str, params: &[Param<'_>]) -> StoreResult<usize> {
         let count = self.one(sql, params, |row| row.number(0))?.unwrap_or_default();
         Ok(usize::try_from(count).unwrap_or(usize::MAX))
     }
 }
 
 /// A record as compact JSON. What can't be read again must not be written (INV-18).
-fn encode(kind: &str, id: &str, record: &impl Serialize) -> Stored<String> {
+fn encode(kind: &str, id: &str, record: &impl Serialize) -> StoreResult<String> {
     let unreadable = |reason: String| StoreError::Unreadable { record: format!("{kind} {id}"), reason };
     let text = serde_json::to_string(record).map_err(|error| unreadable(error.to_string()))?;
     if !is_storable(&text) {
@@ -185,13 +185,13 @@ fn encode(kind: &str, id: &str, record: &impl Serialize) -> Stored<String> {
 }
 
 /// A record from its JSON. A damaged one affects nothing but itself.
-fn decode<T: DeserializeOwned>(kind: &str, id: &str, text: &str) -> Stored<T> {
+fn decode<T: DeserializeOwned>(kind: &str, id: &str, text: &str) -> StoreResult<T> {
     read_stored(text)
         .map_err(|error| StoreError::Unreadable { record: format!("{kind} {id}"), reason: error.to_string() })
 }
 
 /// Parses the text of an encrypted value. It does not decrypt it.
-fn unseal(kind: &str, id: &str, text: &str) -> Stored<formwork_core_model::Sealed> {
+fn unseal(kind: &str, id: &str, text: &str) -> StoreResult<formwork_core_model::Sealed> {
     formwork_core_model::Sealed::parse(text)
         .map_err(|error| StoreError::Unreadable { record: format!("{kind} {id}"), reason: error.to_string() })
 }

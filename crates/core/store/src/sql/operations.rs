@@ -10,13 +10,13 @@ use formwork_core_model::{
     Fence, JournalEntry, Json, OperationId, OperationRecord, Plan, PlanHash, ProjectId, Sealed, SlotId,
     StackId, Timestamp,
 };
-use formwork_store_core::backend::{Holder, Lease, LeaseTables, OperationTables, Stored};
+use formwork_store_core::backend::{Holder, Lease, LeaseTables, OperationTables, StoreResult};
 use std::sync::Arc;
 
 /// The most bytes of a string that the outline of a plan keeps.
 const LONGEST_IN_OUTLINE: usize = 64 << 10;
 
-fn lease(row: &dyn SqlRow) -> Stored<Lease> {
+fn lease(row: &dyn SqlRow) -> StoreResult<Lease> {
     let holder = match row.maybe_text(2)? {
         None => None,
         Some(operation) => Some(Holder {
@@ -31,7 +31,7 @@ fn lease(row: &dyn SqlRow) -> Stored<Lease> {
 
 impl LeaseTables for SqlTables<'_> {
     /// The database's time, which is read once for each job.
-    fn now(&mut self) -> Stored<Timestamp> {
+    fn now(&mut self) -> StoreResult<Timestamp> {
         if let Some(now) = self.now {
             return Ok(now);
         }
@@ -40,7 +40,7 @@ impl LeaseTables for SqlTables<'_> {
         Ok(now)
     }
 
-    fn lease(&mut self, stack: &StackId) -> Stored<Option<Lease>> {
+    fn lease(&mut self, stack: &StackId) -> StoreResult<Option<Lease>> {
         self.one(
             "SELECT stack, fence, operation, owner, since, expires_at FROM leases WHERE stack = $1",
             params![stack.as_str()],
@@ -48,7 +48,7 @@ impl LeaseTables for SqlTables<'_> {
         )
     }
 
-    fn leases_of(&mut self, operation: &OperationId) -> Stored<Vec<Lease>> {
+    fn leases_of(&mut self, operation: &OperationId) -> StoreResult<Vec<Lease>> {
         self.all(
             "SELECT stack, fence, operation, owner, since, expires_at FROM leases WHERE operation = $1 \
              ORDER BY stack",
@@ -57,7 +57,7 @@ impl LeaseTables for SqlTables<'_> {
         )
     }
 
-    fn held_leases(&mut self) -> Stored<Vec<Lease>> {
+    fn held_leases(&mut self) -> StoreResult<Vec<Lease>> {
         self.all(
             "SELECT stack, fence, operation, owner, since, expires_at FROM leases \
              WHERE operation IS NOT NULL ORDER BY operation, stack",
@@ -66,12 +66,12 @@ impl LeaseTables for SqlTables<'_> {
         )
     }
 
-    fn delete_lease(&mut self, stack: &StackId) -> Stored<()> {
+    fn delete_lease(&mut self, stack: &StackId) -> StoreResult<()> {
         self.execute("DELETE FROM leases WHERE stack = $1", params![stack.as_str()])?;
         Ok(())
     }
 
-    fn put_lease(&mut self, lease: &Lease) -> Stored<()> {
+    fn put_lease(&mut self, lease: &Lease) -> StoreResult<()> {
         let holder = lease.holder.as_ref();
         self.execute(
             "INSERT INTO leases (stack, fence, operation, owner, since, expires_at) \
@@ -91,13 +91,13 @@ impl LeaseTables for SqlTables<'_> {
     }
 }
 
-fn record(row: &dyn SqlRow) -> Stored<OperationRecord> {
+fn record(row: &dyn SqlRow) -> StoreResult<OperationRecord> {
     decode("operation", row.text(0)?, row.text(1)?)
 }
 
 impl SqlTables<'_> {
     /// Puts an operation among those of its project.
-    pub(super) fn list_operation(&mut self, record: &OperationRecord) -> Stored<()> {
+    pub(super) fn list_operation(&mut self, record: &OperationRecord) -> StoreResult<()> {
         let id = record.id.as_str();
         self.execute(
             "INSERT INTO project_operations (project, number, operation) \
@@ -112,7 +112,7 @@ impl SqlTables<'_> {
         &mut self,
         last: &str,
         limit: usize,
-    ) -> Stored<Vec<(String, Stored<OperationRecord>)>> {
+    ) -> StoreResult<Vec<(String, StoreResult<OperationRecord>)>> {
         self.all(
             "SELECT id, body FROM operations WHERE id > $1 ORDER BY id LIMIT $2",
             params![last, limit],
@@ -121,17 +121,17 @@ impl SqlTables<'_> {
     }
 }
 
-fn slot(row: &dyn SqlRow) -> Stored<(SlotId, Sealed)> {
+fn slot(row: &dyn SqlRow) -> StoreResult<(SlotId, Sealed)> {
     let id = row.text(0)?;
     Ok((id.into(), unseal("slot", id, row.text(1)?)?))
 }
 
 impl OperationTables for SqlTables<'_> {
-    fn operation(&mut self, id: &OperationId) -> Stored<Option<OperationRecord>> {
+    fn operation(&mut self, id: &OperationId) -> StoreResult<Option<OperationRecord>> {
         self.one("SELECT id, body FROM operations WHERE id = $1", params![id.as_str()], record)
     }
 
-    fn insert_operation(&mut self, record: &OperationRecord, plan: &Arc<Plan>) -> Stored<()> {
+    fn insert_operation(&mut self, record: &OperationRecord, plan: &Arc<Plan>) -> StoreResult<()> {
         let id = record.id.as_str();
         self.execute(
             "INSERT INTO operations (id, number, finished_at, compacted, body) \
@@ -149,7 +149,7 @@ impl OperationTables for SqlTables<'_> {
         self.insert_plan(id, plan)
     }
 
-    fn close_operation(&mut self, record: &OperationRecord) -> Stored<()> {
+    fn close_operation(&mut self, record: &OperationRecord) -> StoreResult<()> {
         let id = record.id.as_str();
         self.execute(
             "UPDATE operations SET finished_at = $1, body = $2 WHERE id = $3",
@@ -158,7 +158,12 @@ impl OperationTables for SqlTables<'_> {
         Ok(())
     }
 
-    fn operations(&mut self, stack: &StackId, limit: usize, offset: usize) -> Stored<Page<OperationRecord>> {
+    fn operations(
+        &mut self,
+        stack: &StackId,
+        limit: usize,
+        offset: usize,
+    ) -> StoreResult<Page<OperationRecord>> {
         let total =
             self.count("SELECT COUNT(*) FROM operation_stacks WHERE stack = $1", params![stack.as_str()])?;
         let items = self.all(
@@ -175,7 +180,7 @@ impl OperationTables for SqlTables<'_> {
         project: &ProjectId,
         before: Option<u64>,
         limit: usize,
-    ) -> Stored<Vec<(u64, Stored<OperationRecord>)>> {
+    ) -> StoreResult<Vec<(u64, StoreResult<OperationRecord>)>> {
         self.all(
             "SELECT o.id, o.body, p.number FROM project_operations p JOIN operations o ON o.id = p.operation \
              WHERE p.project = $1 AND p.number < $2 ORDER BY p.number DESC LIMIT $3",
@@ -184,14 +189,14 @@ impl OperationTables for SqlTables<'_> {
         )
     }
 
-    fn open_operations(&mut self) -> Stored<Vec<(OperationId, Stored<OperationRecord>)>> {
+    fn open_operations(&mut self) -> StoreResult<Vec<(OperationId, StoreResult<OperationRecord>)>> {
         self.all("SELECT id, body FROM operations WHERE finished_at IS NULL ORDER BY number", &[], |row| {
             Ok((row.text(0)?.into(), record(row)))
         })
     }
 
     /// The operations that ended before `before` and still have a journal, earliest end first.
-    fn compactable(&mut self, before: Timestamp, most: usize) -> Stored<Vec<OperationId>> {
+    fn compactable(&mut self, before: Timestamp, most: usize) -> StoreResult<Vec<OperationId>> {
         self.all(
             "SELECT id FROM operations WHERE compacted = 0 AND finished_at < $1 \
              ORDER BY finished_at, id LIMIT $2",
@@ -201,7 +206,7 @@ impl OperationTables for SqlTables<'_> {
     }
 
     /// Deletes a finished operation's journal and slots, and marks it as compacted. Its history entries stay.
-    fn drop_history(&mut self, operation: &OperationId) -> Stored<()> {
+    fn drop_history(&mut self, operation: &OperationId) -> StoreResult<()> {
         let id = operation.as_str();
         self.execute("DELETE FROM journal WHERE operation = $1", params![id])?;
         self.wipe_slots(operation)?;
@@ -209,7 +214,7 @@ impl OperationTables for SqlTables<'_> {
         Ok(())
     }
 
-    fn insert_history(&mut self, operation: &OperationId, entries: &[HistoryEntry]) -> Stored<()> {
+    fn insert_history(&mut self, operation: &OperationId, entries: &[HistoryEntry]) -> StoreResult<()> {
         let id = operation.as_str();
         let number =
             self.one("SELECT number FROM operations WHERE id = $1", params![id], |row| row.number(0))?;
@@ -225,7 +230,12 @@ impl OperationTables for SqlTables<'_> {
         Ok(())
     }
 
-    fn history(&mut self, key: &HistoryKey, before: Option<u64>, limit: usize) -> Stored<Vec<FoundEntry>> {
+    fn history(
+        &mut self,
+        key: &HistoryKey,
+        before: Option<u64>,
+        limit: usize,
+    ) -> StoreResult<Vec<FoundEntry>> {
         let found = self.all(
             "SELECT o.id, o.body, h.number, h.body FROM history h JOIN operations o ON o.number = h.number \
              WHERE h.key = $1 AND h.number < $2 ORDER BY h.number DESC LIMIT $3",
@@ -238,7 +248,7 @@ impl OperationTables for SqlTables<'_> {
         unpacked.collect()
     }
 
-    fn history_of(&mut self, operation: &OperationId, key: &HistoryKey) -> Stored<Option<Json>> {
+    fn history_of(&mut self, operation: &OperationId, key: &HistoryKey) -> StoreResult<Option<Json>> {
         let id = operation.as_str();
         let body = self.one(
             "SELECT body FROM history WHERE key = $1 AND number = (SELECT number FROM operations WHERE id = $2)",
@@ -248,16 +258,16 @@ impl OperationTables for SqlTables<'_> {
         body.map(|body| self.unpack("history of", id, &body)).transpose()
     }
 
-    fn plan(&mut self, operation: &OperationId) -> Stored<Option<Arc<Plan>>> {
+    fn plan(&mut self, operation: &OperationId) -> StoreResult<Option<Arc<Plan>>> {
         Ok(self.read_plan(operation.as_str(), usize::MAX)?.map(Arc::new))
     }
 
     /// An operation's plan, in which very large strings may be empty.
-    fn plan_outline(&mut self, operation: &OperationId) -> Stored<Option<Arc<Plan>>> {
+    fn plan_outline(&mut self, operation: &OperationId) -> StoreResult<Option<Arc<Plan>>> {
         Ok(self.read_plan(operation.as_str(), LONGEST_IN_OUTLINE)?.map(Arc::new))
     }
 
-    fn saved_plan(&mut self, hash: &PlanHash) -> Stored<Option<SavedPlan>> {
+    fn saved_plan(&mut self, hash: &PlanHash) -> StoreResult<Option<SavedPlan>> {
         let id = hash.to_string();
         self.one(
             "SELECT project, created_at, plan, slots, request FROM saved_plans WHERE hash = $1",
@@ -275,7 +285,7 @@ impl OperationTables for SqlTables<'_> {
         )
     }
 
-    fn save_plan(&mut self, plan: &SavedPlan) -> Stored<()> {
+    fn save_plan(&mut self, plan: &SavedPlan) -> StoreResult<()> {
         let id = plan.hash.to_string();
         self.execute(
             "INSERT INTO saved_plans (hash, project, created_at, plan, slots, request) \
@@ -296,7 +306,7 @@ impl OperationTables for SqlTables<'_> {
 
     /// Deletes up to `most` saved plans that were made before `before`, and up to `most` that are not among the newest
     /// `keep`.
-    fn forget_plans(&mut self, before: Timestamp, keep: usize, most: usize) -> Stored<()> {
+    fn forget_plans(&mut self, before: Timestamp, keep: usize, most: usize) -> StoreResult<()> {
         self.execute(
             "DELETE FROM saved_plans WHERE hash IN (SELECT hash FROM saved_plans WHERE created_at < $1 \
              ORDER BY created_at, hash LIMIT $2)",
@@ -310,7 +320,7 @@ impl OperationTables for SqlTables<'_> {
         Ok(())
     }
 
-    fn next_sequence(&mut self, operation: &OperationId) -> Stored<u64> {
+    fn next_sequence(&mut self, operation: &OperationId) -> StoreResult<u64> {
         let next = self.one(
             "SELECT COALESCE(MAX(sequence) + 1, 0) FROM journal WHERE operation = $1",
             params![operation.as_str()],
@@ -319,19 +329,19 @@ impl OperationTables for SqlTables<'_> {
         Ok(next.unwrap_or_default())
     }
 
-    fn append_entry(&mut self, entry: &JournalEntry) -> Stored<()> {
+    fn append_entry(&mut self, entry: &JournalEntry) -> StoreResult<()> {
         self.insert_entries(std::slice::from_ref(entry))
     }
 
-    fn append_entries(&mut self, entries: &[JournalEntry]) -> Stored<()> {
+    fn append_entries(&mut self, entries: &[JournalEntry]) -> StoreResult<()> {
         self.insert_entries(entries)
     }
 
-    fn journal(&mut self, operation: &OperationId) -> Stored<Vec<JournalEntry>> {
+    fn journal(&mut self, operation: &OperationId) -> StoreResult<Vec<JournalEntry>> {
         self.read_journal(operation.as_str())
     }
 
-    fn slots(&mut self, operation: &OperationId) -> Stored<Vec<(SlotId, Sealed)>> {
+    fn slots(&mut self, operation: &OperationId) -> StoreResult<Vec<(SlotId, Sealed)>> {
         self.all(
             "SELECT slot, sealed FROM slots WHERE operation = $1 ORDER BY slot",
             params![operation.as_str()],
@@ -339,7 +349,7 @@ impl OperationTables for SqlTables<'_> {
         )
     }
 
-    fn insert_slot(&mut self, operation: &OperationId, slot: &SlotId, sealed: &Sealed) -> Stored<()> {
+    fn insert_slot(&mut self, operation: &OperationId, slot: &SlotId, sealed: &Sealed) -> StoreResult<()> {
         self.execute(
             "INSERT INTO slots (operation, slot, sealed) VALUES ($1, $2, $3)",
             params![operation.as_str(), slot.as_str(), sealed.as_str()],
@@ -347,7 +357,7 @@ impl OperationTables for SqlTables<'_> {
         Ok(())
     }
 
-    fn wipe_slots(&mut self, operation: &OperationId) -> Stored<()> {
+    fn wipe_slots(&mut self, operation: &OperationId) -> StoreResult<()> {
         self.execute("DELETE FROM slots WHERE operation = $1", params![operation.as_str()])?;
         Ok(())
     }

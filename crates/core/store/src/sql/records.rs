@@ -8,7 +8,7 @@ use super::history::numbered;
 use super::{Param, SqlRow, SqlTables, decode, encode, params};
 use crate::{AuditRecord, Link, ListQuery, Page, StoredObject, UniqueKey};
 use formwork_core_model::{ClientToken, Event, JournalEntry, Json, OperationId, ProjectId};
-use formwork_store_core::backend::{DUMPED, ObjectTables, RecordTables, Stored};
+use formwork_store_core::backend::{DUMPED, ObjectTables, RecordTables, StoreResult};
 
 /// A project as a column; empty for a global record.
 fn place(project: Option<&ProjectId>) -> &str {
@@ -21,7 +21,7 @@ fn project(column: &str) -> Option<ProjectId> {
 
 const OBJECT: &str = "id, type, project, doc, version, created_at, updated_at";
 
-fn object(row: &dyn SqlRow) -> Stored<StoredObject> {
+fn object(row: &dyn SqlRow) -> StoreResult<StoredObject> {
     let id = row.text(0)?;
     Ok(StoredObject {
         id: id.to_owned(),
@@ -57,7 +57,7 @@ fn wanted(query: &ListQuery) -> (String, Vec<Param<'_>>) {
 }
 
 impl ObjectTables for SqlTables<'_> {
-    fn object(&mut self, id: &str) -> Stored<Option<StoredObject>> {
+    fn object(&mut self, id: &str) -> StoreResult<Option<StoredObject>> {
         self.one(
             "SELECT id, type, project, doc, version, created_at, updated_at FROM objects WHERE id = $1",
             params![id],
@@ -65,7 +65,7 @@ impl ObjectTables for SqlTables<'_> {
         )
     }
 
-    fn insert_object(&mut self, object: &StoredObject) -> Stored<()> {
+    fn insert_object(&mut self, object: &StoredObject) -> StoreResult<()> {
         self.execute(
             "INSERT INTO objects (id, number, type, project, doc, version, created_at, updated_at) \
              VALUES ($1, (SELECT COALESCE(MAX(number), 0) + 1 FROM objects), $2, $3, $4, $5, $6, $7)",
@@ -82,7 +82,7 @@ impl ObjectTables for SqlTables<'_> {
         Ok(())
     }
 
-    fn update_object(&mut self, object: &StoredObject) -> Stored<()> {
+    fn update_object(&mut self, object: &StoredObject) -> StoreResult<()> {
         self.execute(
             "UPDATE objects SET doc = $1, version = $2, updated_at = $3 WHERE id = $4",
             params![
@@ -95,7 +95,7 @@ impl ObjectTables for SqlTables<'_> {
         Ok(())
     }
 
-    fn delete_object(&mut self, id: &str) -> Stored<bool> {
+    fn delete_object(&mut self, id: &str) -> StoreResult<bool> {
         self.execute("DELETE FROM object_keys WHERE object = $1", params![id])?;
         self.execute("DELETE FROM object_links WHERE from_id = $1", params![id])?;
         Ok(self.execute("DELETE FROM objects WHERE id = $1", params![id])? > 0)
@@ -106,7 +106,7 @@ impl ObjectTables for SqlTables<'_> {
         project: Option<&ProjectId>,
         type_name: &str,
         key: &UniqueKey,
-    ) -> Stored<Option<String>> {
+    ) -> StoreResult<Option<String>> {
         self.one(
             "SELECT object FROM object_keys WHERE project = $1 AND type = $2 AND key = $3 AND value = $4",
             params![place(project), type_name, &key.key, &key.value],
@@ -114,7 +114,7 @@ impl ObjectTables for SqlTables<'_> {
         )
     }
 
-    fn set_keys(&mut self, object: &StoredObject, keys: &[UniqueKey]) -> Stored<()> {
+    fn set_keys(&mut self, object: &StoredObject, keys: &[UniqueKey]) -> StoreResult<()> {
         self.execute("DELETE FROM object_keys WHERE object = $1", params![&object.id])?;
         for UniqueKey { key, value } in keys {
             self.execute(
@@ -125,7 +125,7 @@ impl ObjectTables for SqlTables<'_> {
         Ok(())
     }
 
-    fn set_links(&mut self, id: &str, links: &[Link]) -> Stored<()> {
+    fn set_links(&mut self, id: &str, links: &[Link]) -> StoreResult<()> {
         self.execute("DELETE FROM object_links WHERE from_id = $1", params![id])?;
         for Link { field, to } in links {
             self.execute(
@@ -136,7 +136,7 @@ impl ObjectTables for SqlTables<'_> {
         Ok(())
     }
 
-    fn links_to(&mut self, id: &str, most: usize) -> Stored<Vec<(String, String, String)>> {
+    fn links_to(&mut self, id: &str, most: usize) -> StoreResult<Vec<(String, String, String)>> {
         self.all(
             "SELECT l.from_id, o.type, l.field FROM object_links l JOIN objects o ON o.id = l.from_id \
              WHERE l.to_id = $1 ORDER BY l.from_id, l.field LIMIT $2",
@@ -145,7 +145,7 @@ impl ObjectTables for SqlTables<'_> {
         )
     }
 
-    fn objects(&mut self, query: &ListQuery) -> Stored<Page<StoredObject>> {
+    fn objects(&mut self, query: &ListQuery) -> StoreResult<Page<StoredObject>> {
         let (condition, mut params) = wanted(query);
         let total = self.count(&format!("SELECT COUNT(*) FROM objects WHERE {condition}"), &params)?;
         let limit = params.len() + 1;
@@ -162,14 +162,14 @@ impl ObjectTables for SqlTables<'_> {
     }
 
     /// The outcome of the job that ran under an idempotency token, if one did.
-    fn effect(&mut self, token: &ClientToken) -> Stored<Option<Json>> {
+    fn effect(&mut self, token: &ClientToken) -> StoreResult<Option<Json>> {
         let id = token.to_string();
         self.one("SELECT outcome FROM object_effects WHERE token = $1", params![&id], |row| {
             decode("effect", &id, row.text(0)?)
         })
     }
 
-    fn put_effect(&mut self, token: &ClientToken, outcome: &Json) -> Stored<()> {
+    fn put_effect(&mut self, token: &ClientToken, outcome: &Json) -> StoreResult<()> {
         let id = token.to_string();
         self.execute(
             "INSERT INTO object_effects (token, outcome) VALUES ($1, $2)",
@@ -208,26 +208,26 @@ impl SqlTables<'_> {
     }
 
     /// The number of the newest event of all.
-    pub(super) fn newest_event(&mut self) -> Stored<u64> {
+    pub(super) fn newest_event(&mut self) -> StoreResult<u64> {
         let newest = self.one("SELECT COALESCE(MAX(sequence), 0) FROM events", &[], |row| row.number(0))?;
         Ok(newest.unwrap_or_default())
     }
 }
 
 impl RecordTables for SqlTables<'_> {
-    fn append_event(&mut self, event: &Event) -> Stored<u64> {
+    fn append_event(&mut self, event: &Event) -> StoreResult<u64> {
         self.insert_events(std::slice::from_ref(event))
     }
 
-    fn append_events(&mut self, events: &[Event]) -> Stored<()> {
+    fn append_events(&mut self, events: &[Event]) -> StoreResult<()> {
         self.insert_events(events).map(drop)
     }
 
-    fn events(&mut self, operation: &OperationId, after: u64, limit: usize) -> Stored<Vec<Event>> {
+    fn events(&mut self, operation: &OperationId, after: u64, limit: usize) -> StoreResult<Vec<Event>> {
         self.read_events(operation, after, limit)
     }
 
-    fn append_audit(&mut self, record: &AuditRecord) -> Stored<()> {
+    fn append_audit(&mut self, record: &AuditRecord) -> StoreResult<()> {
         self.execute(
             "INSERT INTO audit (project, at, actor, action, subject, allowed, detail, number) \
              VALUES ($1, $2, $3, $4, $5, $6, $7, (SELECT COALESCE(MAX(number), 0) + 1 FROM audit))",
@@ -249,7 +249,7 @@ impl RecordTables for SqlTables<'_> {
         project: Option<&ProjectId>,
         limit: usize,
         offset: usize,
-    ) -> Stored<Page<AuditRecord>> {
+    ) -> StoreResult<Page<AuditRecord>> {
         let Some(project) = project else {
             let total = self.count("SELECT COUNT(*) FROM audit", &[])?;
             let items = self.all(
@@ -272,10 +272,12 @@ impl RecordTables for SqlTables<'_> {
     }
 
     /// Calls `each` with the fields of every record that the logical digest covers, in order of table and key.
-    fn dump(&mut self, each: &mut dyn FnMut(&str, &[&str])) -> Stored<()> {
+    fn dump(&mut self, each: &mut dyn FnMut(&str, &[&str])) -> StoreResult<()> {
         for (table, (columns, sql)) in DUMPED.into_iter().zip(DUMP) {
             let records = self.all(sql, &[], |row| {
-                (0..columns).map(|column| row.text(column).map(str::to_owned)).collect::<Stored<Vec<_>>>()
+                (0..columns)
+                    .map(|column| row.text(column).map(str::to_owned))
+                    .collect::<StoreResult<Vec<_>>>()
             })?;
             for record in &records {
                 let fields: Vec<_> = record.iter().map(String::as_str).collect();
@@ -304,7 +306,7 @@ impl RecordTables for SqlTables<'_> {
     }
 }
 
-fn audit(row: &dyn SqlRow) -> Stored<AuditRecord> {
+fn audit(row: &dyn SqlRow) -> StoreResult<AuditRecord> {
     let subject = row.text(4)?;
     Ok(AuditRecord {
         project: project(row.text(0)?),

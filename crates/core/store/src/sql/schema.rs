@@ -5,7 +5,7 @@
 use super::{SqlTables, SqlTx, decode, params};
 use crate::{HistoryEntry, HistoryKey, StoreError};
 use formwork_core_model::Row;
-use formwork_store_core::backend::{OperationTables as _, RowTables as _, Stored, objects_of};
+use formwork_store_core::backend::{OperationTables as _, RowTables as _, StoreResult, objects_of};
 
 /// The pieces of SQL that differ between the databases.
 #[derive(Clone, Copy, Debug)]
@@ -123,7 +123,7 @@ const BATCH: usize = 500;
 
 /// Brings a store to the newest format. To be called within a transaction that no other writer can
 /// have at the same time.
-pub(crate) fn migrate(tx: &mut dyn SqlTx, dialect: Dialect) -> Stored<()> {
+pub(crate) fn migrate(tx: &mut dyn SqlTx, dialect: Dialect) -> StoreResult<()> {
     tx.execute(&spelled(META, dialect), &[])?;
     let found = require_known_format(tx)?;
     let missing = MIGRATIONS.iter().skip(found as usize);
@@ -150,7 +150,7 @@ pub(crate) fn migrate(tx: &mut dyn SqlTx, dialect: Dialect) -> Stored<()> {
 
 /// Indexes the rows of a store of the first format by their provider objects. An unreadable row is skipped: it gives
 /// an error wherever it is used.
-fn index_objects(tx: &mut dyn SqlTx) -> Stored<()> {
+fn index_objects(tx: &mut dyn SqlTx) -> StoreResult<()> {
     let mut tables = SqlTables::new(tx);
     let mut last = String::new();
     loop {
@@ -171,7 +171,7 @@ fn index_objects(tx: &mut dyn SqlTx) -> Stored<()> {
 }
 
 /// Lists the operations of a store of an older format by project and by stack, except those that can't be read.
-fn list_operations(tx: &mut dyn SqlTx, format: u32) -> Stored<()> {
+fn list_operations(tx: &mut dyn SqlTx, format: u32) -> StoreResult<()> {
     let mut tables = SqlTables::new(tx);
     let mut last = String::new();
     loop {
@@ -190,7 +190,7 @@ fn list_operations(tx: &mut dyn SqlTx, format: u32) -> Stored<()> {
 }
 
 /// The store's format, if this program knows it; 0 for one that has no tables yet.
-pub(super) fn require_known_format(tx: &mut dyn SqlTx) -> Stored<u32> {
+pub(super) fn require_known_format(tx: &mut dyn SqlTx) -> StoreResult<u32> {
     let mut found = Ok(0);
     tx.query("SELECT value FROM meta WHERE key = 'format'", &[], &mut |row| {
         let text = row.text(0)?;

@@ -4,7 +4,7 @@ use super::worker::{Connection, JobError, JobResult, Readers, Writer};
 use super::{Control, SqlTables};
 use crate::{InstanceRecord, StoreError};
 use formwork_store_core::Record as _;
-use formwork_store_core::backend::{Backend, Snapshots, Stored, Tables, Write};
+use formwork_store_core::backend::{Backend, Snapshots, StoreResult, Tables, Write};
 use std::fmt;
 use std::marker::PhantomData;
 use std::sync::{Arc, OnceLock};
@@ -36,7 +36,7 @@ pub struct SqlReader {
 
 impl<Database> SqlStore<Database> {
     /// A store over connections that are ready: its tables are in the newest format.
-    pub(crate) fn over<C: Connection>(mut writer: C, reading: Vec<C>) -> Stored<Self> {
+    pub(crate) fn over<C: Connection>(mut writer: C, reading: Vec<C>) -> StoreResult<Self> {
         writer.control(Control::Begin)?;
         let newest = SqlTables::new(&mut writer).newest_event()?;
         writer.control(Control::Commit)?;
@@ -57,7 +57,7 @@ fn no_thread(error: std::io::Error) -> StoreError {
 struct KeyRotated;
 
 /// Fails if the store belongs to another key than the expected one.
-fn require_key(tables: &mut dyn Tables, expected: Option<&str>, doing: &'static str) -> Stored<()> {
+fn require_key(tables: &mut dyn Tables, expected: Option<&str>, doing: &'static str) -> StoreResult<()> {
     let Some(expected) = expected else { return Ok(()) };
     let record = InstanceRecord::decode_found(tables.object(InstanceRecord::ID)?)?;
     if record.is_some_and(|record| record.doc.key_id != expected) {

@@ -5,7 +5,7 @@
 
 use super::{SqlTables, SqlTx};
 use crate::StoreError;
-use formwork_store_core::backend::Stored;
+use formwork_store_core::backend::StoreResult;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
@@ -46,10 +46,10 @@ pub(crate) enum Control {
 
 /// A connection to a database, owned by one thread.
 pub(crate) trait Connection: SqlTx + Send + 'static {
-    fn control(&mut self, control: Control) -> Stored<()>;
+    fn control(&mut self, control: Control) -> StoreResult<()>;
 
     /// Connects again if the connection was lost; there is no transaction then.
-    fn revive(&mut self) -> Stored<()>;
+    fn revive(&mut self) -> StoreResult<()>;
 
     /// Whether a statement failed since the last savepoint: such a unit must not be kept, even if
     /// its job thinks it went well.
@@ -217,7 +217,11 @@ type Notify = Box<dyn FnOnce(Result<(), JobError>) + Send>;
 
 /// Runs the first job of a transaction, which begins afresh if the job is not to be kept. An error
 /// here is one of the whole transaction.
-fn run_first(connection: &mut impl Connection, job: WriteJob, told: &mut Vec<Notify>) -> Stored<Option<u64>> {
+fn run_first(
+    connection: &mut impl Connection,
+    job: WriteJob,
+    told: &mut Vec<Notify>,
+) -> StoreResult<Option<u64>> {
     let (ran, last_event) = run(connection, job);
     if let Some(notify) = kept(connection, ran) {
         told.push(notify);
@@ -229,7 +233,11 @@ fn run_first(connection: &mut impl Connection, job: WriteJob, told: &mut Vec<Not
 }
 
 /// Runs one job under a savepoint. An error here is one of the whole transaction.
-fn run_unit(connection: &mut impl Connection, job: WriteJob, told: &mut Vec<Notify>) -> Stored<Option<u64>> {
+fn run_unit(
+    connection: &mut impl Connection,
+    job: WriteJob,
+    told: &mut Vec<Notify>,
+) -> StoreResult<Option<u64>> {
     if let Err(error) = connection.control(Control::Savepoint) {
         let lost = JobError::Group(Arc::new(error));
         told.push(job(Err(lost.clone())).notify);

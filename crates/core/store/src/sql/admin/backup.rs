@@ -9,7 +9,7 @@ use crate::sql::schema::creation;
 use crate::sql::{SqlTables, migrate};
 use crate::{InstanceRecord, Record as _, RestoreRecord, RestoreStage, StoredObject, mark_restored};
 use formwork_core_model::{OperationId, Timestamp};
-use formwork_store_core::backend::{LeaseTables as _, ObjectTables as _, OperationTables as _, Stored};
+use formwork_store_core::backend::{LeaseTables as _, ObjectTables as _, OperationTables as _, StoreResult};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::io::{Read, Write};
@@ -154,7 +154,7 @@ fn require_empty(tables: &mut SqlTables<'_>, format: u32) -> Result<(), AdminErr
 
 impl SqlTables<'_> {
     /// Records this restore, in place of any that the backup records.
-    fn record_restore(&mut self, taken_at: Timestamp) -> Stored<()> {
+    fn record_restore(&mut self, taken_at: Timestamp) -> StoreResult<()> {
         let now = self.now()?;
         self.delete_object(RestoreRecord::ID)?;
         self.insert_object(&StoredObject {
@@ -169,7 +169,7 @@ impl SqlTables<'_> {
     }
 
     /// Marks the open operations as restored and ends their leases, whose owners belong to the original ledger.
-    fn mark_unfinished(&mut self) -> Stored<Vec<OperationId>> {
+    fn mark_unfinished(&mut self) -> StoreResult<Vec<OperationId>> {
         self.execute(
             "UPDATE leases SET owner = 'restored', expires_at = 0 WHERE operation IS NOT NULL",
             &[],

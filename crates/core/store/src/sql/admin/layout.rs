@@ -7,7 +7,7 @@ use crate::StoreError;
 use crate::sql::schema::creation;
 use crate::sql::{Param, SqlRow, SqlTables};
 use formwork_core_model::Json;
-use formwork_store_core::backend::Stored;
+use formwork_store_core::backend::StoreResult;
 
 /// The most records and bytes that are read at a time. One record is read whatever its size.
 const PAGE: usize = 1_000;
@@ -33,7 +33,7 @@ pub(super) struct Column {
 pub(super) type Record = Vec<Json>;
 
 /// The tables of a format, by name. They are found by creating them in an empty database in memory.
-pub(super) fn tables_of(format: u32) -> Stored<Vec<Table>> {
+pub(super) fn tables_of(format: u32) -> StoreResult<Vec<Table>> {
     let find = || {
         let database = rusqlite::Connection::open_in_memory()?;
         for statement in creation(format, crate::sqlite::DIALECT) {
@@ -94,7 +94,7 @@ impl Table {
     }
 
     /// Converts a row of a result that has all of the table's columns to a record.
-    fn read(&self, row: &dyn SqlRow) -> Stored<Record> {
+    fn read(&self, row: &dyn SqlRow) -> StoreResult<Record> {
         let value = |(at, column): (usize, &Column)| {
             if column.is_text {
                 row.maybe_text(at).map(Json::from)
@@ -144,7 +144,7 @@ impl SqlTables<'_> {
     }
 
     /// Inserts records with one statement.
-    pub(super) fn insert_all(&mut self, table: &Table, records: &[Record]) -> Stored<()> {
+    pub(super) fn insert_all(&mut self, table: &Table, records: &[Record]) -> StoreResult<()> {
         if records.is_empty() {
             return Ok(());
         }

@@ -8,7 +8,7 @@ use super::{AdminError, Ledger};
 use crate::sql::SqlTables;
 use crate::{InstanceRecord, Record as _, RestoreRecord};
 use formwork_core_model::{Json, Timestamp};
-use formwork_store_core::backend::{ObjectTables as _, Stored};
+use formwork_store_core::backend::{ObjectTables as _, StoreResult};
 use std::io::Read;
 
 /// The reason why replacing a backup may lose data.
@@ -31,7 +31,7 @@ pub(super) struct Lineage {
 }
 
 impl Lineage {
-    pub(super) fn of_ledger(tables: &mut SqlTables<'_>) -> Stored<Self> {
+    pub(super) fn of_ledger(tables: &mut SqlTables<'_>) -> StoreResult<Self> {
         let newest = "SELECT COALESCE(MAX(number), 0) FROM operations";
         // Replacing the ledger with a backup is the remedy for a damaged record, so one must not prevent that.
         let restore = RestoreRecord::decode_found(tables.object(RestoreRecord::ID)?).unwrap_or_default();

@@ -25,7 +25,7 @@ use super::schema::require_known_format;
 use super::{Connection, Control, Dialect, SqlTables};
 use crate::{AuditRecord, InstanceRecord, Record as _, StoreError};
 use formwork_core_model::{Json, OperationId};
-use formwork_store_core::backend::{LeaseTables as _, ObjectTables as _, RecordTables as _, Stored};
+use formwork_store_core::backend::{LeaseTables as _, ObjectTables as _, RecordTables as _, StoreResult};
 use std::fmt;
 use std::io;
 
@@ -175,12 +175,12 @@ impl Ledger {
 }
 
 impl SqlTables<'_> {
-    fn instance(&mut self) -> Stored<Option<InstanceRecord>> {
+    fn instance(&mut self) -> StoreResult<Option<InstanceRecord>> {
         Ok(InstanceRecord::decode_found(self.object(InstanceRecord::ID)?)?.map(|record| record.doc))
     }
 
     /// Notes an operator's command in the audit log.
-    fn audit_admin(&mut self, action: &str, detail: Json) -> Stored<()> {
+    fn audit_admin(&mut self, action: &str, detail: Json) -> StoreResult<()> {
         let record = AuditRecord {
             at: self.now()?,
             actor: "operator".to_owned(),

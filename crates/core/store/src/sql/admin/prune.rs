@@ -5,7 +5,7 @@ use crate::DeletionRules;
 use crate::sql::schema::KNOWN_FORMAT;
 use crate::sql::{SqlTables, params};
 use formwork_core_model::Timestamp;
-use formwork_store_core::backend::{LeaseTables as _, ObjectTables as _, Stored, domain_tx};
+use formwork_store_core::backend::{LeaseTables as _, ObjectTables as _, StoreResult, domain_tx};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -139,7 +139,10 @@ impl Ledger {
     }
 
     /// Repeats a transaction until it deletes nothing.
-    fn repeat(&mut self, batch: impl Fn(&mut SqlTables<'_>) -> Stored<usize>) -> Result<usize, AdminError> {
+    fn repeat(
+        &mut self,
+        batch: impl Fn(&mut SqlTables<'_>) -> StoreResult<usize>,
+    ) -> Result<usize, AdminError> {
         let mut total = 0;
         loop {
             match self.taking_turns(&batch)? {
@@ -152,7 +155,7 @@ impl Ledger {
     /// Runs one transaction of a series, and then leaves other writers as much time as it took.
     pub(super) fn taking_turns<T>(
         &mut self,
-        job: impl FnOnce(&mut SqlTables<'_>) -> Stored<T>,
+        job: impl FnOnce(&mut SqlTables<'_>) -> StoreResult<T>,
     ) -> Result<T, AdminError> {
         let began = Instant::now();
         let done = self.transaction(|tables, _| Ok(job(tables)?))?;
@@ -171,7 +174,7 @@ const BEFORE_A_GAP: &str = "DELETE FROM history WHERE number IN (\
 
 impl SqlTables<'_> {
     /// Counts the operations, saved plans and, with `audit`, audit records that pruning would delete.
-    fn prunable(&mut self, before: Timestamp, audit: bool) -> Stored<Pruned> {
+    fn prunable(&mut self, before: Timestamp, audit: bool) -> StoreResult<Pruned> {
         let mut count = |from: &str| self.count(&format!("SELECT COUNT(*) {from}"), params![before]);
         Ok(Pruned {
             operations: count(PRUNABLE)?,
@@ -189,7 +192,7 @@ impl SqlTables<'_> {
         type_name: &str,
         before: Timestamp,
         after: u64,
-    ) -> Stored<(Option<u64>, Vec<String>)> {
+    ) -> StoreResult<(Option<u64>, Vec<String>)> {
         let sql = "SELECT id, number FROM objects WHERE type = $1 AND updated_at < $2 AND number > $3 \
                    ORDER BY number LIMIT $4";
         let found: Vec<(String, u64)> = self.all(sql, params![type_name, before, after, OBJECTS], |row| {
@@ -204,7 +207,7 @@ impl SqlTables<'_> {
     }
 
     /// Deletes one batch of the oldest prunable operations, with all their records. Returns their number.
-    fn prune_operations(&mut self, before: Timestamp) -> Stored<usize> {
+    fn prune_operations(&mut self, before: Timestamp) -> StoreResult<usize> {
         let sql = format!("SELECT id, number {PRUNABLE} ORDER BY number LIMIT $2");
         let found =
             self.all(&sql, params![before, OPERATIONS], |row| Ok((row.text(0)?.to_owned(), row.number(1)?)))?;
@@ -231,7 +234,7 @@ impl SqlTables<'_> {
 
     /// Deletes one batch of a table's records whose column `time` is before `before`. `key` is its primary key's
     /// column.
-    fn prune_table(&mut self, table: &str, key: &str, time: &str, before: Timestamp) -> Stored<usize> {
+    fn prune_table(&mut self, table: &str, key: &str, time: &str, before: Timestamp) -> StoreResult<usize> {
         let sql = format!(
             "DELETE FROM {table} WHERE {key} IN (SELECT {key} FROM {table} WHERE {time} < $1 LIMIT $2)"
         );

@@ -5,7 +5,7 @@
 use crate::sql::SqlTables;
 use crate::{ListQuery, StoredObject};
 use formwork_core_model::{Json, OperationId};
-use formwork_store_core::backend::{ObjectTables as _, OperationTables as _, Stored};
+use formwork_store_core::backend::{ObjectTables as _, OperationTables as _, StoreResult};
 use serde_json::json;
 
 const REVIEW: &str = "review";
@@ -13,7 +13,7 @@ const REVIEW: &str = "review";
 impl SqlTables<'_> {
     /// Outdates the open reviews of a restored ledger, and returns their number. They may have been rejected or applied
     /// since the backup.
-    pub(super) fn outdate_reviews(&mut self) -> Stored<usize> {
+    pub(super) fn outdate_reviews(&mut self) -> StoreResult<usize> {
         let mut count = 0;
         for mut review in self.objects(&ListQuery::of_type(REVIEW))?.items {
             if !matches!(review.doc["status"].as_str(), Some("pending" | "approved")) {
@@ -30,14 +30,14 @@ impl SqlTables<'_> {
     }
 
     /// The ids of the reviews whose outcome only their operation has.
-    pub(super) fn reviews_without_outcome(&mut self) -> Stored<Vec<String>> {
+    pub(super) fn reviews_without_outcome(&mut self) -> StoreResult<Vec<String>> {
         let reviews = self.objects(&ListQuery::of_type(REVIEW))?.items.into_iter();
         let lacks_outcome = |doc: &Json| doc["operation"].is_string() && doc["pruned_operation"].is_null();
         Ok(reviews.filter(|review| lacks_outcome(&review.doc)).map(|review| review.id).collect())
     }
 
     /// Copies the end of a review's operation into the review, so that it outlives the operation.
-    pub(super) fn keep_review_outcome(&mut self, id: &str) -> Stored<()> {
+    pub(super) fn keep_review_outcome(&mut self, id: &str) -> StoreResult<()> {
         let Some(mut review) = self.object(id)? else { return Ok(()) };
         let Some(operation) = review.doc["operation"].as_str().map(OperationId::from) else { return Ok(()) };
         // A damaged operation has no outcome to keep, and must not stop the pruning that deletes it.
@@ -50,7 +50,7 @@ impl SqlTables<'_> {
         self.rewrite_review(review)
     }
 
-    fn rewrite_review(&mut self, mut review: StoredObject) -> Stored<()> {
+    fn rewrite_review(&mut self, mut review: StoredObject) -> StoreResult<()> {
         review.version += 1;
         self.update_object(&review)
     }

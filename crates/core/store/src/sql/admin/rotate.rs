@@ -9,7 +9,7 @@ use crate::sql::schema::KNOWN_FORMAT;
 use crate::sql::{Param, SqlTables, encode, migrate, params};
 use crate::{InstanceRecord, encode_over};
 use formwork_core_model::{InstanceKey, Sealed};
-use formwork_store_core::backend::{LeaseTables as _, ObjectTables as _, Stored};
+use formwork_store_core::backend::{LeaseTables as _, ObjectTables as _, StoreResult};
 use serde_json::json;
 
 /// The tables that hold users' values and no sealed ones. Text in them that looks sealed is data, and must stay.
@@ -78,7 +78,7 @@ impl SqlTables<'_> {
         table: &Table,
         record: &Record,
         rewrap: &impl Fn(&Sealed) -> Option<Sealed>,
-    ) -> Stored<u64> {
+    ) -> StoreResult<u64> {
         // The record of the instance key is rewritten separately.
         if table.name == "objects" && record.first().is_some_and(|id| id == InstanceRecord::ID) {
             return Ok(0);
