@@ -178,7 +178,7 @@ impl<Kind: Ord> Limit<Kind> {
         let bounds =
             Bounds { max: if may_grow { self.bounds.max } else { self.bounds.initial }, ..self.bounds };
         if outcome == CallOutcome::Succeeded
-            && let Some(calls) = self.trials.answered(usual, bounds)
+            && let Some(calls) = self.trials.on_answer(usual, bounds)
         {
             self.current = calls.max(self.bounds.floor);
         }

@@ -68,7 +68,7 @@ impl Trials {
     }
 
     /// Notes an answer. Returns the new limit if a trial begins, passes or fails.
-    pub(super) fn answered(&mut self, usual: Duration, bounds: Bounds) -> Option<u32> {
+    pub(super) fn on_answer(&mut self, usual: Duration, bounds: Bounds) -> Option<u32> {
         let Bounds { initial, floor, max, .. } = bounds;
         self.period.answers += 1;
         self.period.usual += usual;

@@ -115,8 +115,8 @@ impl OwnerSearch {
         let (Some(first), Some(second)) = (own.subject.target.as_deref(), theirs.as_ref()) else {
             return Ok(if extent == NameExtent::Everywhere { Likeness::Alike } else { Likeness::Unknown });
         };
-        // The target is only declared, and this search may not connect to it. A later search may ask for its scope, which
-        // is better evidence than a read.
+        // The target is only declared, and this search may not connect to it. A later search may ask for its scope,
+        // which is better evidence than a read.
         let is_unasked = own.endpoint.is_some() && !own.may_connect;
         let named_place = match compare_place_keys(&own.subject.properties, &config(first), other.object) {
             NamedPlace::Compared(likeness) => likeness,

@@ -95,8 +95,8 @@ impl FormerSecrets {
         found
     }
 
-    /// The key of an object in `paths`. It omits the id's suffix, which belongs to one create or import, so that a listed
-    /// id matches.
+    /// The key of an object in `paths`. It omits the id's suffix, which belongs to one create or import, so that a
+    /// listed id matches.
     fn key(type_name: &TypeName, native_id: &NativeId) -> (TypeName, String) {
         let id = native_id.as_str();
         (type_name.clone(), formwork_rules::without_id_suffix(id).unwrap_or(id).to_owned())
