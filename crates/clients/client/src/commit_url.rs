@@ -12,7 +12,8 @@ pub(crate) fn find(directory: &Path, commit: Option<&str>) -> Option<String> {
     })
 }
 
-/// `None` outside GitHub Actions and GitLab CI, and if the job has checked out another commit than its own.
+/// The commit's page, from the variables of GitHub Actions or GitLab CI. `None` outside them, and if the job has
+/// checked out another commit than its own.
 fn of_ci(commit: Option<&str>, variable: impl Fn(&str) -> Option<String>) -> Option<String> {
     let checked_out = |name: &str| variable(name).filter(|own| commit.is_none_or(|commit| commit == own));
     if let Some(own) = checked_out("CI_COMMIT_SHA") {
@@ -31,6 +32,7 @@ fn remote(directory: &Path) -> Option<String> {
     output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
+/// The commit's page, from the URL of a Git remote. The route depends on the hosting service.
 fn of_remote(remote: &str, commit: &str) -> Option<String> {
     let repository = repository_page(remote)?;
     let route = if repository.starts_with("https://bitbucket.org/") {

@@ -1,4 +1,5 @@
-//! The limits on what an evaluation may reach. `pkl::confined` enforces them.
+//! The limits on the files, environment variables and time that a Pkl evaluation may use. `pkl::confined` enforces
+//! them.
 
 use crate::files::normal;
 use pkl_core::Cancellation;

@@ -53,6 +53,7 @@ impl EnvFile {
                 end = start + length;
                 let written = rest[start..end].trim().to_owned();
                 variables.insert(name.to_owned(), Variable { value, line, written });
+                // Skip the rest of the value's last line, which can only be a comment.
                 end += first_line(&rest[end..]).len();
             }
             line += rest[..end].matches('\n').count() + 1;

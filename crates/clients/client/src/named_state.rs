@@ -25,6 +25,8 @@ pub enum NamedState {
 pub struct NamedServer(ServerUrl);
 
 impl NamedState {
+    /// Parses the `server` of a `formwork.json`.
+    ///
     /// # Errors
     /// The problem, as the end of a sentence.
     pub(crate) fn server(url: &str) -> Result<Self, String> {
@@ -37,6 +39,8 @@ impl NamedState {
         Ok(Self::Server(NamedServer(url)))
     }
 
+    /// Parses the `database` of a `formwork.json`.
+    ///
     /// # Errors
     /// The problem, as the end of a sentence.
     pub(crate) fn database(url: &str) -> Result<Self, String> {

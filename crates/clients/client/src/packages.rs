@@ -67,6 +67,7 @@ impl Client for UserClient {
     }
 }
 
+/// Creates the HTTP client for downloading packages, with the proxy, headers and URL rewrites of the settings.
 fn client(settings: &Effective) -> Result<Arc<dyn Client>, EvalError> {
     let proxies = match &settings.proxy {
         Some(address) => Proxies::fixed(address, &settings.no_proxy)?,
@@ -82,6 +83,7 @@ fn client(settings: &Effective) -> Result<Arc<dyn Client>, EvalError> {
     Ok(Arc::new(Rewriting::new(client, settings.rewrites.clone())))
 }
 
+/// Tells the observer that a package was taken from the mirror, or was damaged and downloaded again.
 fn report(context: &Context, note: &Note, verbose: bool) {
     match note {
         Note::Mirrored(id) if verbose => context.notify(Notice::MirroredPackage(id)),

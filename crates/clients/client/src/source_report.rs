@@ -28,11 +28,11 @@ fn directory_of(file: Option<&Path>) -> &Path {
     file.and_then(Path::parent).filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
-/// `None` outside a repository, and without git.
+/// The output of `git status` in a directory. `None` outside a repository, and without git.
 fn git_status(directory: &Path) -> Option<String> {
     directory.canonicalize().ok()?.ancestors().find(|ancestor| ancestor.join(".git").exists())?;
     let mut git = Command::new("git");
-    // A repository's configuration can name a program as its monitor.
+    // `core.fsmonitor` is turned off, because a repository's configuration could name any program there.
     git.args(["--no-optional-locks", "-c", "core.fsmonitor=false", "status", "--porcelain=v2", "--branch"]);
     let output = git.arg("--no-ahead-behind").current_dir(directory).stdin(Stdio::null()).output().ok()?;
     output.status.success().then(|| String::from_utf8_lossy(&output.stdout).into_owned())

@@ -1,4 +1,5 @@
-//! The types that a forma can use on this machine: those of its project's packages, and of all installed plugins.
+//! Lists the resource types that Pkl code can use on this machine: those of its project's packages, and of all
+//! installed plugins.
 
 use crate::addresses::FORMAE;
 use crate::context::Context;
@@ -34,6 +35,8 @@ pub fn available(context: &Context, directory: &Path) -> Result<AvailableTypes, 
     let none = ProjectPackages::new();
     let used = project.as_ref().and_then(|loaded| loaded.as_ref().ok()).unwrap_or(&none);
     let mut catalog = with_formae();
+    // The first package of a name wins: the project's local ones, then installed plugins, then the project's remote
+    // ones.
     for (name, directory) in used {
         if let Some(directory) = directory {
             catalog.add_package(name, PackageFiles::Directory(directory.clone()), true);
@@ -69,7 +72,7 @@ pub fn project_packages(context: &Context, root: &Path) -> Result<ProjectPackage
 /// The packages of a host's project.
 pub(crate) fn packages_of(host: &Host) -> ProjectPackages {
     let directory = |declared: &pkl_project::DeclaredDependency| match declared {
-        // A project can claim any directory as its own.
+        // A project can claim any directory as its own, so only one that has a `PklProject` counts.
         pkl_project::DeclaredDependency::Local(local) => {
             local.directory().filter(|directory| directory.join(pkl_project::PROJECT_FILE).is_file())
         }

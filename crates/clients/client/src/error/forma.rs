@@ -1,4 +1,4 @@
-//! Errors in loading a forma.
+//! Errors in loading a forma: a Pkl file, or its evaluated JSON, that declares stacks, targets and resources.
 
 use super::file::FileError;
 use super::pkl::EvalError;
@@ -74,6 +74,7 @@ pub enum UsageError {
     VarFileFormat { path: PathBuf },
 }
 
+/// The end of the message for an unknown property: the most similar name, or else all known names.
 fn alternatives(name: &str, known: &[String]) -> String {
     match Suggest::default().nearest(name, known.iter().map(String::as_str)) {
         Some(near) => format!("did you mean `{near}`?"),

@@ -13,15 +13,15 @@ pub enum ProjectError {
     Invalid { path: PathBuf, problem: String },
     #[error("there is no environment `{environment}`: no `formwork.json` was found")]
     NoProject { environment: String },
-    #[error("there is no environment `{name}`: `{}` has {}", path.display(), listed(known))]
+    #[error("there is no environment `{name}`: `{}` has {}", path.display(), quoted_list(known))]
     UnknownEnvironment { name: String, path: PathBuf, known: Vec<String> },
-    #[error("this command needs an environment: `{}` has {}", path.display(), listed(known))]
+    #[error("this command needs an environment: `{}` has {}", path.display(), quoted_list(known))]
     NoEnvironment { path: PathBuf, known: Vec<String> },
     #[error("`{}` names the server `{server}`, which you have not confirmed, so nothing was sent", path.display())]
     UnconfirmedServer { path: PathBuf, server: Box<NamedServer> },
     #[error("`{}` names the database `{database}`, which you have not confirmed, so nothing was sent", path.display())]
     UnconfirmedDatabase { path: PathBuf, database: SharedDatabase },
-    #[error("several profiles are for the project's server: {}", listed(names))]
+    #[error("several profiles are for the project's server: {}", quoted_list(names))]
     SeveralProfiles { names: Vec<String> },
     #[error("the project's database has no Formwork state")]
     NoState(LocalFiles),
@@ -41,17 +41,17 @@ pub struct LocalFiles {
     pub(crate) key: PathBuf,
 }
 
-fn listed(names: &[String]) -> String {
+fn quoted_list(names: &[String]) -> String {
     if names.is_empty() { "none".to_owned() } else { format!("`{}`", names.join("`, `")) }
 }
 
 impl LocalFiles {
-    /// The start of a command that uses them in place of the project's state.
+    /// The start of a command that uses the local database in place of the project's state.
     fn program(&self) -> String {
         format!("FORMWORK_DATABASE_URL='{}' formwork", self.database.display())
     }
 
-    /// The advice to copy them into an empty state. `there` says where to restore.
+    /// The advice to copy the local state into an empty one. `there` says where to run the restore.
     fn how_to_move(&self, there: &str) -> String {
         format!(
             "run `{} admin backup state.backup`, then{there} `formwork admin restore state.backup --key-file '{}'`",

@@ -64,7 +64,7 @@ pub enum SessionError {
 }
 
 impl SessionError {
-    /// Whether it only says that an interrupted operation is not this command's to resume.
+    /// Whether the error only says that this command leaves an interrupted operation or restore unfinished.
     pub fn is_operation_left(&self) -> bool {
         matches!(
             self,

@@ -31,7 +31,8 @@ pub struct FormaHost {
 }
 
 impl FormaHost {
-    /// Creates the evaluator for a forma's file, in the nearest project above it.
+    /// Creates the evaluator for a forma's file, in the nearest project above it. `given` holds the values of its
+    /// properties; the forma reads `command` and `mode` as `$cmd` and `$mode`.
     ///
     /// # Errors
     /// The file or its project can't be read.
@@ -44,6 +45,7 @@ impl FormaHost {
     ) -> Result<Self, EvalError> {
         let read = |source| EvalError::Read { name: file.display().to_string(), source };
         let path = std::path::absolute(file).map_err(read)?;
+        // The file must exist, unless an editor's unsaved text takes its place.
         if context.confinement.as_ref().and_then(|confinement| confinement.buffer(&path)).is_none() {
             path.metadata().map_err(read)?;
         }
@@ -56,6 +58,7 @@ impl FormaHost {
         let directory = project_dir.as_deref().or(path.parent()).unwrap_or(&path);
         let context = &confined::rooted(context, directory);
         let mut expander = context.sources.map(|new| new(context, directory, command));
+        // A confined evaluation may run neither Helm nor kustomize, so only sources that need no program are expanded.
         if let Some(root) = context.confinement.as_ref().and_then(|confinement| confinement.root.clone()) {
             let directory = directory.to_owned();
             expander = expander.map(|expander| Arc::new(PlainSources { expander, directory, root }) as _);
@@ -88,6 +91,7 @@ impl FormaHost {
         if let Some(sources) = &self.expander {
             sources.begin();
         }
+        // `secrecy` may evaluate the forma again. The lookups and sources are told when an evaluation is such a repeat.
         let repeating = |again: &mut dyn FnMut()| match &self.expander {
             Some(sources) => sources.repeating(|| lookups.repeating(lookups, again)),
             None => lookups.repeating(lookups, again),
@@ -96,8 +100,10 @@ impl FormaHost {
         if let Err(FormaError::Evaluate(error)) = &mut evaluated {
             limits::add_hint(error);
         }
+        // The parsed syntax trees are cached even if the evaluation failed.
         self.host.keep_trees();
         let (mut forma, warnings) = evaluated?;
+        // Complete the forma with the lookups and sources that the evaluation used.
         self.host.lookups.add_made(&mut forma);
         self.check_lookups(&forma)?;
         if let Some(sources) = &self.expander {
@@ -202,7 +208,7 @@ impl FormaHost {
         self.watched(|| formwork_forma::properties(&self.host.evaluator, &self.module))
     }
 
-    /// Checks each of the forma's variables by itself.
+    /// Validates each of the forma's variables separately, and returns the missing and invalid ones.
     pub(super) fn findings(&self) -> Findings {
         self.watched(|| findings(&self.host.evaluator, &self.module))
     }
@@ -250,6 +256,7 @@ impl FormaHost {
                         .map(|text| text.to_string())
                         .or_else(|| formwork_diagnostics::text::read(path).ok())
                 };
+                // An error that cannot be converted to diagnostics stays an error of the evaluator.
                 let stopped = Invalid::stopped(&error, Self::base().as_deref(), text);
                 stopped.map_or_else(|| self.host.linked(*error).into(), LoadError::from)
             }
@@ -264,9 +271,11 @@ impl FormaHost {
             error => error,
         };
         let Host { evaluator, secrecy, lookups, .. } = &self.host;
+        // A failed lookup may be the real cause of the error.
         lookups.explain(error, |text| secrecy.masked(evaluator, &self.module, text))
     }
 
+    /// Runs an evaluation under the watchdog, which tells the observer if it is far past a time or memory limit.
     fn watched<T>(&self, evaluate: impl FnOnce() -> T) -> T {
         limits::watched(&self.host.context, &self.host.limits, evaluate)
     }

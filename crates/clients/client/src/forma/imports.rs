@@ -1,4 +1,5 @@
-//! Suggests the module that a wrong import means. The evaluator knows neither the packages' types nor the installed plugins.
+//! Suggests the module that a wrong Pkl import was meant to name. Pkl's evaluator cannot, because it knows neither the
+//! packages' types nor the installed plugins.
 
 use crate::addresses::FORMAE;
 use crate::files::normal;
@@ -44,7 +45,7 @@ pub(super) fn with_suggestions(host: &Host, found: Diagnostics, map: &SourceMap)
                 diagnostic.place = Some(place);
                 diagnostic.detail = Some(detail);
             }
-            // Each use of an import fails, and one error says it all.
+            // Each use of an import fails, so only the first error for each import is kept.
             if places.contains(&diagnostic.place) {
                 continue;
             }
@@ -58,8 +59,8 @@ pub(super) fn with_suggestions(host: &Host, found: Diagnostics, map: &SourceMap)
     explained
 }
 
-/// The place and the whole address of the import behind an error that names only a package, as `@random/`, and stands
-/// where the import is used.
+/// Finds the import statement behind an error that names only a package, such as `@random/`, and is located where the
+/// import is used. Returns the statement's position, and a detail with its whole address.
 fn import_of_package(diagnostic: &Diagnostic, map: &SourceMap) -> Option<(Place, DiagnosticDetail)> {
     let Some(DiagnosticDetail::UnknownModule { address: package, .. }) = &diagnostic.detail else {
         return None;
@@ -71,6 +72,7 @@ fn import_of_package(diagnostic: &Diagnostic, map: &SourceMap) -> Option<(Place,
     let text = &map.files.iter().find(|file| file.name == used.file)?.text;
     let used_line = text.lines().nth((used.line as usize).checked_sub(1)?)?;
     let used_code: String = used_line.chars().skip((used.column as usize).saturating_sub(1)).collect();
+    // Collect every string in the file that begins with the package's name.
     let mut imports = Vec::new();
     for (line, number) in text.lines().zip(1_u32..) {
         let Some(start) = line.find(&format!("\"{package}")) else { continue };
@@ -91,6 +93,7 @@ fn import_of_package(diagnostic: &Diagnostic, map: &SourceMap) -> Option<(Place,
             DiagnosticDetail::UnknownModule { address: address.into(), is_named_by_address },
         ));
     }
+    // Prefer the import that the failing code uses, and else the first one.
     let (_, place, detail) = imports.into_iter().min_by_key(|(is_used_here, ..)| !*is_used_here)?;
     Some((place, detail))
 }
@@ -101,6 +104,7 @@ fn explain(host: &Host, diagnostic: &mut Diagnostic) {
     else {
         return;
     };
+    // An absolute URI gets no suggestion.
     if address.contains(':') {
         return;
     }
@@ -161,16 +165,16 @@ fn in_unknown_package(host: &Host, packages: &ProjectPackages, package: &str, pa
     if package == modules::PACKAGE {
         return ImportAdvice::default();
     }
-    let is_candidate = |name: &str| similar(package, [name]).is_some();
+    let is_candidate = |name: &str| similar_package(package, [name]).is_some();
     let installed = plugins::schemas_where(&host.context, &is_candidate).unwrap_or_default();
-    let declared = similar(package, packages.keys().map(String::as_str));
+    let declared = similar_package(package, packages.keys().map(String::as_str));
     let is_installed = installed.iter().any(|schema| schema.name == package);
     if !is_installed && let Some(name) = declared {
         let ImportAdvice { meant, step } = in_declared_package(packages, name, path);
         let step = if meant.is_some() { step } else { Some(format!("did you mean the package `{name}`?")) };
         return ImportAdvice { meant, step };
     }
-    let name = similar(package, installed.iter().map(|schema| schema.name.as_str()));
+    let name = similar_package(package, installed.iter().map(|schema| schema.name.as_str()));
     if let Some(schema) = installed.iter().find(|schema| Some(schema.name.as_str()) == name) {
         let name = &schema.name;
         let step = format!("add the plugin `{name}` to the project with `formwork init --include {name}`");
@@ -181,6 +185,7 @@ fn in_unknown_package(host: &Host, packages: &ProjectPackages, package: &str, pa
         };
         return ImportAdvice { meant, step: Some(step) };
     }
+    // Neither a dependency nor an installed plugin is similar, so the name may be that of a Terraform provider.
     let provider = package.strip_prefix("tf").unwrap_or(package);
     let step = if HASHICORP_PROVIDERS.contains(&provider) {
         format!(
@@ -194,7 +199,7 @@ fn in_unknown_package(host: &Host, packages: &ProjectPackages, package: &str, pa
 }
 
 /// The package that a name stands for: itself, the provider of that name, or a similar one.
-fn similar<'n>(package: &str, names: impl IntoIterator<Item = &'n str>) -> Option<&'n str> {
+fn similar_package<'n>(package: &str, names: impl IntoIterator<Item = &'n str>) -> Option<&'n str> {
     let names: Vec<&str> = names.into_iter().collect();
     let spellings = [key(package), format!("tf{}", key(package)), package.replace("kubernetes", "k8s")];
     let exact =
@@ -223,6 +228,7 @@ fn module_in(package: &str, directory: Option<&Path>, path: &str) -> Option<Stri
     if let Some(nearest) = nearest_module(&addresses, if path.is_empty() { package } else { path }) {
         return Some(nearest.to_owned());
     }
+    // No module has a similar path, so search the package's types for the words of the name.
     let mut catalog = Catalog::default();
     catalog.add_package(package, PackageFiles::Directory(directory?.to_owned()), false);
     let matches = catalog.search(import_name(path));
@@ -246,6 +252,7 @@ fn own_module(host: &Host, importer: &Path, address: &str) -> Option<String> {
     let near = Suggest::default().nearest(name, beside.iter().filter_map(|file| stem(file)));
     let with_stem =
         |wanted: &str| beside.iter().chain(&elsewhere).find(|file| stem(file) == Some(wanted)).cloned();
+    // Prefer a file of the same name in another directory to a similar name in the same directory.
     let meant = with_stem(name).or_else(|| with_stem(near?))?;
     let (steps, shared) = from.ancestors().enumerate().find(|(_, ancestor)| meant.starts_with(ancestor))?;
     Some(format!("{}{}", "../".repeat(steps), meant.strip_prefix(shared).ok()?.to_str()?))
@@ -284,7 +291,7 @@ mod tests {
             ("tfrandon", Some("tfrandom")),
             ("tftls", None),
         ] {
-            assert_eq!(similar(written, packages), expected, "{written}");
+            assert_eq!(similar_package(written, packages), expected, "{written}");
         }
     }
 }

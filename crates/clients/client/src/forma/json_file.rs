@@ -1,4 +1,5 @@
-//! A forma that is already evaluated, in a JSON file.
+//! Reads a forma (the declarations of stacks, targets and resources) from a JSON file, in which it is already
+//! evaluated.
 
 use crate::error::{FileError, LoadError, UsageError, with_cause};
 use crate::files;

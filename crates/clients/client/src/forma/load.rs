@@ -1,4 +1,5 @@
-//! Loads a forma from its file, with the values of its properties.
+//! Loads a forma from its file, with the values of its properties. A *forma* declares stacks, targets and resources, in
+//! Pkl or as evaluated JSON. Its *properties* are its input variables.
 
 use super::host::FormaHost;
 use super::json_file;
@@ -68,6 +69,7 @@ pub fn evaluate(context: &Context, input: &FormaInput<'_>) -> Result<(FormaHost,
         .iter()
         .filter_map(|property| property.value.as_ref())
         .any(|value| value.contains(['[', '{']));
+    // Learning the properties' types takes an extra evaluation, so it is done only if a value may need converting.
     let needs_types = !var_files.is_empty() || has_collection || Variables::are_in_environment();
     let declared = if needs_types { parameters(context, file) } else { Vec::new() };
     let names = declared.iter().map(|parameter| parameter.flag.clone()).collect();
@@ -76,6 +78,7 @@ pub fn evaluate(context: &Context, input: &FormaInput<'_>) -> Result<(FormaHost,
     let host = FormaHost::new(context, file, &all, command, mode)?;
     require_values(context, file, properties)?;
     let result = evaluate_with(&host, properties);
+    // Fail if a confinement hid an environment variable that would have set one of the properties.
     variables.check_none_withheld(properties, |name| host.asked_for(name))?;
     // A misspelt name may be why the evaluation failed.
     variables.warn_of_unused(context, "the forma has no such property", |name| host.asked_for(name));
@@ -92,6 +95,8 @@ pub fn reevaluate(host: &FormaHost) -> Result<Evaluated, LoadError> {
     evaluate_with(host, &[])
 }
 
+/// Evaluates the forma, checks that it knows each of `properties` and fits the project's own schema packages, and sends
+/// its warnings to the observer.
 fn evaluate_with(host: &FormaHost, properties: &[Assignment]) -> Result<Evaluated, LoadError> {
     // The server chooses the project, and references are within that one.
     let (mut forma, warnings) = host.evaluate(&ProjectId::from("")).map_err(|error| host.failure(error))?;

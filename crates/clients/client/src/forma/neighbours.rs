@@ -1,4 +1,5 @@
-//! The other stacks that an edit of a forma's modules may change.
+//! Finds the *neighbours* of a forma: the other stacks that an edit of its Pkl modules may change. A forma is a Pkl
+//! file that declares stacks and their resources.
 //!
 //! The state knows the file that each stack was applied from, but not the variables, which may be secret. A stack whose
 //! file imports an edited module therefore counts as changed, unless variables can be found with which that file
@@ -76,6 +77,7 @@ impl Neighbours {
         let mut imports = BTreeMap::new();
         let mut found = Vec::new();
         for stack in stacks {
+            // Skip the stacks of other projects, and those that this forma declares.
             let is_ours = stack.source.project.is_none() || stack.source.project == project;
             if !is_ours || forma.resources.iter().any(|resource| *resource.stack == *stack.label) {
                 continue;
@@ -97,9 +99,11 @@ impl Neighbours {
                 .entry(path.clone())
                 .or_insert_with(|| host.imports_of(path).map(|uris| shared_modules(uris, &editable)))
                 .clone();
+            // A stack that is known to import none of the editable modules is no neighbour.
             if modules.as_ref().is_some_and(Vec::is_empty) {
                 continue;
             }
+            // Look for the variables with which the file declares this stack.
             let (is_declared, replay) = search.replay(path, &stack, file.is_some());
             if file.is_some() || is_declared {
                 found.push(Neighbour { label: stack.label, modules, replay });
@@ -157,8 +161,9 @@ struct VariableSearch<'a> {
 }
 
 impl VariableSearch<'_> {
-    /// Returns whether `file` can declare the stack at all, and an evaluator that declares all of its resources.
-    /// Unless the stack `is_from` that file, it is evaluated only if the label suggests another environment.
+    /// Evaluates `file` with guessed variables until it declares all of the stack's resources. Returns whether the file
+    /// can declare the stack at all, and that evaluator if one was found. `is_from` says that the stack is known to
+    /// come from this file; otherwise it is evaluated only if the label suggests another environment.
     fn replay(&mut self, file: &Path, stack: &AppliedStack, is_from: bool) -> (bool, Option<Replay>) {
         let given = self.given();
         let mut candidates = self.guesses(&given, &stack.label);
@@ -238,10 +243,12 @@ fn substitute<'a>(label: &str, value: &str, other: &'a str) -> Option<&'a str> {
         .find_map(|(at, _)| other.strip_prefix(&label[..at])?.strip_suffix(&label[at + value.len()..]))
 }
 
+/// The canonical path of a source file, with links resolved.
 fn real_path(file: &SourceFile) -> Option<PathBuf> {
     Path::new(&*file.name).canonicalize().ok()
 }
 
+/// The imported modules that are among the `editable` files, each with its URI and its canonical path.
 fn shared_modules(uris: Vec<String>, editable: &BTreeSet<PathBuf>) -> Vec<(String, PathBuf)> {
     let shared = |uri: String| {
         let real = file_path(&uri)?.canonicalize().ok()?;

@@ -2,6 +2,9 @@
 //!
 //! A project may depend on another package in place of a built-in plugin's, or add versions to that one. Only the client
 //! has those modules, so it checks the forma's targets, and tells the server which versions the package has.
+//!
+//! A *forma* is a Pkl file that declares targets and resources. A schema package has one *tree* of modules for each
+//! version of the provider's API, in a directory named after the version.
 
 use crate::error::{LoadError, UsageError};
 use crate::pkl::Host;
@@ -33,6 +36,7 @@ pub(super) fn record_and_check(
         let root = if is_ours { project.directory() } else { None };
         let added =
             root.and_then(|root| added_versions::versions(&root, plugin.name).ok()).unwrap_or_default();
+        // The plugin's own schema without added versions is one that the server knows.
         if is_ours && added.is_empty() {
             continue;
         }
@@ -57,6 +61,7 @@ pub(super) fn record_and_check(
     Ok(())
 }
 
+/// Checks the forma against the versions of one package. If the check itself cannot run, that is only a warning.
 fn check(host: &Host, forma: &Forma, package: &OwnPackage<'_>) -> Result<(), LoadError> {
     match versions::check(forma, versions::Configs::new(), package) {
         Ok(found) if found.has_errors() => Err(Invalid { found, source_map: forma.drawable() }.into()),
@@ -83,7 +88,8 @@ fn manifest(evaluator: &Evaluator, name: &str) -> Result<Option<SchemaManifest>,
     Ok(SchemaManifest::of(modules.iter().filter_map(|module| module.split('/').nth(1))))
 }
 
-/// The version of a module in a tree, and its path there if that has nothing that is special in a pattern.
+/// Splits a module's path into its version and its path within that version's tree. `None` if it is in no tree, or has
+/// a character that may be special in a glob pattern.
 fn in_tree(module: &str) -> Option<(String, String)> {
     let (version, path) = module.split_once('/').filter(|(version, _)| versions::is_version(version))?;
     let is_plain = path.chars().all(|letter| letter.is_ascii_alphanumeric() || "/._-".contains(letter));
@@ -113,15 +119,18 @@ impl OwnPackage<'_> {
 }
 
 impl Schemas for OwnPackage<'_> {
+    /// The versions of the package, under the namespace of its plugin.
     fn versions(&self) -> BTreeMap<String, SchemaManifest> {
         [(self.namespace.to_owned(), self.manifest.clone())].into()
     }
 
+    /// Always fails: only `extract` needs the shapes of classes, and it does not use a project's own package.
     fn shapes(&self, _: &str, _: &Narrowing) -> Result<Vec<PackageShapes>, String> {
         Err("a project's own package is not used for extracts".to_owned())
     }
 
-    /// Evaluating a whole tree takes seconds, so only the counterparts of the imported modules are read.
+    /// Describes the resource types of one version. Evaluating a whole tree takes seconds, so only that version's
+    /// counterparts of the imported modules are read.
     fn types(&self, _: &str, narrowing: &Narrowing) -> Result<Vec<ResourceDescriptor>, String> {
         let version = narrowing.version().unwrap_or(&self.manifest.default);
         if let Some(schema) = self.built_in_schema(version) {
@@ -142,14 +151,17 @@ impl Schemas for OwnPackage<'_> {
         described.map(|package| package.resources).map_err(|error| format!("{version}: {error}"))
     }
 
+    /// Always fails: a project's own package is not published by a plugin.
     fn published(&self, name: &str) -> Result<String, String> {
         Err(format!("the package `{name}` is the project's own"))
     }
 
+    /// Whether the forma imports only this version's modules, and those do not come from the plugin's built-in schema.
     fn has_all_classes(&self, version: &str) -> bool {
         self.built_in_schema(version).is_none() && self.imported.iter().all(|(own, _)| own == version)
     }
 
+    /// The command that adds an API version to the package, if it is the plugin's own schema.
     fn adding_command(&self, _: &str) -> Option<String> {
         self.built_in.as_ref().map(|_| format!("formwork schema add {}", self.namespace.to_lowercase()))
     }

@@ -1,4 +1,4 @@
-//! Asks the server for the plan of a forma.
+//! Asks the server for the plan of a forma: the changes that applying its declarations would make.
 
 use super::load::Evaluated;
 use crate::context::BoxFuture;

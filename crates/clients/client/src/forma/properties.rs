@@ -1,4 +1,4 @@
-//! The properties that a forma declares, and checks of the values that are passed for them.
+//! The properties (input variables) that a forma declares, and checks of the values that are passed for them.
 
 use super::host::FormaHost;
 use crate::context::Context;
@@ -36,7 +36,7 @@ pub fn parameters(context: &Context, file: &Path) -> Vec<Parameter> {
     described(host.properties().unwrap_or_default())
 }
 
-/// The properties that an evaluation has rendered.
+/// Converts the properties that an evaluation has rendered as JSON to [`Parameter`]s.
 pub(super) fn described(properties: IndexMap<Arc<str>, Value>) -> Vec<Parameter> {
     let text = |value: &Value| match value {
         Value::Null => None,

@@ -1,8 +1,9 @@
-//! Checks a forma without performing its lookups.
+//! Checks a forma (a Pkl file that declares resources) without performing its *lookups*, which read values from the
+//! server during evaluation. Each result is replaced by a *stand-in*.
 //!
-//! Lists and maps are then empty, and other values are instances of a class that fails wherever it is used. An error
-//! that these stand-ins may have caused is not held against the forma. Any other is: one that no value can cause or
-//! cure, and one that also occurs when every value that needs a lookup fails.
+//! The stand-in for a list or a map is empty, and any other is an instance of a class that fails wherever it is used.
+//! An error that a stand-in may have caused does not fail the check. Two kinds of error do: those that no value can
+//! cause or cure, and those that also occur when every value that needs a lookup fails.
 
 use super::{Evaluated, FormaInput, load};
 use crate::context::{Context, Notice, Observer};
@@ -42,6 +43,7 @@ pub fn check(context: &Context, input: &FormaInput<'_>) -> Result<Checked, LoadE
     let (evaluated, map) = match loaded {
         Ok(evaluated) => (Some(evaluated), Box::<SourceMap>::default()),
         Err(LoadError::Invalid { diagnostics, map }) => {
+            // This second evaluation runs only if the kind of some error does not decide the matter.
             let independent = LazyCell::new(|| errors_without_lookups(context, input));
             for diagnostic in diagnostics.iter().filter(|diagnostic| !names_stand_in(diagnostic)) {
                 let is_same = |other: &Diagnostic| {
@@ -100,7 +102,8 @@ fn names_stand_in(diagnostic: &Diagnostic) -> bool {
     texts.any(|text| text.contains(STAND_IN))
 }
 
-/// Whether a diagnostic counts by its kind alone.
+/// Whether a diagnostic can be reported as it is, because its kind or the code at its position rules out a stand-in as
+/// the cause. Warnings always can.
 fn is_certain(diagnostic: &Diagnostic, map: &SourceMap) -> bool {
     if diagnostic.severity != Severity::Error {
         return true;
@@ -167,6 +170,7 @@ fn is_independent_of_lookups(detail: &DiagnosticDetail) -> bool {
     )
 }
 
+/// Gives a warning the error code for parts that were not checked for lack of a lookup.
 fn not_checked(warning: Diagnostic) -> Diagnostic {
     warning.refined(ErrorCode::LookupNotChecked)
 }

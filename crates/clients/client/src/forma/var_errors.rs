@@ -1,4 +1,7 @@
 //! Replaces the errors that a missing or invalid variable causes with one error for that variable.
+//!
+//! The variables are the inputs (*properties*) of a forma. A *finding* is the result of validating one of them
+//! separately.
 
 use super::host::FormaHost;
 use super::var_files::{GivenValue, PREFIX, Variables};
@@ -40,7 +43,7 @@ impl VariableSources<'_> {
         LoadError::Invalid { diagnostics, map: Box::default() }
     }
 
-    /// The variable that sets a property, unless a flag does.
+    /// The value that a file or the environment gives a property. `None` if a command-line flag overrides it.
     fn given(&self, flag: &str) -> Option<&GivenValue<'_>> {
         if self.flags.iter().any(|assignment| assignment.name == flag) {
             return None;
@@ -57,6 +60,7 @@ impl VariableSources<'_> {
         let found = if given.is_none() { mistake.found.as_ref() } else { None };
         let found = found.map(|value| format!(", but its value is `{value}`")).unwrap_or_default();
         let mut error = error(finding, &found).at(given.and_then(|given| given.place(&within)));
+        // Add a hint for an unknown key of an object, or for text that should have been a list or an object.
         if let (Some(known), Some(Segment::Key(key))) = (&mistake.known, within.segments().last()) {
             let near = Suggest::default().hint(key, known.iter().map(String::as_str));
             error =
@@ -99,7 +103,8 @@ impl VariableSources<'_> {
         })
     }
 
-    /// Says where the value of a `formae.Prop` is from. Its errors have no place.
+    /// Adds a hint with the source of the value to each error about a variable that has neither a hint nor a position,
+    /// as those of a `formae.Prop` do not.
     fn with_origins(self, mut error: LoadError) -> LoadError {
         if let LoadError::Invalid { diagnostics, .. } = &mut error
             && diagnostics.left_out() == 0
@@ -141,6 +146,7 @@ fn causes(mut findings: Vec<Finding>, details: &[DiagnosticDetail]) -> Vec<Findi
     findings
 }
 
+/// Creates the error for a finding. `end` is appended to its message.
 fn error(Finding { flag, mistake, is_given, .. }: &Finding, end: &str) -> Diagnostic {
     let message =
         format!("The property `{}` {}{end}", Path::of([flag]).join(&mistake.path()), mistake.problem);
@@ -152,10 +158,12 @@ fn error(Finding { flag, mistake, is_given, .. }: &Finding, end: &str) -> Diagno
     Diagnostic::error(DiagnosticCode::EvaluationFailed, Path::root(), message).detail(detail)
 }
 
+/// The file or the environment variable that a value comes from.
 fn source(given: &GivenValue<'_>) -> String {
     given.file.map_or_else(|| given.key.clone(), |file| file.display().to_string())
 }
 
+/// The sentence that tells the user where a value is set.
 fn origin(given: &GivenValue<'_>) -> String {
     format!("the value is set in `{}`", source(given))
 }

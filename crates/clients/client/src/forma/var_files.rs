@@ -2,6 +2,9 @@
 //!
 //! A later source replaces a variable's whole value. The values may be secrets, so errors and warnings name only
 //! variables and lines.
+//!
+//! Formae (Pkl) and templates (YAML or JSON) both declare resources. A *confinement* limits an evaluation, and may hide
+//! environment variables from it; those are called *withheld*.
 
 use super::properties::Parameter;
 use super::var_formats::{self, Lines, NUMBER, SPELLING};
@@ -43,8 +46,8 @@ impl GivenValue<'_> {
         self.lines.place(self.file?, &self.key, within)
     }
 
-    /// The value as text; `None` for a list or an object. A decimal number keeps its spelling, and so does any other
-    /// that `is_string`.
+    /// The value as text; `None` for a list or an object. A decimal number keeps its spelling. So does a number in any
+    /// other notation if `is_string`, which says that the property is a string.
     fn scalar(&self, is_string: bool) -> Option<String> {
         match &self.value {
             Value::String(text) => Some(text.clone()),
@@ -109,6 +112,7 @@ impl<'a> Variables<'a> {
     pub(super) fn from_environment(context: &Context, declared: Vec<String>) -> Result<Self, UsageError> {
         let mut variables = Self::new(declared);
         let readable = crate::pkl::confined::variables(context);
+        // Record the variables that a confinement hides, for `check_none_withheld`. A preview ignores them.
         for key in environment::texts()
             .into_keys()
             .filter(|key| !readable.contains_key(key) && !context.is_preview())
@@ -216,13 +220,13 @@ impl<'a> Variables<'a> {
         self.iter().filter_map(|(name, given)| Some((name, given.scalar(false)?)))
     }
 
-    /// Whether the source declares this name.
+    /// Whether the forma or the template declares this name.
     pub fn is_declared(&self, name: &str) -> bool {
         self.declared.iter().any(|declared| declared == name)
     }
 
-    /// Reports the variables of files that are neither declared nor read. They are not errors, since sources may share a
-    /// file. The environment is shared by all, so nothing is said of it.
+    /// Warns of the variables of files that are neither declared nor read. They are not errors, since several formae or
+    /// templates may share a file. Environment variables apply to all of them, and are never reported.
     pub fn warn_of_unused(&self, context: &Context, reason: &str, was_read: impl Fn(&str) -> bool) {
         for (name, given) in self.iter() {
             let Some(file) = given.file else { continue };

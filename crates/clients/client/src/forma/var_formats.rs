@@ -1,4 +1,4 @@
-//! Reads a variable file in any of its five formats.
+//! Reads a variable file (`--var-file`) in any of its five formats: Pkl, JSON, YAML, `.tfvars` and `.env`.
 //!
 //! The values may be secrets, so errors name only variables and lines. A number whose spelling JSON would lose is
 //! `{"$number": 1.1, "$text": "1.10"}`, so that a string property gets it as it was written.
@@ -76,7 +76,8 @@ pub(super) fn read(context: &Context, path: &Path) -> Result<VarFile, LoadError>
     if !is_env && !["pkl", "json", "yaml", "yml", "tfvars", "env"].contains(&extension.as_str()) {
         return Err(UsageError::VarFileFormat { path: path.to_owned() }.into());
     }
-    // A link to the standard input would take the messages of an editor or an assistant.
+    // A confined evaluation serves an editor or an assistant. Reading a link to the standard input would consume their
+    // protocol messages.
     if context.confinement.is_some() && path.exists() && !path.is_file() {
         return Err(FileError::invalid(path, "it is not a regular file".to_owned()).into());
     }
@@ -96,6 +97,7 @@ pub(super) fn read(context: &Context, path: &Path) -> Result<VarFile, LoadError>
     Ok(file)
 }
 
+/// Appends a hint about pasted text, such as a code fence, to a parse error that does not already name that mistake.
 fn with_hint(problem: String, text: &str, extension: &str) -> String {
     let is_named = extension == "json" && files::json_error_names_pasted_text(text, REQUEST_DEPTH);
     match pasted_text_hint(text) {
@@ -131,7 +133,8 @@ fn has_assignment(value: &Value) -> bool {
     }
 }
 
-/// Earlier releases read YAML from a `.json` file too, so JSON is demanded only of a file that is neither.
+/// Reads a `.json` file. YAML is accepted too, as in earlier releases, so a JSON error is reported only for a file that
+/// is neither.
 fn from_json(text: &str) -> Result<VarFile, String> {
     from_yaml(text).map_err(|problem| match files::json_text(text, REQUEST_DEPTH) {
         Ok(_) => problem,
@@ -150,6 +153,7 @@ fn from_yaml(text: &str) -> Result<VarFile, String> {
     Ok(VarFile { members, is_text: false, lines: Lines::Parsed(source) })
 }
 
+/// Parses YAML or JSON with the template reader, and returns the value with its source positions.
 fn parsed(text: &str) -> Result<(Value, Arc<SourceMap>), String> {
     let limits = Limits { max_resources: usize::MAX, ..Limits::default() };
     let mut document = formwork_formation::parse("", text.as_bytes(), &limits)
@@ -170,6 +174,7 @@ fn yaml_problem(error: &Diagnostic) -> String {
             "YAML tags are not supported; put a value that begins with `!` in quotes".to_owned()
         }
         _ => {
+            // Cut off the quoted input. If a quotation of more than two bytes remains, drop the whole message.
             let unquoted = message.split(", found `").next().unwrap_or_default();
             let unquoted = if unquoted.contains('`') { unquoted.split(": `").next() } else { Some(unquoted) };
             let unquoted =
@@ -233,7 +238,7 @@ fn from_env(context: &Context, text: &str) -> Result<VarFile, String> {
     Ok(VarFile { members, is_text: true, lines: Lines::Text(text.into()) })
 }
 
-/// The outer error is about the file's project, and the inner one about the file.
+/// Evaluates a Pkl variable file. The outer error is about the file's project, and the inner one about the file.
 fn from_pkl(context: &Context, path: &Path, text: &str) -> Result<Result<VarFile, String>, LoadError> {
     match FormaHost::new(context, path, &[], "eval", "none")?.values(path) {
         Ok(members) => Ok(Ok(VarFile { members, is_text: false, lines: Lines::Text(text.into()) })),

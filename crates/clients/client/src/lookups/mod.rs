@@ -1,4 +1,5 @@
-//! Answers the lookups of formae: the data sources and outputs that they read while they are evaluated.
+//! Answers the *lookups* of formae (Pkl files that declare resources): the data sources and the outputs of other stacks
+//! that they read while they are evaluated.
 //!
 //! `@formae/lookup.pkl` reads `lookup:<question>`. The evaluation waits on its own thread while the server answers, so a
 //! lookup can depend on another, and the forma is evaluated once.
@@ -113,6 +114,7 @@ impl Lookups {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Whether the answers that stacks were last applied with are preferred to current ones.
     fn is_as_applied(&self) -> bool {
         matches!(&self.source, AnswerSource::Server(server) if server.options.as_applied)
     }
@@ -143,11 +145,14 @@ impl Lookups {
 }
 
 impl Server {
+    /// Sends a lookup to the server and blocks until it answers. With `recorded`, the server returns the answers that
+    /// stacks were last applied with.
     fn ask(&self, question: &LookupRequest, recorded: bool) -> Result<LookupAnswer, ClientError> {
         let mut request = question.clone();
         request.project_id.clone_from(&self.options.project_id);
         request.take_over = self.options.take_over;
         request.recorded = recorded;
+        // The request may take only the time that the evaluation has left.
         let left = pkl_core::host::deadline().map(|end| end.saturating_duration_since(Instant::now()));
         let client = self.client.clone().with_timeout(left);
         let body = serde_json::json!(request);
@@ -163,7 +168,7 @@ fn agreed<'a>(all: &'a [(String, Lookup)], stacks: Option<&BTreeSet<String>>) ->
     counted.all(|(_, other)| other.values == first.values).then_some(first)
 }
 
-/// An answer without values is an error, since a forma would take it for an empty one.
+/// Converts the server's answer. One without values is an error, since a forma would take it for an empty result.
 fn read(lookup: formwork_api::Lookup) -> Result<Lookup, ClientError> {
     let kind = if lookup.values.is_object() { LookupKind::parse(&lookup.kind) } else { None };
     let kind = kind.ok_or(TransportError::Unexpected { status: 200, source: None })?;

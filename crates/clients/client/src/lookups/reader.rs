@@ -1,4 +1,7 @@
 //! The resource reader through which one evaluator makes its lookups.
+//!
+//! A *lookup* reads a data source or another stack's outputs from the server while a forma (a Pkl file that declares
+//! resources) is evaluated. Its *question* is the request, and its *subject* is its name in messages.
 
 use super::{AnswerSource, Lookups};
 use crate::error::LoadError;
@@ -39,6 +42,7 @@ enum LookupFailure {
 }
 
 impl LookupFailure {
+    /// A failure with a single error, "Cannot look up `subject`: `why`".
     fn new(subject: &str, why: &str, hint: &str) -> Self {
         Self::Invalid(vec![Self::diagnostic(subject, why, hint)])
     }
@@ -49,6 +53,7 @@ impl LookupFailure {
         error.refined(ErrorCode::LookupFailed).hint(hint)
     }
 
+    /// Converts a failed request. The server's own diagnostics, if it sent any, are shown at the lookup's line.
     fn of_request(subject: &str, error: ClientError) -> Self {
         let Some(refusal) = error.api() else { return Self::Request(error) };
         let details = refusal.body.known_meta().details;
@@ -64,6 +69,7 @@ impl LookupFailure {
     }
 }
 
+/// Converts a detail of the server's error response to a diagnostic.
 fn diagnostic(detail: Detail) -> Diagnostic {
     let code = detail.code.as_deref().and_then(DiagnosticCode::parse);
     let mut error =
@@ -89,7 +95,7 @@ impl LookupReader {
         log.failure = None;
     }
 
-    /// Gives a forma the distinct lookups since [`begin`](Self::begin), with their questions.
+    /// Adds to a forma the distinct lookups that were made since [`begin`](Self::begin), with their questions.
     pub(crate) fn add_made(&self, forma: &mut Forma) {
         for (question, lookup) in &self.log().made {
             if !forma.lookups.contains(lookup) {
@@ -101,7 +107,8 @@ impl LookupReader {
         }
     }
 
-    /// Runs an evaluation that gets the answers of `first`'s last one, whatever the configuration of its targets.
+    /// Repeats an evaluation without asking the server: its lookups get the answers of `first`'s last evaluation,
+    /// whatever the configuration of its targets.
     pub(crate) fn repeating<T>(&self, first: &Self, evaluate: impl FnOnce() -> T) -> T {
         let earlier = first.log().made.clone();
         self.log().repeated = Some(earlier);
@@ -129,7 +136,8 @@ impl LookupReader {
         })
     }
 
-    /// The error for a lookup that the evaluation of a forma's properties makes.
+    /// Runs `evaluate`, which evaluates a forma's properties, and returns an error if that makes a lookup. The log of
+    /// earlier lookups is restored afterwards.
     pub(crate) fn made_by_properties(&self, evaluate: impl FnOnce()) -> Option<Diagnostic> {
         let earlier = std::mem::take(&mut self.log().made);
         evaluate();
@@ -181,6 +189,7 @@ impl LookupReader {
             return Err(LookupFailure::new("this", "the question is malformed", "use `@formae/lookup.pkl`"));
         };
         let subject = kind.subject(&question.name);
+        // Without a server, record the lookup as unanswered, and return a stand-in or fail.
         let AnswerSource::Server(server) = &self.lookups.source else {
             let unanswered = &mut self.lookups.state().unanswered;
             if unanswered.len() < Lookup::MAX_COUNT {
@@ -215,6 +224,7 @@ impl LookupReader {
                 .map_err(|error| LookupFailure::of_request(&subject, error))?,
         };
         let values = lookup.values.clone();
+        // Log each distinct lookup once, and enforce the limits on all lookups together.
         if log.made.iter().all(|(known, _)| *known != question) {
             log.made.push((question, lookup));
             let made: Vec<Lookup> = log.made.iter().map(|(_, lookup)| lookup.clone()).collect();
@@ -250,6 +260,7 @@ impl ResourceReader for LookupReader {
         false
     }
 
+    /// Performs the lookup in a `lookup:` URI, and returns its values as JSON text. A failure is logged for `explain`.
     fn read(&self, uri: &str) -> Result<Option<Resource>, ReadError> {
         let question = uri.split_once(':').map_or("", |(_, rest)| rest);
         let values = if question == PROBE { Ok(Json::Null) } else { self.values(question) };

@@ -20,7 +20,8 @@ pub(crate) struct InformedSources {
     log: Mutex<Log>,
 }
 
-/// The answers are kept by the labels of targets, whose configurations differ in an evaluation with stand-ins.
+/// The server's answers, and their use. They are kept by the labels of targets, because the targets' configurations
+/// differ in an evaluation that has stand-ins for secrets.
 #[derive(Default)]
 struct Log {
     capabilities: BTreeMap<String, TargetAnswer>,
@@ -40,14 +41,16 @@ struct CapabilityUse {
     type_name: String,
     /// The values that each source has seen, by its label.
     seen: BTreeMap<String, Json>,
+    /// The labels of the sources whose values are only a guess.
     guessing: BTreeSet<String>,
     /// The member [`Lookup::RELIED_ON`].
     relied_on: BTreeMap<String, BTreeMap<String, String>>,
 }
 
 impl CapabilityUse {
-    /// The values for all stacks of the forma. Without an answer, each source has seen those of its own stack's last apply.
-    /// The fullest stay, and are only a guess for a source that has seen others.
+    /// Merges the values that the sources have seen into one record for the forma. If the target did not answer, each
+    /// source has seen the values of its own stack's last apply. The longest values are kept, and a source that has
+    /// seen others is listed as guessing.
     fn values(&self) -> Json {
         let fullest = self.seen.values().max_by_key(|values| values.to_string().len());
         let mut guessing: BTreeSet<&String> = self.guessing.iter().collect();
@@ -117,6 +120,7 @@ impl InformedSources {
         Ok(server)
     }
 
+    /// Sends a question about a target to the server, and classifies the outcome.
     fn ask(&self, question: &LookupRequest) -> TargetAnswer {
         let server = match self.server_for(question) {
             Ok(server) => server,
@@ -137,6 +141,7 @@ impl InformedSources {
 }
 
 impl Expander for InformedSources {
+    /// Expands a source with the wrapped expander. If there is a server, the source can ask it about its target.
     fn expand(&self, call: &SourceCall<'_>) -> Expansion {
         if self.server().is_none() {
             return self.expander.expand(call);
@@ -147,6 +152,7 @@ impl Expander for InformedSources {
 }
 
 impl TargetReader for InformedSources {
+    /// Asks the server for the capabilities of the source's target, once for each target.
     fn capabilities(&self, call: &SourceCall<'_>, type_name: &str) -> TargetAnswer {
         let target = call.surroundings.target;
         if let Some(known) = self.log().capabilities.get(target) {
@@ -160,6 +166,7 @@ impl TargetReader for InformedSources {
         answer
     }
 
+    /// The capabilities that the source's stack was last applied with, from the server's records.
     fn applied_capabilities(&self, call: &SourceCall<'_>, type_name: &str) -> Option<Json> {
         let target = call.surroundings.target;
         if !self.log().applied.contains_key(target) {
@@ -174,6 +181,7 @@ impl TargetReader for InformedSources {
         stack_labels(call).find_map(|stack| by_stack.get(stack)).cloned()
     }
 
+    /// Logs the capabilities that a source was expanded with, for `add_recorded`. A repeated evaluation logs nothing.
     fn record(&self, call: &SourceCall<'_>, type_name: &str, mut values: Json, is_guess: bool) {
         let mut log = self.log();
         let Some(members) = values.as_object_mut() else { return };
@@ -190,6 +198,7 @@ impl TargetReader for InformedSources {
         }
     }
 
+    /// Logs an object that the source leaves out only because it exists already, so that no plan deletes it.
     fn rely_on(&self, call: &SourceCall<'_>, type_name: &str, native_id: &str) {
         let mut log = self.log();
         if !log.is_repeating
@@ -200,6 +209,8 @@ impl TargetReader for InformedSources {
         }
     }
 
+    /// Lists the properties of the stack's stored resources of a type whose native ids begin with `id_prefix`: those at
+    /// the source's target, and those that the source produced. `None` if they cannot be listed.
     fn stored(&self, call: &SourceCall<'_>, type_name: &str, id_prefix: &str) -> Option<Vec<Json>> {
         let server = self.server()?;
         // A term that matches everything is an error.
@@ -244,6 +255,7 @@ fn question(call: &SourceCall<'_>, type_name: &str) -> LookupRequest {
     question
 }
 
+/// Asks the server for the resources that match a query. `None` if the request fails.
 fn stored_resources(server: &Server, query: &str) -> Option<Vec<FormaResource>> {
     let mut parameters = vec![("query", query)];
     parameters.extend(server.options.project_id.as_deref().map(|id| ("project_id", id)));

@@ -42,6 +42,7 @@ pub(super) fn resources<'a>(
     }
 }
 
+/// Compiles the patterns of an allowlist. `flag` names the option in an error.
 fn allowed(flag: &'static str, patterns: &[String]) -> Result<Allowed, EvalError> {
     Allowed::patterns(patterns).map_err(|source| EvalError::Pattern { flag, source })
 }

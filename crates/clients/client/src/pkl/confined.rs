@@ -2,6 +2,9 @@
 //!
 //! **Architecture invariant:** every evaluator of a confined [`Context`] is built by `Host::with`, which applies all of
 //! this. No setting of a `PklProject` can widen it.
+//!
+//! A *confinement* limits such an evaluation to the files below a *root* directory and to a list of environment
+//! variables, and lets it run no other program.
 
 use crate::confinement::{Confinement, REFUSED};
 use crate::context::Context;
@@ -29,7 +32,7 @@ impl Confinement {
         }
     }
 
-    /// The files that modules see. Without a project, they may be loading one.
+    /// The view of the file system that modules get. `project` is `None` while a `PklProject` is still being loaded.
     pub(super) fn files(&self, root: &Path, project: Option<&Project>) -> Arc<dyn FileView> {
         let mut dependencies = Vec::new();
         project.inspect(|project| collect_local(project, &mut dependencies));
@@ -41,7 +44,8 @@ impl Confinement {
         })
     }
 
-    /// Guards the readers of the environment and of the built-in functions.
+    /// Makes the evaluator cancellable, and wraps its readers of environment variables and of built-in functions in a
+    /// [`GuardedReader`].
     pub(super) fn guard(&self, builder: EvaluatorBuilder) -> EvaluatorBuilder {
         let withheld: BTreeSet<String> =
             environment::texts().into_keys().filter(|name| !self.variables.contains(name)).collect();
@@ -88,6 +92,7 @@ pub(super) fn within(directory: PathBuf, root: &Path) -> PathBuf {
     if real(&directory).starts_with(real(root)) { directory } else { root.to_owned() }
 }
 
+/// The canonical path, or the lexically normalised one if the path cannot be resolved.
 fn real(path: &Path) -> PathBuf {
     path.canonicalize().unwrap_or_else(|_| normal(path))
 }
@@ -104,6 +109,7 @@ fn is_inside(path: &Path, root: &Path) -> bool {
         if is_unnamed || !path.starts_with(&root) {
             return false;
         }
+        // Regular files cannot lead outside, so only directories, links and special files are followed.
         if seen.insert(path.clone()) {
             let entries = std::fs::read_dir(path).into_iter().flatten().flatten();
             open.extend(
@@ -124,6 +130,7 @@ pub(super) struct SearchPath {
 }
 
 impl SearchPath {
+    /// The wrapped reader, unless the evaluation is confined and the URI's path leaves the search path.
     fn reader_of(&self, uri: &str) -> Result<&ModulePath, ReadError> {
         let path = percent_decode(uri.strip_prefix("modulepath:").unwrap_or(uri).trim_start_matches('/'));
         let stays = Path::new(&path)
@@ -161,7 +168,7 @@ impl ResourceReader for SearchPath {
 fn collect_local(project: &Project, directories: &mut Vec<PathBuf>) {
     for declared in project.dependencies.values() {
         if let DeclaredDependency::Local(local) = declared {
-            // A project can claim any directory as its own.
+            // A project can claim any directory as its own, so only one that has a `PklProject` counts.
             let directory = local.directory().filter(|directory| directory.join(PROJECT_FILE).is_file());
             directories.extend(directory.as_deref().map(real));
             collect_local(local, directories);
@@ -179,6 +186,8 @@ struct ConfinedFiles {
 }
 
 impl FileView for ConfinedFiles {
+    /// Allows everything below the root, and the Pkl modules and project definitions of local dependencies. While a
+    /// project is being loaded, a project definition may be read anywhere.
     fn permits(&self, path: &Path) -> bool {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         // Local dependencies are known only once their definitions are read, which often share a base and a version.
@@ -190,6 +199,7 @@ impl FileView for ConfinedFiles {
                 && self.dependencies.iter().any(|directory| path.starts_with(directory))
     }
 
+    /// The editor's unsaved text of a file, if that file may be read.
     fn text(&self, path: &Path) -> Option<Arc<str>> {
         let text = self.confinement.buffer(path)?;
         self.permits(&real(path)).then_some(text)
@@ -214,6 +224,7 @@ impl ResourceReader for GuardedReader {
     }
 
     fn read(&self, uri: &str) -> Result<Option<Resource>, ReadError> {
+        // The wrapped reader has only the allowed variables. One that is set but hidden is an error.
         if let Some(name) = uri.strip_prefix("env:").map(percent_decode) {
             return match self.reader.read(uri)? {
                 None if self.withheld.contains(&name) => Err(refusal(
@@ -232,6 +243,7 @@ impl ResourceReader for GuardedReader {
                 detail: Box::new(Detail::TimeLimit),
             });
         }
+        // A preview does not wait for the generation of an RSA key.
         let is_rsa = uri.starts_with("libext:///crypto/keyPair?") && uri.contains("encoding=pkcs");
         // An elliptic key takes no time, and is as random as the real one, so the same warnings apply.
         let placeholder = "libext:///crypto/keyPair?encoding=sec1";
@@ -243,6 +255,7 @@ impl ResourceReader for GuardedReader {
     }
 }
 
+/// The error for a URI that the confinement does not allow.
 fn refusal(uri: &str, message: String) -> ReadError {
     ReadError::Detailed {
         code: ErrorCode::NotAllowed,
@@ -314,6 +327,7 @@ pub(crate) struct PlainSources {
 }
 
 impl Expander for PlainSources {
+    /// Expands a source of plain manifests inside the root. Any other source, such as a Helm chart, becomes an error.
     fn expand(&self, call: &SourceCall<'_>) -> Expansion {
         let setting = call.settings.at(&formwork_core_model::Path::of(["path"]));
         let paths = match setting.and_then(formwork_core_model::Expr::into_plain) {

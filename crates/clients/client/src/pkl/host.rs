@@ -1,4 +1,7 @@
-//! The evaluator that the options and the project describe.
+//! Builds Pkl's evaluator from the caller's options, the project's settings and the user's settings.
+//!
+//! A *forma* is a Pkl file that declares resources, and `@formae` is its built-in package. A *confinement* limits the
+//! files, variables and programs that an evaluation may use.
 
 use super::loose::WithFormae;
 use super::properties::{RecordingReader, RequestedProperties};
@@ -85,6 +88,8 @@ impl Host {
         Self::in_project(context, options, project, None, true)
     }
 
+    /// Loads the project that the options select, if there is one, and creates an evaluator in it. With `resolves`, an
+    /// outdated `PklProject.deps.json` is resolved in memory.
     fn in_project(
         context: &Context,
         options: &EvalOptions,
@@ -156,6 +161,7 @@ impl Host {
         Self::bare(context, options, format, trees)
     }
 
+    /// Creates an evaluator without a project, with the given cache of syntax trees.
     fn bare(
         context: &Context,
         options: &EvalOptions,
@@ -189,6 +195,7 @@ impl Host {
         if let Some((_, root)) = confined {
             super::Confinement::restrict(settings, root);
         }
+        // First the sources of modules: the module path, packages and files.
         let reader = ModulePath::open(&settings.module_path).map_err(EvalError::ModulePath)?;
         let module_path = confined::SearchPath { reader, is_confined: confined.is_some() };
         let packages = Arc::new(packages::packages(context, settings, options.verbose)?);
@@ -213,6 +220,7 @@ impl Host {
         let variables = settings.environment.clone().unwrap_or_else(|| confined::variables(context));
         let drafts = Drafts::default();
         let resources = settings.allowed_resources.as_deref();
+        // A forma always has limits on time and memory. A confinement can only lower them.
         let mut limits = match options.forma_limits {
             Some(chosen) => limits::for_forma(chosen, settings.timeout),
             None => Limits { time: settings.timeout, ..Limits::default() },
@@ -245,7 +253,7 @@ impl Host {
         }
         // An external reader for the same scheme takes precedence over this one.
         let root = project.as_ref().and_then(Project::directory).unwrap_or_else(|| directory.clone());
-        // A project can claim any directory as its own.
+        // A project can claim any directory as its own, so a confinement keeps `tfvars:` within its root.
         let root = confined.map_or(root.clone(), |(_, allowed)| confined::within(root, allowed));
         let lookups = LookupReader::new(&context.lookups);
         builder = builder.resource_reader(TfvarsReader::new(root)).resource_reader(lookups.clone());
@@ -253,7 +261,8 @@ impl Host {
             builder = confinement.guard(builder);
         }
         let mut builder = pkl_project::attach(builder, Arc::clone(&dependencies), &packages, files);
-        // A forma needs its project for more than its imports.
+        // Outside a project, `@formae` is the built-in package. That does not apply to a forma, which needs its project
+        // for more than its imports.
         if project.is_none() && settings.mirrors && options.forma_limits.is_none() {
             builder = builder.dependencies(WithFormae(Arc::clone(&dependencies)));
         }

@@ -85,6 +85,7 @@ fn resident_bytes() -> usize {
     anonymous_bytes().or_else(all_resident_bytes).unwrap_or(0)
 }
 
+/// The process's resident memory without mapped files. `None` on systems other than Linux.
 fn anonymous_bytes() -> Option<usize> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
     let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:"))?;

@@ -10,6 +10,7 @@ use std::sync::Arc;
 pub(super) struct WithFormae(pub(super) Arc<ProjectDependencies>);
 
 impl Dependencies for WithFormae {
+    /// Resolves the dependency `name` of the module at `base`. `@formae` is built in, unless a package imports it.
     fn locate(&self, base: &str, name: &str) -> Result<String, ReadError> {
         if name == FORMAE && !base.starts_with("package:") {
             return Ok(format!("{SCHEME}:"));

@@ -36,6 +36,7 @@ struct Processes<'a> {
 }
 
 impl Processes<'_> {
+    /// The process for a command, which is created at the first request.
     fn of(&mut self, command: &Command) -> Arc<Process> {
         let settings = self.settings;
         let process = self.running.entry(command.clone()).or_insert_with(|| {

@@ -1,4 +1,5 @@
-//! Finds the names of properties in a rule's text.
+//! Finds the property paths that a plan rule mentions, by scanning the tokens of its Pkl text. A *rule* is a Pkl module
+//! that checks the changes of a plan.
 
 use formwork_control::rule_engine::Mentions;
 use pkl_parser::{TokenKind, tokenize};
@@ -19,6 +20,8 @@ pub(super) fn in_text(source: &str) -> Mentions {
     let tokens: Vec<Lexeme<'_>> = tokens.map(|token| (token.kind, token.span.text(source))).collect();
     let mut mentions = Mentions::default();
     for at in 0..tokens.len() {
+        // Three forms count: a string without spaces, a call such as `.get("a.b")`, and `.after["a"]` or
+        // `.before["a"]`.
         match &tokens[at..] {
             [(TokenKind::StringText, text), ..] if !text.contains(' ') => add_words(&mut mentions, text),
             [
@@ -52,6 +55,7 @@ pub(super) fn add_path(mentions: &mut Mentions, path: &str) {
     }
 }
 
+/// Adds the dot-separated parts of a text that begin with a letter, since the rule may use them as keys.
 fn add_words(mentions: &mut Mentions, text: &str) {
     let words = text.split('.').filter(|word| word.starts_with(|first: char| first.is_ascii_alphabetic()));
     mentions.words.extend(words.map(str::to_owned));

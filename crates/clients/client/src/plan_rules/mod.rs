@@ -47,11 +47,13 @@ impl Default for PklRules {
 }
 
 impl RuleEngine for PklRules {
+    /// Evaluates a rule's settings in a sandbox. Fails if the text is invalid, or sets neither `check` nor `checkPlan`.
     fn load(&self, source: &str) -> Result<Box<dyn LoadedRule>, String> {
         let limits =
             Limits { time: Some(self.time), memory: self.memory, output: 16 << 20, ..Limits::default() };
         let mentions = Arc::new(Mutex::new(mentions::in_text(source)));
         let traced = Arc::clone(&mentions);
+        // `rule.pkl` traces each path that it finds no value for, which reveals the paths that a rule computes.
         let trace = move |line: &str| {
             if let Some((path, _)) = line.split_once(ABSENT).and_then(|(_, rest)| rest.split_once('"')) {
                 mentions::add_path(&mut traced.lock().unwrap_or_else(PoisonError::into_inner), path);
@@ -69,6 +71,7 @@ impl RuleEngine for PklRules {
         Ok(Box::new(Rule { evaluator, settings, checks, mentions }))
     }
 
+    /// The resource types that exist without any provider.
     fn built_in_types(&self) -> &'static [BuiltInType] {
         &BUILT_IN
     }
@@ -82,6 +85,7 @@ struct Checks {
     checks_plan: bool,
 }
 
+/// A violation that a rule's check returns.
 #[derive(Deserialize)]
 struct Problem {
     change: Option<usize>,
@@ -89,6 +93,7 @@ struct Problem {
     message: String,
 }
 
+/// A loaded rule, with its evaluator.
 struct Rule {
     evaluator: Evaluator,
     settings: RuleSettings,
@@ -101,6 +106,7 @@ impl LoadedRule for Rule {
         &self.settings
     }
 
+    /// Runs the rule's `check` on each change, and then its `checkPlan` on all of them.
     fn judge(&self, changes: &[&RuleChange]) -> Vec<Finding> {
         let mut findings = Vec::new();
         let ended = self.evaluator.session(&sandbox::entry(), |session| {
@@ -123,6 +129,7 @@ impl LoadedRule for Rule {
         findings
     }
 
+    /// The paths in the rule's text, and the computed paths for which it has found no value so far.
     fn mentions(&self) -> Mentions {
         self.mentions.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -150,11 +157,13 @@ fn run(
     })
 }
 
+/// The finding for a rule that could not be evaluated.
 fn failure(change: Option<usize>, message: String) -> Finding {
     Finding { change, path: None, kind: FindingKind::Failed(message) }
 }
 
-/// The finding for the read of a hidden value, whose message has the reason, the change and the path.
+/// The finding for an error that `rule.pkl` throws when a rule reads a value that is secret or not known yet. Its
+/// message has the reason, the change and the path. `None` for any other error.
 fn hidden(error: &Error) -> Option<Finding> {
     let (reason, rest) = error.message.strip_prefix(HIDDEN)?.split_once(' ')?;
     let (index, path) = rest.split_once(' ')?;

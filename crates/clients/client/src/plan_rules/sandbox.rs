@@ -15,6 +15,7 @@ pub(super) fn entry() -> ModuleSource {
     ModuleSource::Uri(JUDGE.to_owned())
 }
 
+/// Creates the evaluator for a rule's text. It can read no resource, such as a file or an environment variable.
 pub(super) fn evaluator(source: &str, limits: Limits, trace: TraceSink) -> Evaluator {
     let own = vec![(RULE, source.to_owned()), (JUDGE, include_str!("judge.pkl").to_owned())];
     let base = vec![(BASE, package::file("rule.pkl").unwrap_or_default().to_owned())];
@@ -44,6 +45,7 @@ impl ModuleReader for Texts {
     }
 }
 
+/// Resolves the dependency `@formae`, and refuses every other.
 struct OnlyFormae;
 
 impl Dependencies for OnlyFormae {

@@ -6,8 +6,9 @@ use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// An entry among the plugins of a lock that has charts. A Formwork without charts cannot parse it and quotes its text, where
-/// it would otherwise write the lock without them.
+/// The name of a dummy entry among the plugins of a lock that has charts. An older Formwork that does not support
+/// charts fails to parse the entry, and quotes its text. Without the entry, it would rewrite the lock without the
+/// charts.
 pub(super) const MARKER: &str = "(charts)";
 pub(super) const MARKER_TEXT: &str = "This lock has Helm charts, and needs a Formwork that supports them";
 

@@ -36,6 +36,7 @@ pub fn with_packages(uris: &BTreeMap<String, String>) -> String {
     with_dependencies(&lines)
 }
 
+/// The text of a `PklProject` with these lines in its `dependencies` block.
 fn with_dependencies(lines: &str) -> String {
     format!("amends \"pkl:Project\"\n\ndependencies {{\n{lines}}}\n")
 }

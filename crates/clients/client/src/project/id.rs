@@ -45,6 +45,7 @@ impl Source {
     }
 }
 
+/// The canonical path of a directory.
 fn resolved(directory: &Path) -> Result<PathBuf, FileError> {
     directory.canonicalize().map_err(|source| FileError::Read { path: directory.to_owned(), source })
 }
@@ -79,6 +80,7 @@ pub fn name_of_new(directory: &Path) -> Result<String, FileError> {
     }
 }
 
+/// Reduces a name to letters, digits, `_`, `.` and `-`, and shortens it. An empty result becomes `main`.
 fn plain_name(name: &str) -> String {
     let words = name.split(|letter: char| !letter.is_alphanumeric() && !"_.".contains(letter));
     let name = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-");

@@ -69,7 +69,7 @@ impl Lock {
         &self.charts
     }
 
-    /// The same, to change them.
+    /// The Helm charts, for changing them.
     pub fn charts_mut(&mut self) -> &mut BTreeMap<String, LockedChart> {
         &mut self.charts
     }
@@ -79,7 +79,7 @@ impl Lock {
         &self.modules
     }
 
-    /// The same, to change them.
+    /// The Terraform modules, for changing them.
     pub fn modules_mut(&mut self) -> &mut BTreeMap<String, LockedModule> {
         &mut self.modules
     }
@@ -130,6 +130,7 @@ impl Lock {
     pub fn write(&self, root: &Path) -> Result<(), SchemaError> {
         let path = root.join(FILE);
         let mut content = serde_json::json!(self);
+        // The marker stops an older Formwork, which would rewrite the lock without the charts.
         if !self.charts.is_empty() {
             content["plugins"][charts::MARKER] = charts::MARKER_TEXT.into();
         }

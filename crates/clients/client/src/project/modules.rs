@@ -92,6 +92,7 @@ impl LockedModule {
         })
     }
 
+    /// The path of the module's generated Pkl class among the modules that are installed in `store`.
     fn class(&self, store: &Path) -> PathBuf {
         store.join(&self.checksum).join(CLASS_FILE)
     }

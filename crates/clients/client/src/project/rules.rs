@@ -1,4 +1,4 @@
-//! A project's rules: the Pkl files in the folder `rules` at its root.
+//! Reads a project's rules, which check the changes of its plans: the Pkl files in the folder `rules` at its root.
 
 use super::Project;
 use super::definition::is_project;
@@ -27,8 +27,9 @@ pub fn of_command(
     root.map_or_else(|| Ok(BTreeMap::new()), |root| in_folder(&root.join(FOLDER)))
 }
 
-/// A folder of this name may have other modules, such as firewall rules. It counts only if one of them names
-/// `@formae/rule.pkl`; then all must be rules, so that none is skipped because of a typing error.
+/// Reads the rules in a folder, by name. A folder called `rules` may have other modules, such as firewall rules, so it
+/// counts only if one of its files names `@formae/rule.pkl`. All must then be rules, so that none is skipped because of
+/// a typing error.
 fn in_folder(folder: &Path) -> Result<BTreeMap<String, String>, FileError> {
     let unread = |source| FileError::Read { path: folder.to_owned(), source };
     let entries = match folder.read_dir() {

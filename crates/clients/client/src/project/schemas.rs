@@ -1,6 +1,9 @@
 //! `.formwork-schemas/`: copies of `@formae` and of plugins' schemas, so that a project names no path outside itself.
 //!
 //! **Architecture invariant:** restoring changes nothing outside that directory, and follows no link in it.
+//!
+//! `@formae` is Formwork's built-in Pkl package. To *restore* the copies is to bring them up to date. An *indexed*
+//! schema has an index with a digest of all its files.
 
 use super::added_versions::{self, Trees};
 use super::lock::{self, Lock, Provenance};
@@ -86,6 +89,7 @@ pub fn available(
         if context.is_preview() || own.is_some_and(|own| is_admitted(&schemas[own])) {
             continue;
         }
+        // This machine lacks the plugin or its locked version, so ask the server.
         let digest = restoring.and_then(|root| copied_digest(root, name));
         let downloaded = match served::download(context, name, lock.version(name), digest.as_deref()) {
             Ok(Some(downloaded)) => downloaded,
@@ -117,6 +121,7 @@ pub(crate) fn installed_for(
     schema.ok_or_else(missing).map(Some)
 }
 
+/// This machine's schemas with these names. A provider's is that of the locked version, if that is installed.
 fn installed(
     context: &Context,
     names: &BTreeSet<String>,
@@ -206,6 +211,7 @@ fn copied_digest(root: &Path, name: &str) -> Option<String> {
 pub fn copy(root: &Path, schemas: &[&InstalledSchema], added: Trees) -> Result<(), SchemaError> {
     let mut files = Files::from([(PathBuf::from(".gitignore"), GITIGNORE.into())]);
     files.extend(package::files().map(|(path, text)| (Path::new(FORMAE).join(path), text.into())));
+    // Collect the wanted files. A schema whose copy has the current digest is neither read nor compared.
     let (current, stale): (Vec<&InstalledSchema>, Vec<_>) =
         schemas.iter().partition(|schema| is_current(root, schema));
     for schema in &stale {
@@ -221,6 +227,7 @@ pub fn copy(root: &Path, schemas: &[&InstalledSchema], added: Trees) -> Result<(
     }
     fs::create_dir_all(&directory).map_err(SchemaError::writing(&directory))?;
     let kept: Vec<&Path> = current.iter().map(|schema| Path::new(&schema.name)).collect();
+    // Remove everything that is not wanted, then write the files that differ.
     prune(&directory, Path::new(""), &files, &kept)?;
     for (path, contents) in &files {
         let path = directory.join(path);
@@ -242,6 +249,7 @@ fn files_of(schema: &InstalledSchema) -> Result<Files, SchemaError> {
     let mut files = Files::new();
     read_tree(&schema.directory, name, &mut files)?;
     files.remove(&name.join(LOCKFILE));
+    // The copy gets a `PklProject` that amends the plugin's own, which is kept under another name.
     if let Some(original) = files.insert(name.join(PROJECT_FILE), COPY_PROJECT.into()) {
         let original = addresses::modernized(&String::from_utf8_lossy(&original));
         if original.contains(VERSION_FILE) {
@@ -252,6 +260,7 @@ fn files_of(schema: &InstalledSchema) -> Result<Files, SchemaError> {
     Ok(files)
 }
 
+/// Adds the files below `from` to `files`, with their paths below `to`.
 fn read_tree(from: &Path, to: &Path, files: &mut Files) -> Result<(), SchemaError> {
     for entry in fs::read_dir(from).map_err(SchemaError::reading(from))? {
         let entry = entry.map_err(SchemaError::reading(from))?;

@@ -10,8 +10,8 @@ use std::fs;
 use std::path::{Component, Path};
 use std::sync::{Arc, PoisonError};
 
-/// The server's schema of a plugin; without its files if they have this digest. `None` if there is no server, or it has
-/// no such plugin. It is that of the `version` if the server has that.
+/// Downloads a plugin's schema from the configured server, in `version` if the server has that. The files are left out
+/// if they have this `digest`. Returns `None` if there is no server, or it has no such plugin.
 ///
 /// # Errors
 /// The request to the server fails.
@@ -43,6 +43,7 @@ pub fn download(
         Err(ClientError::Api(error)) if error.status == 404 => return Ok(None),
         Err(source) => return Err(SchemaError::Server { name: name.to_owned(), source: Box::new(source) }),
     };
+    // Only a complete schema is cached: the next caller may have no copy of the files.
     if !schema.files.is_empty() {
         downloaded.insert(key, Arc::clone(&schema));
     }

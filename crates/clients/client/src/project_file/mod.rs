@@ -1,4 +1,6 @@
 //! The project that a command runs in, and the environment that it was asked for.
+//!
+//! An *environment*, such as `dev` or `prod`, is a named set of variable files, and may have its own state and tenant.
 
 mod parse;
 
@@ -35,6 +37,7 @@ impl Project {
     pub fn select(named: Option<&Path>, environment: Option<&str>) -> Result<Option<Self>, ProjectError> {
         let named = named.and_then(directory_of);
         let mut found = named.as_deref().map(Self::nearest).transpose()?.flatten();
+        // Fall back to the working directory, unless the named path is in a Pkl project without a `formwork.json`.
         if found.is_none() && !named.is_some_and(|directory| directory.ancestors().any(is_project)) {
             // A directory that was deleted is in no project.
             found = std::env::current_dir()
@@ -50,6 +53,7 @@ impl Project {
         }
     }
 
+    /// Reads the nearest `formwork.json` at or above a directory.
     fn nearest(directory: &Path) -> Result<Option<Self>, ProjectError> {
         for directory in directory.ancestors() {
             let path = directory.join(FILE);
@@ -66,6 +70,7 @@ impl Project {
                 FileError::Read { source, .. } => invalid(source.to_string()),
                 other => invalid(other.to_string()),
             })?;
+            // Outside a Pkl project, an unrelated document may happen to have this name.
             if !is_project(directory) && ProjectFile::is_other_document(&text) {
                 continue;
             }
@@ -78,6 +83,7 @@ impl Project {
         Ok(None)
     }
 
+    /// Selects an environment, and resolves the paths of its variable files.
     fn with_environment(mut self, name: &str) -> Result<Self, ProjectError> {
         let Some(environment) = self.file.environments.get(name) else {
             let name = name.to_owned();
@@ -135,6 +141,8 @@ impl Project {
         &self.var_files
     }
 
+    /// Checks that an environment is selected, if the project has any.
+    ///
     /// # Errors
     /// It has environments, and none is selected.
     pub fn require_environment(&self) -> Result<(), ProjectError> {
@@ -153,6 +161,7 @@ impl Project {
         let Some(environment) = selected.or_else(|| self.file.environments.values().next()) else {
             return Ok(self.file.state.as_ref());
         };
+        // No environment needs to be selected if all of them have the same state.
         if self.file.environments.values().any(|other| other.state != environment.state) {
             self.require_environment()?;
         }

@@ -44,12 +44,15 @@ pub(super) struct Environment {
 }
 
 impl ProjectFile {
+    /// Parses and validates the text of a `formwork.json`.
+    ///
     /// # Errors
     /// The problem, as a clause. It quotes no value, since one may be a credential.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let Value::Object(members) = files::json_text(text, json::REQUEST_DEPTH)? else {
             return Err("it must be a JSON object".to_owned());
         };
+        // Unknown keys are tolerated only beside `id` and `refresh`, and only if they do not look like a setting.
         let has_only_id = KEYS[2..].iter().all(|key| !members.contains_key(*key));
         let mut ignored = Vec::new();
         for key in unknown_keys(&members, &KEYS) {
@@ -86,6 +89,7 @@ impl ProjectFile {
 }
 
 impl Environment {
+    /// Parses an entry of `environments`. `inherited` is the project's state, which applies if the entry names none.
     fn parse(name: &str, entry: &Value, inherited: Option<&NamedState>) -> Result<Self, String> {
         if let Some(problem) = EnvironmentName::problem(name) {
             return Err(format!("the name of the environment `{name}` {problem}"));
@@ -113,6 +117,7 @@ impl Environment {
     }
 }
 
+/// Whether a path is relative, uses `/`, and has no `..`.
 fn stays_inside(path: &str) -> bool {
     let is_plain = |part| matches!(part, Component::Normal(_) | Component::CurDir);
     !path.is_empty() && !path.contains('\\') && Path::new(path).components().all(is_plain)
@@ -140,6 +145,7 @@ fn id(members: &Map<String, Value>, names_state: bool) -> Result<String, String>
         .map_or_else(|| Ok(id.to_owned()), |problem| Err(format!("`{key}` {problem}")))
 }
 
+/// Parses the `server` or `database` of the project or of an environment. `place` names the environment in errors.
 fn state(members: &Map<String, Value>, place: &str) -> Result<Option<NamedState>, String> {
     let (key, parsed) = match (members.get("server"), members.get("database")) {
         (None, None) => return Ok(None),
@@ -150,6 +156,7 @@ fn state(members: &Map<String, Value>, place: &str) -> Result<Option<NamedState>
     parsed.map(Some).map_err(|problem| format!("`{key}`{place} {problem}"))
 }
 
+/// Parses the `tenant` of the project or of an environment. `place` names the environment in errors.
 fn tenant(members: &Map<String, Value>, place: &str) -> Result<Option<String>, String> {
     let Some(value) = members.get("tenant") else { return Ok(None) };
     let name = value.as_str().filter(|name| !name.is_empty() && name_problem(name).is_none());
@@ -157,16 +164,18 @@ fn tenant(members: &Map<String, Value>, place: &str) -> Result<Option<String>, S
         .ok_or_else(|| format!("`tenant`{place} must be a tenant's name or id"))
 }
 
-/// `$schema` is for editors, and `//` is the usual way to write a comment in JSON.
+/// The keys that are not in `known`. Two others are allowed: `$schema` for editors, and `//` for a comment.
 fn unknown_keys<'m>(members: &'m Map<String, Value>, known: &'m [&str]) -> impl Iterator<Item = &'m str> {
     members.keys().map(String::as_str).filter(|key| !known.contains(key) && !["$schema", "//"].contains(key))
 }
 
+/// Whether a key is or resembles one of this file's keys, or seems to name the state or its credentials.
 fn is_meant_for_formwork(key: &str) -> bool {
     let lower = key.to_ascii_lowercase();
     Suggest::default().nearest(key, KEYS).is_some() || MEANT_FOR_STATE.iter().any(|part| lower.contains(part))
 }
 
+/// The message for an unknown key, with the nearest known key or else all of them.
 fn unknown_key(key: &str, place: &str, known: &[&str]) -> String {
     let advice = match Suggest::default().nearest(key, known.iter().copied()) {
         Some(near) => format!("did you mean `{near}`?"),

@@ -6,8 +6,8 @@ use formwork_config::{Database, Settings};
 use formwork_control::{Control, Home, Registration};
 use formwork_core_model::Secret;
 
-/// Returns the directory's admin token once the store accepts it. A revoked one is replaced, so whoever has the
-/// directory is never locked out. The caller must have the turn to start.
+/// Registers the directory's admin token in the store, and returns it. A revoked token is replaced, so whoever has the
+/// directory is never locked out. The caller must hold the `StartTurn`, the lock for setting up the directory.
 pub(super) async fn register(
     context: &Context,
     control: &Control,
@@ -18,6 +18,7 @@ pub(super) async fn register(
     let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
     let path = std::fs::canonicalize(directory.path()).unwrap_or_else(|_| directory.path().to_owned());
     let path = path.display().to_string();
+    // A PostgreSQL store can be shared by several data directories, which the host and the path tell apart.
     let place = match settings.database {
         Database::Sqlite(_) => "alone".to_owned(),
         Database::Postgres(_) => format!("{host} {path}"),

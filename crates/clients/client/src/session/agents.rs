@@ -1,4 +1,5 @@
-//! The runtime of deployed agents in a host. Without the `agents` feature there is none.
+//! The runtime of deployed AI agents, in the server that this process hosts. Without the `agents` feature, a stub with
+//! the same methods does nothing.
 
 #[cfg(feature = "agents")]
 pub(super) use present::Agents;
@@ -35,6 +36,7 @@ mod present {
             Self(Runtime::new(RuntimeParts { control: control.clone(), store, key, owner, http, variables }))
         }
 
+        /// The server's options with this runtime's parts filled in.
         pub(crate) fn server_options(&self) -> ServerOptions {
             self.0.server_options()
         }

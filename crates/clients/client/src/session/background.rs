@@ -3,6 +3,9 @@
 //!
 //! Each can be cancelled at any time: an observation that was not stored is repeated, and an operation that has
 //! started continues by itself.
+//!
+//! The *agent* is the long-running server. *Sync* refreshes the managed objects, *discovery* finds unmanaged ones, and
+//! *reaping* stops managing the resources of a target that stays unreachable.
 
 use super::jobs::Jobs;
 use formwork_config::Settings;
@@ -41,11 +44,13 @@ pub(super) async fn run_periodic_jobs(control: &Control, settings: &Settings, jo
     );
 }
 
+/// The sync intervals of the settings, in milliseconds: by resource type, and for all other types.
 fn cadence(settings: &Settings) -> Cadence {
     let by_type = settings.sync.by_type.iter().map(|(types, every)| (types.clone(), every.map(millis)));
     Cadence { others: settings.sync.others.map(millis), by_type: by_type.collect() }
 }
 
+/// At each tick, reads the live values of the objects whose sync is due.
 async fn sync(control: &Control, settings: &Settings) {
     let cadence = cadence(settings);
     let mut timers = SyncTimers::default();
@@ -59,6 +64,7 @@ async fn sync(control: &Control, settings: &Settings) {
     }
 }
 
+/// At each tick, lists the unmanaged objects of the targets whose discovery is due.
 async fn discover(control: &Control, interval: Duration, tick: Duration) {
     let mut timers = DiscoveryTimers::default();
     loop {
@@ -76,6 +82,7 @@ async fn discover(control: &Control, interval: Duration, tick: Duration) {
     }
 }
 
+/// At each tick, runs the stack policies and the rotations of generated values that are due.
 async fn act_on_policies(control: &Control, tick: Duration) {
     let mut timers = PolicyTimers::default();
     let mut rotations = RotationTimers::default();
@@ -94,6 +101,7 @@ async fn act_on_policies(control: &Control, tick: Duration) {
     }
 }
 
+/// At intervals, stops managing the resources of targets that have been unreachable for too long.
 async fn reap(control: &Control, settings: &Settings) {
     let interval =
         settings.sync.others.unwrap_or(MAX_REAP_INTERVAL).clamp(MIN_REAP_INTERVAL, MAX_REAP_INTERVAL);
@@ -110,6 +118,7 @@ async fn reap(control: &Control, settings: &Settings) {
     }
 }
 
+/// Purges expired content and deletes expired logins, at the start and then hourly.
 async fn purge_regularly(control: &Control) {
     loop {
         purge(control).await;

@@ -58,6 +58,7 @@ impl UserConfig {
         Ok(Self { profiles: Profiles::read(&environment)?, environment, profile, url })
     }
 
+    /// The destination that the environment and a profile give. `None` stands for the default profile.
     fn connect(&self, profile: Option<&str>) -> Result<Destination, SessionError> {
         Ok(match Connection::resolve(ConnectionRequest { profile }, &self.environment, &self.profiles)? {
             Connection::Remote { base_url, token, ca_cert } => {
@@ -67,6 +68,7 @@ impl UserConfig {
         })
     }
 
+    /// A store on this machine or in this database, with the token from the environment.
     fn store(&self, database: Option<(SharedDatabase, Database)>) -> Destination {
         let token =
             self.environment.secret(name::TOKEN).or_else(|| self.environment.secret(name::SOAT_TOKEN));
@@ -92,10 +94,12 @@ impl UserConfig {
     fn destination(&self, project: Option<&Project>) -> Result<Destination, SessionError> {
         let project = project.filter(|project| self.profile.is_none() && project.states().next().is_some());
         let Some(project) = project else { return self.connect(self.profile.as_deref()) };
+        // `FORMWORK_URL` wins. If it is one of the project's servers, that server's profile is used with it.
         if let Some(url) = &self.url {
             let named = project.states().find(|state| state.is_server(url));
             return self.connect(named.and_then(|state| self.profile_for(state).ok().flatten()));
         }
+        // Then `FORMWORK_DATABASE_URL`, which may be one of the project's databases.
         if let Some(url) = self.environment.text(name::DATABASE_URL)? {
             let given = Database::parse(Some(url), &DataDir::locate(&self.environment)?)?;
             let same = project.states().find_map(|state| match state {
@@ -106,6 +110,7 @@ impl UserConfig {
             });
             return Ok(self.store(same.map(|named| (named, given))));
         }
+        // Then the project's own state, if the user has confirmed its address.
         let path = project.path().to_owned();
         let unconfirmed = match project.state()? {
             None => None,
@@ -123,7 +128,8 @@ impl UserConfig {
                 }
             }
         };
-        // A login for another environment's server says nothing about this environment.
+        // Last comes the default profile. It is ignored if it is for one of the project's servers, which then belongs to
+        // another environment.
         let default = self.profiles.get(DEFAULT_PROFILE).and_then(|profile| profile.base_url.as_deref());
         match (default.map(|url| project.states().any(|state| state.is_server(url))), unconfirmed) {
             (None | Some(true), Some(error)) => Err(error.into()),

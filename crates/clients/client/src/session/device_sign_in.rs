@@ -72,6 +72,7 @@ impl DeviceSignIn {
     }
 }
 
+/// Whether a poll is worth repeating: the server was unreachable, limited the rate, or had a gateway error.
 fn is_temporary(error: &ClientError) -> bool {
     error.api().is_none_or(|error| matches!(error.status, 429 | 502..=504))
 }

@@ -2,6 +2,8 @@
 //!
 //! The *agent* is the long-running server of a data directory. It is unrelated to the deployed AI agents that
 //! [`Agents`] runs.
+//!
+//! [`Control`] is the application layer that the server's routes call. The *instance key* encrypts the store's secrets.
 
 use super::agents::Agents;
 use super::background::{purge, run_periodic_jobs};
@@ -87,6 +89,7 @@ impl Host {
         if need == Need::Console && open_console(settings)?.is_some() {
             return Ok(None);
         }
+        // A command that writes nothing does not create a data directory: an empty store in memory serves it.
         let nothing_stored = !settings.data_dir.exists() && matches!(settings.database, Database::Sqlite(_));
         if need == Need::Nothing || (need != Need::Write && nothing_stored) {
             return Self::in_memory(context, settings).await.map(Some);
@@ -171,6 +174,7 @@ impl Host {
         let sign_on = sign_on::relying_party(settings)?;
         settings.data_dir.prepare().map_err(SessionError::Config)?;
         let Some(mut lock) = take_lock(settings, role).await? else { return Ok(None) };
+        // A console has a second lock, which it holds alone, so there is at most one.
         let mut console = None;
         if role == Role::Console {
             let path = console_lock(settings.data_dir.path());
@@ -184,6 +188,7 @@ impl Host {
             lock.bind_to_inode();
         }
         let (plugins, types) = outside_types(context, custom, settings).await?;
+        // Only one process at a time may set up the store, the key and the admin token.
         let turn = start_turn(settings).await?;
         let store = stores::open(context, settings).await?;
         let key = stores::instance_key(settings, &*store).await?;
@@ -253,7 +258,7 @@ impl Host {
         Ok(())
     }
 
-    /// The part that resumes operations for a command.
+    /// The resumer of interrupted operations for this process's command.
     pub(super) fn resumer(&self) -> &Resumer {
         &self.resumer
     }
@@ -276,7 +281,7 @@ impl Host {
 
     /// Whether it runs an operation, or is about to start a restore.
     fn has_operations(&self) -> bool {
-        // In this order, since an apply is attended until its restore runs.
+        // The order leaves no gap: a failed apply counts as attended until its restore is running.
         self.control.instance().attends_apply() || !self.running().is_empty()
     }
 
@@ -300,6 +305,7 @@ impl Host {
         self.lock.is_none()
     }
 
+    /// This process's entry in the data directory's lock. `None` for a store in memory.
     fn holder(&self) -> Option<&Holder> {
         self.lock.as_ref().map(|lock| &lock.holder)
     }
@@ -323,6 +329,7 @@ impl Host {
         Box::pin(self.finish_work())
     }
 
+    /// Waits until no work is running, sends the webhook deliveries that are due, and stops.
     async fn finish_work(&self) {
         let began = Instant::now();
         let mut notified = false;
@@ -348,7 +355,9 @@ impl Host {
         Box::pin(self.run(settings, stop))
     }
 
+    /// The body of [`serve_until`](Self::serve_until).
     async fn run(self, settings: &Settings, stop: BoxFuture<'_, ()>) {
+        // The periodic jobs need leases only if another agent can use the store.
         let owner = if is_shared(settings) { self.holder().map(Holder::owner) } else { None };
         let jobs = Jobs::new(&self.control, owner);
         let work = async {
@@ -357,7 +366,7 @@ impl Host {
                 () = Box::pin(run_periodic_jobs(&self.control, settings, &jobs)) => {}
                 () = Box::pin(self.agents.serve(&self.context)) => {}
             }
-            // It stays up, so that its clients and its readiness probe learn why.
+            // Only a rotated key ends the work. The server stays up, so that its clients and its readiness probe learn why.
             tracing::error!(
                 "the instance key was rotated, so this agent has stopped all work; restart it with the new key"
             );
@@ -371,7 +380,7 @@ impl Host {
         self.stop().await;
     }
 
-    /// Returns only if the instance key was rotated.
+    /// Resumes interrupted operations at intervals. Returns only if the instance key was rotated.
     async fn keep_recovering(&self) {
         let mut was_unreachable = false;
         loop {
@@ -416,6 +425,7 @@ impl Host {
 }
 
 impl Serving {
+    /// Starts serving the API on the listeners, in a task of its own.
     fn start(
         control: &Arc<Control>,
         plugins: &Arc<Plugins>,
@@ -480,6 +490,7 @@ async fn take_lock(settings: &Settings, role: Role) -> Result<Option<DataLock>, 
     taken.map_err(|source| SessionError::Lock { path, source })
 }
 
+/// Waits for the exclusive right to set up the data directory's files.
 async fn start_turn(settings: &Settings) -> Result<StartTurn, SessionError> {
     let path = settings.data_dir.path().to_owned();
     match StartTurn::take(&path).await {
@@ -526,6 +537,7 @@ async fn open_with(
     Ok((control, agents))
 }
 
+/// A client that calls the server's routes directly, without a socket.
 fn in_process(context: &Context, control: &Arc<Control>, agents: &Agents, token: Secret<String>) -> Client {
     let options = ServerOptions {
         monitor: telemetry::for_server(),
@@ -535,6 +547,7 @@ fn in_process(context: &Context, control: &Arc<Control>, agents: &Agents, token:
     Client::in_process(formwork_server::local_router(control.clone(), options)).with_bearer(Some(token))
 }
 
+/// The options for `Control`. The concurrent calls are limited to a quarter of the limit on open files.
 fn options(owner: OwnerId) -> ControlOptions {
     let defaults = EngineOptions::new(owner);
     let max_slots = defaults.max_slots.min(super::open_files::raise_limit() / 4);

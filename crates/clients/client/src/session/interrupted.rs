@@ -3,6 +3,10 @@
 //! A resumed operation runs with this command's variables, and so with its credentials. The command therefore leaves
 //! the operations of other projects and environments alone. It starts no delete of its own project's either, since the
 //! user may have stopped that operation on purpose.
+//!
+//! A *rollback* undoes the steps of a failed operation. A *restore* is a separate operation that returns the stacks of
+//! a failed apply to their earlier state. An *inert* operation can be ended without changing any object, because it
+//! comes from a backup or was canceled by force.
 
 use super::recovery::WaitReporter;
 use crate::context::{Context, Notice, RollbackChoice};
@@ -58,7 +62,8 @@ impl Resumer {
         self.resume_each(self.control.instance().interrupted().await?, wait).await
     }
 
-    /// Waits for the restore of an apply that has ended, if it has one. It starts or resumes that first, if no process does.
+    /// Waits for the restore of an apply that has ended, if it has one. If no process runs the restore, this one starts
+    /// or resumes it first.
     async fn finish_restore(
         &self,
         apply: &OperationId,
@@ -95,6 +100,7 @@ impl Resumer {
         self.finish_restore(&restored_apply(id).unwrap_or_else(|| id.clone()), Involvement::Found).await
     }
 
+    /// Resumes each operation in turn. One that must be left interrupted is reported, and skipped from then on.
     async fn resume_each(
         &self,
         operations: Vec<InterruptedOperation>,
@@ -153,7 +159,8 @@ impl Resumer {
         first_left.map_or(Ok(settled), Err)
     }
 
-    /// Returns whether the operation has stopped here, or before its restore. A cancel does not stop the restore of an apply, so that follows.
+    /// Takes over one canceled operation so that it ends, and then runs its restore, which a cancel does not stop.
+    /// Returns whether the operation was taken over here, or has a restore.
     async fn settle_one(&self, id: &OperationId, wait: bool) -> Result<bool, SessionError> {
         let handle = self.resume(id, Involvement::Canceled).await?;
         let apply = restored_apply(id).unwrap_or_else(|| id.clone());
@@ -180,10 +187,11 @@ impl Resumer {
         }
     }
 
-    /// Resumes an operation whenever its process dies. Returns only if it cannot end, with the reason.
+    /// Watches an operation, and resumes it whenever its process dies. Returns only if it cannot end, with the reason.
     pub(super) async fn attend(&self, id: &OperationId, involvement: Involvement) -> SessionError {
         loop {
             if self.control.operations().running().contains(id) {
+                // This process runs it. The wait ends only if it is abandoned because the store is unreachable.
                 self.control.operations().given_up(id).await;
                 return SessionError::GivenUp { operation: id.to_string() };
             }
@@ -217,6 +225,7 @@ impl Resumer {
                 environment: operation.environment.clone(),
             });
         }
+        // An operation that has ended is listed as interrupted because its restore has not started.
         if record.status.is_final() {
             let deletes = self.restore_deletes(&record.id, involvement).await?;
             self.context.notify(Notice::Restoring(record.id.as_str()));
@@ -237,6 +246,7 @@ impl Resumer {
             Involvement::Canceled => Notice::Settling(record.id.as_str()),
             Involvement::Started | Involvement::Found => Notice::Recovering(record.id.as_str()),
         });
+        // Remembered for `has_resumed_destroy`.
         if record.kind == OperationKind::Delete {
             let names = record.names.iter().map(ToString::to_string);
             self.memory().destroyed.extend(names.chain(record.stacks.iter().map(ToString::to_string)));
@@ -252,7 +262,8 @@ impl Resumer {
             || operation.may_be_resumed_in(project, self.context.environment())
     }
 
-    /// Shows the deletes of the operation's rollback, if one is due, and asks whether to make them.
+    /// Decides which deletes a resumed operation may make. Unless this command started the operation, the user is shown
+    /// the deletes of its rollback, if one is due, and asked to confirm them.
     async fn resumption(
         &self,
         id: &OperationId,
@@ -308,6 +319,7 @@ impl Resumer {
         }
     }
 
+    /// Waits until a resumed operation ends, and tells the observer whether it failed.
     async fn await_and_report(&self, handle: &OperationHandle) -> Result<(), SessionError> {
         if let Finished::Done { status, failure: Some(failure) } = self.await_end(handle).await?
             && status != OperationStatus::Succeeded
@@ -322,6 +334,7 @@ impl Resumer {
         Ok(())
     }
 
+    /// Waits until an operation ends, and meanwhile reports its steps that have to wait for long.
     async fn await_end(&self, handle: &OperationHandle) -> Result<Finished, SessionError> {
         let mut reporter = WaitReporter::default();
         let finished = loop {
@@ -334,6 +347,7 @@ impl Resumer {
         };
         match finished {
             Finished::Done { .. } => {}
+            // Another process has taken the operation over.
             Finished::Lost => self.control.operations().wait(handle.id()).await?,
             Finished::Left => return Err(SessionError::GivenUp { operation: handle.id().to_string() }),
         }

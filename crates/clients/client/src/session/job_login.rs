@@ -67,6 +67,7 @@ impl JobLogin {
         Some(Self { server: server.clone(), audience, source, issued: issued.clone() })
     }
 
+    /// Gets the job's OIDC token, and exchanges it at the server for a login.
     async fn exchange(&self) -> Result<Issued, ClientError> {
         let job_token = match &self.source {
             TokenSource::Variable(token) => token.clone(),
@@ -83,7 +84,8 @@ impl JobLogin {
 }
 
 impl Bearer for JobLogin {
-    /// The lock is not held during an exchange. Two requests may then both exchange, which does no harm.
+    /// Returns the cached login's token, or exchanges the job's token if that login is about to expire or was
+    /// `rejected`. The lock is not held during an exchange. Two requests may then both exchange, which does no harm.
     fn token<'a>(&'a self, rejected: Option<&'a Secret<String>>) -> BearerFuture<'a> {
         Box::pin(async move {
             let logins = || self.issued.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -103,6 +105,7 @@ impl Bearer for JobLogin {
 }
 
 impl Runner {
+    /// Requests an OIDC token for this audience from the runner, and retries after temporary failures.
     async fn job_token(&self, audience: &str) -> Result<Secret<String>, ClientError> {
         for pause in RUNNER_PAUSES {
             match self.ask(audience).await {
@@ -145,7 +148,7 @@ impl Runner {
     }
 }
 
-/// The job has no token. That ends a command like any other missing credential.
+/// The error for a job that cannot get its token. It is a 401, so it ends a command like any other missing credential.
 fn refusal(reason: &str) -> ClientError {
     let message = format!(
         "Cannot get the job's token from GitHub's runner: {reason}. Give the job the permission `id-token: write`, or set \

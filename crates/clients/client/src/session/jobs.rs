@@ -1,4 +1,6 @@
 //! Runs each periodic job only while this agent holds its lease, so that agents on one store do not repeat each other.
+//!
+//! An *agent* is a long-running Formwork server. Several can share a PostgreSQL store.
 
 use formwork_control::Control;
 use formwork_core_model::OwnerId;
@@ -18,7 +20,9 @@ pub(super) struct Jobs<'c> {
     control: &'c Control,
     /// `None` if no other agent can use the store, so that no lease is needed.
     owner: Option<OwnerId>,
+    /// The names of the jobs whose leases this agent asks for.
     wanted: Mutex<BTreeSet<String>>,
+    /// The names of the jobs whose leases it holds.
     held: watch::Sender<BTreeSet<String>>,
 }
 
@@ -73,7 +77,7 @@ impl<'c> Jobs<'c> {
         }
     }
 
-    /// Waits for something, and stops the jobs if their leases end meanwhile.
+    /// Waits for `work`, and stops all jobs if their leases expire, at `ends`, before it completes.
     async fn expiring<T>(&self, ends: Instant, work: impl Future<Output = T>) -> T {
         let mut work = std::pin::pin!(work);
         tokio::select! {

@@ -1,4 +1,5 @@
-//! Notices stacks and formations that stayed in this machine's own state when their project began to name another.
+//! Detects stacks and formations (deployments of templates) that stayed in this machine's own state when their project
+//! began to name a server or a database. A plan against the new state would create their resources again.
 
 use super::{Need, Session};
 use crate::context::{BoxFuture, Context};
@@ -25,6 +26,7 @@ pub enum Planned<'a> {
     Formation(&'a str),
 }
 
+/// The paths of the database and the key of this machine's own state.
 pub(super) fn local_files(data_dir: &DataDir) -> LocalFiles {
     let own = DataDir::at(data_dir.root());
     LocalFiles { database: own.database(), key: own.instance_key() }
@@ -48,8 +50,8 @@ pub fn ignore_local_state(project: &Project) -> Result<(), SessionError> {
 }
 
 impl Session {
-    /// Checks that a plan against the project's state will not create again what this machine's own state has. That is
-    /// opened only if a stack is new to the project's.
+    /// Checks that a plan against the project's state will not create resources that this machine's own state already
+    /// has. The local state is opened only if a planned stack or formation is missing from the project's.
     ///
     /// # Errors
     /// [`ProjectError::LeftBehind`], or this machine's state cannot be opened.
@@ -73,6 +75,7 @@ impl Session {
             if !local.database.exists() || marker(&settings.data_dir, project).exists() {
                 return Ok(());
             }
+            // First, find out whether anything that is planned is missing from the project's state.
             let mut missing = Vec::new();
             if let Planned::Stacks { labels, former } = planned {
                 // If the list cannot be read, the plan says why, or the caller may only apply.
@@ -92,8 +95,9 @@ impl Session {
             {
                 return Ok(());
             }
+            // Then look for the missing stacks or formation in the local state.
             settings.database = Database::Sqlite(local.database.clone());
-            // The variable then holds the key of the project's state.
+            // If there is a local key file, `FORMWORK_INSTANCE_KEY` holds the key of the project's state, and is ignored.
             settings.instance_key.take_if(|_| local.key.exists());
             let own = Self::of_store(context, settings, None, Need::Read).await?;
             let found = match planned {
@@ -108,6 +112,7 @@ impl Session {
     }
 }
 
+/// Sends a `GET` request, and returns the response's body. `None` if it fails.
 async fn get(client: &Client, path: &str, query: &[(&str, &str)], project_id: Option<&str>) -> Option<Value> {
     let query: Vec<_> = query.iter().copied().chain(project_id.map(|id| ("project_id", id))).collect();
     client.request(HttpMethod::Get, path, &query, None).await.ok()?.body
@@ -132,6 +137,7 @@ async fn own_stack(client: &Client, project: &Project, labels: &[&str]) -> Optio
         .map(|outputs| format!("the stack `{}`", outputs.stack))
 }
 
+/// Whether a state has a formation with this name. `None` if the request fails.
 async fn has_formation(client: &Client, name: &str, project_id: Option<&str>) -> Option<bool> {
     let page = get(client, "/formations", &[("name", name)], project_id).await?;
     Some(page["data"].as_array()?.iter().any(|formation| formation["name"] == name))

@@ -1,5 +1,7 @@
 //! Finds the data directory's agent. This is repeated for each request, because an agent can stop or be killed. If there
 //! is none, this process serves its own command, and no other.
+//!
+//! The *agent* is the long-running server of a data directory, which listens on a Unix socket there.
 
 use super::host::Host;
 use super::lock::{current, open_console};
@@ -18,7 +20,7 @@ use tokio::sync::{Mutex, SetOnce};
 const MAX_TRIES: u32 = 500;
 /// The pause between two tries.
 const PAUSE: Duration = Duration::from_millis(10);
-/// How long the process that holds it may take to accept a connection.
+/// How long the agent may take to accept a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The server of a data directory, which is its agent or this process.
@@ -76,6 +78,8 @@ impl LocalServer {
         if self.need == Need::Write { self.host() } else { None }
     }
 
+    /// A client of the current server: this process if it is the server already, else the agent, else this process
+    /// after it has opened the store.
     async fn client(&self) -> Result<Client, SessionError> {
         let _searching = self.searching.lock().await;
         for _ in 0..MAX_TRIES {
@@ -120,6 +124,7 @@ impl LocalServer {
 pub(super) struct Requests(pub(super) Arc<LocalServer>);
 
 impl Locate for Requests {
+    /// Finds the server for one request, which may make this process the server.
     fn locate(&self) -> Located<'_> {
         let server = self.0.clone();
         // A separate task, so that becoming the server completes even if the request is cancelled.
@@ -130,6 +135,7 @@ impl Locate for Requests {
         })
     }
 
+    /// Whether the server can no longer change, which is so once it is this process.
     fn is_final(&self) -> bool {
         self.0.host().is_some()
     }

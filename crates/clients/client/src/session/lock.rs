@@ -103,8 +103,9 @@ impl DataLock {
         Ok(Some(Self { _command_file: Some(command_file), file, holder }))
     }
 
-    /// Makes the holder's name depend on the running kernel and on the lock's inode. A copy of the directory has the same
-    /// id, but its lock says nothing about the original's process, which may be using the same store.
+    /// Makes the holder's directory id depend on the running kernel and on the lock's inode. A copy of the directory
+    /// would otherwise have the same id, although its lock says nothing about the original's process, which may be
+    /// using the same store.
     pub(super) fn bind_to_inode(&mut self) {
         let host_name = || rustix::system::uname().nodename().to_string_lossy().into_owned();
         let machine = boot_id().unwrap_or_else(host_name);
@@ -137,6 +138,7 @@ fn open_locked(path: &Path, operation: FlockOperation) -> io::Result<Option<File
     }
 }
 
+/// The directory's id, as an earlier holder has left it in the lock file.
 fn directory_id(file: &mut File) -> Option<String> {
     read_holder(file).map(|holder| holder.directory).filter(|directory| !directory.is_empty())
 }

@@ -1,5 +1,8 @@
 //! Routes a command's requests: to a remote server, to the agent of the data directory, or to a server in
 //! this process, which answers no other command.
+//!
+//! The *agent* is the long-running server of a data directory. The *state* is Formwork's record of the resources that
+//! it manages, and a *tenant* is a partition of it.
 
 mod admin_token;
 mod agents;
@@ -114,6 +117,8 @@ impl Session {
         Box::pin(Self::open(context, need))
     }
 
+    /// The body of [`connect`](Self::connect). A command whose `need` is optional falls back to an empty store in
+    /// memory if its project's state cannot be used.
     async fn open(context: &Context, need: Need) -> Result<Self, SessionError> {
         let destination = match Destination::of(context) {
             Err(error @ SessionError::Project(_)) if need.is_optional() && context.project().is_ok() => {
@@ -125,6 +130,7 @@ impl Session {
             Err(error) if need.is_optional() => return Self::without_state(context, &error).await,
             other => other?.flatten(),
         };
+        // Tell the user if a variable or a profile overrides the state that the project names.
         let state = context.project()?.and_then(|project| project.state().ok().flatten());
         let is_project_state = state.is_some_and(|state| destination.is(state));
         let address = destination.address()?;
@@ -147,6 +153,8 @@ impl Session {
             }
             Destination::Store { token, .. } => {
                 let settings = destination.settings()?;
+                // A store that is used in place of the project's state must exist. Opening it would create an empty
+                // one.
                 if need != Need::Nothing && destination::names(context, |_| true)? {
                     match stores::check_override_has_state(&settings).await {
                         Err(error) if need.is_optional() => {
@@ -169,11 +177,13 @@ impl Session {
         if let Some(project) = context.project()? {
             session.origin.push(("project", project.id().to_owned()));
             session.origin.extend(project.environment().map(|name| ("environment", name.to_owned())));
+            // This puts the project and the environment into the client's header, without other values.
             session.report_source(&[]);
         }
         Ok(session)
     }
 
+    /// A session on the store that the settings name, served by the data directory's agent or else by this process.
     async fn of_store(
         context: &Context,
         settings: Settings,
@@ -235,6 +245,7 @@ impl Session {
         self.client.clone().with_source(&report)
     }
 
+    /// All values of the header that tells the server where a write comes from.
     fn report(&self) -> Vec<(&str, &str)> {
         self.source.iter().chain(&self.origin).map(|(name, value)| (*name, value.as_str())).collect()
     }
@@ -258,7 +269,8 @@ impl Session {
         }
     }
 
-    /// Makes its plans and operations pass the [rules of a project](crate::project::rules).
+    /// Sends the [rules of a project](crate::project::rules) with its requests, so that its plans and operations are
+    /// checked against them.
     pub fn send_rules(&mut self, rules: &std::collections::BTreeMap<String, String>) {
         self.client = self.client.clone().with_project_rules(rules);
     }

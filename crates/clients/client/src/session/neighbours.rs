@@ -79,7 +79,9 @@ pub(super) struct DirectoryNeighbours {
 }
 
 impl Neighbours for DirectoryNeighbours {
-    /// A server has no file. It cannot be running, since this process holds the directory's lock.
+    /// Whether the process with this owner id still runs, judged by the lock on its file. `None` for this process, and
+    /// for those of other data directories. A server has no file, and rightly counts as dead: it cannot be running
+    /// while this process holds the directory's lock.
     fn is_running(&self, owner: &OwnerId) -> Option<bool> {
         let (own_directory, _) = self.own.as_str().split_once('/')?;
         let (directory, rest) = owner.as_str().split_once('/')?;

@@ -1,4 +1,5 @@
-//! The limit on open files. Each call in flight needs a connection or a receipt in a plugin, which inherits the limit.
+//! Raises the process's limit on open files. Each call in flight needs a connection or a receipt (a file that records
+//! the call) in a plugin, which inherits the limit.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 

@@ -58,6 +58,7 @@ pub(super) fn load_on_host<'a>(
         settings
             .environment
             .extend(paths.map(|paths| (HostPaths::VARIABLE.to_owned(), Secret::new(paths.to_variable()))));
+        // Loading plugins does not create the data directory.
         let cache = data_dir.exists().then(|| settings.cache.clone());
         let mut options =
             HostOptions { built_in: (context.built_in)(data_dir), ..host_options(settings, cache) };
@@ -66,6 +67,7 @@ pub(super) fn load_on_host<'a>(
         } else {
             fixed(context.provider_versions())
         };
+        // A preview starts no plugin process and downloads nothing.
         if context.is_preview() {
             options.is_inert = true;
             options.packages = packages::cached_for_schemas();
@@ -74,6 +76,7 @@ pub(super) fn load_on_host<'a>(
     })
 }
 
+/// A choice of providers' versions, by plugin name, that is the same for every request.
 fn fixed(versions: BTreeMap<String, String>) -> ChosenVersions {
     ChosenVersions::new(move |plugin| versions.get(plugin).cloned())
 }
@@ -117,6 +120,7 @@ pub fn directories(data_dir: &DataDir) -> Result<Vec<PathBuf>, SessionError> {
     Ok(settings(data_dir)?.directories)
 }
 
+/// Reads the plugins' settings from the environment and `plugins.json`.
 fn settings(data_dir: &DataDir) -> Result<PluginSettings, SessionError> {
     let executable = std::env::current_exe().ok();
     PluginSettings::read(&Environment::from_process(), data_dir, executable.as_deref())
@@ -136,6 +140,7 @@ fn kubectl_variables(environment: &Environment) -> BTreeMap<String, Secret<Strin
     all.filter_map(|(name, value)| Some((name.to_owned(), value?))).collect()
 }
 
+/// Converts the settings to the options of the plugin host, and adds the variables that two built-in plugins need.
 fn host_options(mut settings: PluginSettings, cache: Option<PathBuf>) -> HostOptions {
     let kubernetes = settings.plugins.entry("k8s".to_owned()).or_default();
     kubernetes.environment.extend(kubectl_variables(&Environment::from_process()));
@@ -163,6 +168,7 @@ fn host_options(mut settings: PluginSettings, cache: Option<PathBuf>) -> HostOpt
     }
 }
 
+/// Converts a plugin's entry in `plugins.json` to the options of the plugin host.
 fn options(name: &str, entry: PluginEntry) -> PluginOptions {
     // As with kubectl, a credential program chooses its account by the user's variables.
     let runs_user_programs = name == "k8s";
@@ -237,6 +243,7 @@ fn provider(plugin: &Plugin) -> Option<Provider> {
     })
 }
 
+/// Describes a plugin for `Control`, with the names of its usable types.
 fn installed(plugin: &Plugin) -> InstalledPlugin {
     let usable = plugin.types.iter().filter(|rules| rules.unavailable().is_none());
     InstalledPlugin {

@@ -60,6 +60,7 @@ impl Remote {
             Ok(Destination::Server { url, token, ca_cert }) => {
                 Self::new(context, &url, token, ca_cert.as_deref(), &Environment::from_process()).map(Some)
             }
+            // The state is in a database, confirmed or not, so there is no server.
             Ok(Destination::Store { .. })
             | Err(SessionError::Project(ProjectError::UnconfirmedDatabase { .. })) => Ok(None),
             Err(SessionError::Project(ProjectError::NoEnvironment { .. })) if !names_server => Ok(None),

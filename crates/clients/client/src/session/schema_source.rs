@@ -12,6 +12,7 @@ use std::{fmt, fs, io};
 /// The maximum total size of a schema's files.
 const MAX_SCHEMA: u64 = 128 << 20;
 
+/// The source from which the server reads the schemas of its plugins.
 pub(super) struct InstalledSchemas(pub(super) Arc<Plugins>);
 
 impl fmt::Debug for InstalledSchemas {
@@ -21,6 +22,7 @@ impl fmt::Debug for InstalledSchemas {
 }
 
 impl SchemaSource for InstalledSchemas {
+    /// Reads a plugin's schema, in `version` if that is installed. The files are left out if they have this `digest`.
     fn read(
         &self,
         name: &str,

@@ -1,4 +1,4 @@
-//! The settings of a host that concern sign-on.
+//! Applies the settings for single sign-on to the server that this process hosts.
 
 use crate::error::SessionError;
 use crate::settings::proxies;
@@ -20,7 +20,8 @@ pub(super) fn relying_party(settings: &Settings) -> Result<Option<Arc<RelyingPar
     Ok(Some(Arc::new(RelyingParty::new(url, proxies(&Environment::from_process())))))
 }
 
-/// A host may listen beyond loopback once somebody could sign in from there.
+/// Decides whether the server may listen beyond loopback: only if it has a user or an identity provider, so that
+/// somebody could sign in from there.
 pub(super) async fn exposure(control: &Control, settings: &Settings) -> Result<Exposure, SessionError> {
     let has_sign_on = settings.public_url.is_some() && control.identity_providers().has_any().await?;
     Ok(if has_sign_on || control.users().has_users().await? { Exposure::Network } else { Exposure::Loopback })

@@ -1,4 +1,4 @@
-//! The store that the settings name.
+//! Opens, checks and creates the store (the SQLite or PostgreSQL database of the state) that the settings name.
 
 use super::left_behind::local_files;
 use crate::context::{BoxFuture, Context, Notice};
@@ -28,6 +28,7 @@ pub(super) async fn open(context: &Context, settings: &Settings) -> Result<Arc<d
             Arc::new(SqliteStore::open(path, &SqliteOptions::default())?)
         }
         Database::Postgres(url) => {
+            // A data directory has a parent if it is for a project's database, whose state is never created implicitly.
             if settings.data_dir.parent().is_some() && !has_state(url).await? {
                 return Err(ProjectError::NoState(local_files(&settings.data_dir)).into());
             }
@@ -67,6 +68,7 @@ pub fn place(database: &Database) -> String {
     }
 }
 
+/// Whether a database has a state already. Nothing is created.
 async fn exists(database: &Database) -> Result<bool, SessionError> {
     match database {
         Database::Sqlite(path) => Ok(path.metadata().is_ok_and(|file| file.len() > 0)),
@@ -149,5 +151,6 @@ pub(super) async fn instance_key(
 ) -> Result<InstanceKey, SessionError> {
     let reader = store.reader();
     let key = super::keys::of_store(settings, formwork_control::key_of_store(&*reader).await?)?;
+    // Add the material of earlier keys, without which data from before a rotation cannot be decrypted.
     Ok(formwork_control::with_inheritance(&*reader, key).await?)
 }

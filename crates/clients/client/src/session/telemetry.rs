@@ -33,10 +33,12 @@ pub fn start(command: Option<&str>, warn: fn(&str)) -> Finish {
     finish
 }
 
+/// The monitor that records the engine's operations, if recording has started.
 pub(super) fn for_engine() -> Option<Arc<dyn Monitor>> {
     CURRENT.get()?.engine.clone()
 }
 
+/// The monitor that records the server's requests, if recording has started.
 pub(super) fn for_server() -> Option<Arc<dyn RequestMonitor>> {
     CURRENT.get()?.server.clone()
 }
@@ -46,6 +48,7 @@ pub(super) fn traceparent() -> Option<&'static str> {
     CURRENT.get()?.traceparent.as_deref()
 }
 
+/// Without the `telemetry` feature, nothing is recorded.
 #[cfg(not(feature = "telemetry"))]
 fn recording(
     _: &Environment,
@@ -56,6 +59,8 @@ fn recording(
     (idle, Box::new(|_| {}))
 }
 
+/// Sets up metrics and traces, and returns them with the function that ends them. A command without an OTLP endpoint
+/// records nothing, and gets `idle` back.
 #[cfg(feature = "telemetry")]
 fn recording(
     environment: &Environment,

@@ -197,6 +197,7 @@ impl Layer {
     }
 }
 
+/// Converts the values of a repeatable flag. `None` if it was not given, so that a lower layer applies.
 fn unless_empty<T, U>(given: &[T], made: impl FnOnce(&[T]) -> U) -> Option<U> {
     (!given.is_empty()).then(|| made(given))
 }

@@ -25,6 +25,7 @@ struct Editor {
     url_scheme: String,
 }
 
+/// Deserialises the HTTP settings, where `null` means the defaults.
 fn or_default<'de, D: serde::Deserializer<'de>>(value: D) -> Result<Http, D::Error> {
     Ok(Option::deserialize(value)?.unwrap_or_default())
 }
@@ -71,6 +72,7 @@ impl UserSettings {
 }
 
 impl Editor {
+    /// Fills the editor's URL template with a source location.
     fn link(&self, place: &SourcePlace) -> String {
         let path =
             file_path(&place.uri).map_or_else(|| place.uri.to_string(), |path| path.display().to_string());

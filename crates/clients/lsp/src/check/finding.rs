@@ -1,4 +1,7 @@
 //! Converts Formwork's diagnostics to findings with the editor's positions, severities and quick fixes.
+//!
+//! A *forma* is a Pkl file that declares resources. The *entry* is the forma that was evaluated, and a *place* is a
+//! source location.
 
 use crate::documents::range;
 use formwork_client::files::{self, normal};
@@ -59,6 +62,7 @@ impl<'a> Places<'a> {
         Self { entry, buffers, texts: RefCell::default(), is_default_environment }
     }
 
+    /// The text of a file: the editor's unsaved buffer, or else its content on disk. It is read once.
     pub(super) fn text(&self, path: &Path) -> Rc<Text> {
         let read = || {
             let saved =
@@ -68,10 +72,12 @@ impl<'a> Places<'a> {
         Rc::clone(self.texts.borrow_mut().entry(path.to_owned()).or_insert_with(read))
     }
 
+    /// Parses the forma that was evaluated.
     pub(super) fn entry_module(&self) -> Rc<Module> {
         Module::parse("", self.text(self.entry).shared())
     }
 
+    /// Converts a place to a path and the editor's range. `None` for a module of a package.
     fn locate(&self, place: &Place) -> Option<(PathBuf, Range)> {
         let path = path_named(&place.file)?;
         let text = self.text(&path);
@@ -80,7 +86,8 @@ impl<'a> Places<'a> {
         Some((path, range(&text, Span::new(start, end.max(start)))))
     }
 
-    /// A finding at a place. Without one, it is about the forma as a whole, and shown at its first address.
+    /// A finding at a place. Without one, it is about the forma as a whole, and is shown at the first module address in
+    /// it, such as that of `amends`.
     pub(super) fn at(&self, place: Option<&Place>, severity: DiagnosticSeverity, message: &str) -> Finding {
         let (path, range) = place.and_then(|place| self.locate(place)).unwrap_or_else(|| {
             let module = self.entry_module();
@@ -109,6 +116,7 @@ impl<'a> Places<'a> {
         Some(range(module.text(), span))
     }
 
+    /// A finding about the forma as a whole.
     pub(super) fn at_entry(&self, severity: DiagnosticSeverity, message: &str) -> Finding {
         self.at(None, severity, message)
     }
@@ -132,6 +140,7 @@ impl<'a> Places<'a> {
         Some(Finding { range, related: related.collect(), ..note })
     }
 
+    /// Converts a diagnostic to a finding, with its related locations and quick fixes.
     pub(super) fn finding(&self, diagnostic: &Diagnostic) -> Finding {
         let (severity, hint) = severity_and_hint(diagnostic, self.is_default_environment);
         let related = diagnostic.related.iter().filter_map(|related| {
