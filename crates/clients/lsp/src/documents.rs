@@ -36,12 +36,13 @@ pub(crate) struct Documents {
     revision: u64,
 }
 
+/// The normalised path of a `file:` URI. `None` for any other URI.
 pub(crate) fn path_of(uri: &str) -> Option<PathBuf> {
     file_path(uri).map(|path| normal(&path))
 }
 
 impl Documents {
-    /// `origin` is the URI of the module that it is a copy of, if any.
+    /// Parses and stores the new text of a document. `origin` is the URI of the module that it is a copy of, if any.
     pub(crate) fn set(&mut self, uri: Uri, version: i32, text: String, origin: Option<String>) {
         let path = path_of(&uri.0);
         let own = origin.or_else(|| file_uri(path.as_ref()?).ok()).unwrap_or_else(|| uri.0.clone());
@@ -66,6 +67,7 @@ impl Documents {
         self.open.get(uri)
     }
 
+    /// The open document of a file.
     pub(crate) fn at(&self, path: &Path) -> Option<&Document> {
         self.open.values().find(|document| document.path.as_deref() == Some(path))
     }
@@ -77,6 +79,7 @@ impl Documents {
         all
     }
 
+    /// The current texts of the open documents that have a file, by path.
     pub(crate) fn buffers(&self) -> BTreeMap<PathBuf, Arc<str>> {
         self.open
             .values()
@@ -90,10 +93,12 @@ impl Documents {
     }
 }
 
+/// Converts the editor's position to an offset in the text.
 pub(crate) fn offset(text: &Text, position: Position) -> u32 {
     text.offset(pkl_analysis::Position { line: position.line, column: position.character })
 }
 
+/// Converts a span of the text to the editor's range.
 pub(crate) fn range(text: &Text, span: Span) -> Range {
     let position = |offset| {
         let pkl_analysis::Position { line, column } = text.position(offset);
@@ -113,6 +118,7 @@ pub(crate) fn edits(before: &Text, after: &str) -> Vec<TextEdit> {
     {
         let removed = Text::new(old[operation.old_range()].concat());
         let added = new[operation.new_range()].concat();
+        // Narrow each run of changed lines to the characters that differ.
         if removed.as_str() != added {
             let (span, text) = removed.difference(&added);
             let span = Span::new(start + span.start, start + span.end);

@@ -1,4 +1,4 @@
-//! The language server for formae.
+//! The language server for formae: Pkl files that declare stacks, targets and resources.
 //!
 //! ```text
 //! input ─► wire ─► server ─► requests ─► pkl-analysis ◄─ workspace      answered at once, from syntax

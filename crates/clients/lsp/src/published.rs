@@ -1,4 +1,5 @@
-//! The diagnostics that the editor shows: each document's own, and the findings of each forma's last check.
+//! The diagnostics that the editor shows: each document's own syntax errors, and the findings of the last check of each
+//! *entry*, which is a forma (a Pkl file that declares resources) that is evaluated.
 
 use crate::check::{Finding, text_of};
 use crate::documents::{Document, Documents, range};
@@ -44,7 +45,8 @@ impl Published {
         BTreeMap::into_values(dropped).flatten().map(|finding: Finding| finding.path).collect()
     }
 
-    /// After a change: the findings in that file are at wrong places, and no fix is known to hold.
+    /// Call this after a change. It drops the findings in the changed `file`, whose positions are now wrong, and all
+    /// quick fixes, which may not apply any more.
     pub(crate) fn outdate(&mut self, file: Option<&Path>) {
         for findings in self.by_entry.values_mut() {
             findings.retain(|finding| Some(finding.path.as_path()) != file);
@@ -58,6 +60,7 @@ impl Published {
         self.by_entry.values().flatten().filter(move |finding| finding.path == file)
     }
 
+    /// Publishes the diagnostics of a file, whether it is open or not.
     pub(crate) fn send_file(
         &self,
         output: &mut Output,
@@ -77,7 +80,8 @@ impl Published {
         )
     }
 
-    /// A text with errors of its own shows only those, since they stop the evaluation.
+    /// Publishes the diagnostics of an open document. One with syntax errors shows only those, since they stop the
+    /// evaluation.
     pub(crate) fn send_document(
         &self,
         output: &mut Output,
@@ -100,6 +104,7 @@ impl Published {
         )
     }
 
+    /// The findings in a file, as the protocol's diagnostics and without duplicates.
     fn of(&self, documents: &Documents, file: &Path) -> Vec<Diagnostic> {
         let mut all = Vec::new();
         // Several formae may share a module.
@@ -116,6 +121,7 @@ fn send(output: &mut Output, params: &PublishDiagnosticsParams) -> io::Result<()
     output.notify("textDocument/publishDiagnostics", json!(params))
 }
 
+/// The errors that parsing a document has found.
 fn own_errors(document: &Document) -> Vec<Diagnostic> {
     // A copy of a module of the standard library would be held to the rules of users' modules.
     if document.path.as_ref().zip(copies_directory()).is_some_and(|(path, copies)| path.starts_with(copies)) {
@@ -139,6 +145,7 @@ fn own_errors(document: &Document) -> Vec<Diagnostic> {
         .collect()
 }
 
+/// Converts a finding to the protocol's diagnostic.
 pub(crate) fn diagnostic(documents: &Documents, finding: &Finding) -> Diagnostic {
     let related = finding.related.iter().map(|(path, range, message)| DiagnosticRelatedInformation {
         location: Location { uri: documents.uri_of(path), range: *range },

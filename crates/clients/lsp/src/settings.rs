@@ -53,7 +53,8 @@ pub(crate) struct EditorCapabilities {
 }
 
 impl EditorCapabilities {
-    /// Reads single values, so that no unknown or malformed capability fails the start.
+    /// Reads the capabilities that the editor has sent. Each is read separately, so that an unknown or malformed one
+    /// cannot fail the start.
     pub(crate) fn of(capabilities: &Value) -> Self {
         let has = |pointer: &str| capabilities.pointer(pointer) == Some(&Value::Bool(true));
         let has_markdown = |pointer: &str| {

@@ -1,4 +1,5 @@
-//! Frames messages. The reader of `lsp-server` ends at the first malformed one, and allocates whatever length it is told.
+//! Reads and writes the protocol's messages with their `Content-Length` headers. The reader of the `lsp-server` crate
+//! is not used: it stops at the first malformed message, and allocates whatever length it is told.
 
 use lsp_server::{ErrorCode, Notification, Request};
 use serde::Deserialize as _;
@@ -24,6 +25,7 @@ pub(crate) enum Incoming {
 #[derive(Debug)]
 pub(crate) struct Failure(pub(crate) ErrorCode, pub(crate) String);
 
+/// A message without an id that could not be read.
 fn unreadable(code: ErrorCode, message: impl Into<String>) -> Incoming {
     Incoming::Unreadable(Value::Null, Failure(code, message.into()))
 }
@@ -34,6 +36,7 @@ fn unreadable(code: ErrorCode, message: impl Into<String>) -> Incoming {
 /// within a string, so no body can be taken for a header.
 pub(crate) fn read_all(mut input: impl BufRead, mut receive: impl FnMut(Incoming) -> bool) -> io::Result<()> {
     let mut length = None::<usize>;
+    // Set from a fault until the next message is parsed, so that a run of garbage is reported only once.
     let mut is_lost = false;
     while let Some(line) = end_of_line(&mut input)? {
         let line = String::from_utf8_lossy(&line).trim().to_ascii_lowercase();
@@ -52,7 +55,7 @@ pub(crate) fn read_all(mut input: impl BufRead, mut receive: impl FnMut(Incoming
             let mut body = vec![0; length];
             input.read_exact(&mut body)?;
             let message = parse(&body);
-            // Its length may have been wrong, which leaves a rest.
+            // If the body is not JSON, its announced length may have been wrong, and the rest of it follows.
             is_lost = matches!(message, Some(Incoming::Unreadable(_, Failure(ErrorCode::ParseError, _))));
             if message.is_some_and(|incoming| !receive(incoming)) {
                 break;
@@ -60,8 +63,11 @@ pub(crate) fn read_all(mut input: impl BufRead, mut receive: impl FnMut(Incoming
         } else if length.is_none() && !line.is_empty() && !line.starts_with("content-type:") {
             fault = Some(unreadable(ErrorCode::ParseError, "Expected the header `Content-Length`."));
         }
-        if fault.is_some_and(|incoming| !std::mem::replace(&mut is_lost, true) && !receive(incoming)) {
-            break;
+        if let Some(incoming) = fault {
+            let was_lost = std::mem::replace(&mut is_lost, true);
+            if !was_lost && !receive(incoming) {
+                break;
+            }
         }
     }
     Ok(())
@@ -79,7 +85,7 @@ fn end_of_line(input: &mut impl BufRead) -> io::Result<Option<Vec<u8>>> {
     Ok(Some(line))
 }
 
-/// `None` for a response, since the server waits for none.
+/// Parses the body of a message. `None` for a response, since the server waits for none.
 fn parse(body: &[u8]) -> Option<Incoming> {
     let Ok(value) =
         serde_json::from_slice::<Value>(body).or_else(|_| serde_json::from_slice(&repaired(body)))
@@ -103,6 +109,7 @@ fn parse(body: &[u8]) -> Option<Incoming> {
 
 /// A body with U+FFFD in place of invalid bytes and lone surrogates. Editors send whatever a buffer holds.
 fn repaired(body: &[u8]) -> Vec<u8> {
+    /// The UTF-16 code unit of the `\uXXXX` escape at an offset, if there is one.
     fn unit(bytes: &[u8], at: usize) -> Option<u16> {
         let digits = bytes.get(at..at + 6)?.strip_prefix(br"\u")?;
         u16::from_str_radix(std::str::from_utf8(digits).ok()?, 16).ok()

@@ -31,6 +31,7 @@ const MAX_LISTED: usize = 20_000;
 /// When a file was last written, and its size.
 type FileStamp = Option<(SystemTime, u64)>;
 
+/// The modification time and the size of a file. `None` if it does not exist.
 pub(crate) fn written(path: &Path) -> FileStamp {
     let found = path.metadata().ok()?;
     Some((found.modified().ok()?, found.len()))
@@ -49,6 +50,7 @@ pub(crate) fn root_of(file: &Path) -> PathBuf {
     nearest_project(directory).unwrap_or_else(|| directory.to_owned())
 }
 
+/// The version of a module's text. Its cached syntax tree is used while this stays the same.
 #[derive(PartialEq)]
 enum Stamp {
     /// A module of the standard library or of a package.
@@ -57,6 +59,7 @@ enum Stamp {
     Buffer(u64),
 }
 
+/// The addresses of the modules of each of a project's packages.
 type Packages = Rc<Vec<Vec<String>>>;
 
 struct Project {
@@ -70,6 +73,8 @@ struct Project {
 }
 
 impl Project {
+    /// Creates a confined evaluator for the project in `root`. If its `PklProject` cannot be loaded, the evaluator has
+    /// no project.
     fn load(context: &Context, root: PathBuf, stamp: Vec<FileStamp>) -> Self {
         let mut context = context.clone().with_observer(Arc::new(Silent));
         let mut confinement = Confinement::new(Vec::new(), LOAD_TIME);
@@ -94,7 +99,9 @@ impl Project {
         }
     }
 
+    /// Whether the loaded project can still be used: its files are unchanged, and no retry of a failed load is due.
     fn is_current(&self, stamp: &[FileStamp]) -> bool {
+        // The first stamp is that of `PklProject`.
         let has_failed = stamp[0].is_some() && self.host.as_ref().is_none_or(|host| host.project.is_none());
         self.stamp == stamp && !(has_failed && self.loaded.elapsed() > RETRY)
     }
@@ -121,7 +128,7 @@ impl Workspace {
     /// The modules that a document sees.
     pub(crate) fn view<'a>(&'a self, documents: &'a Documents, document: &Document) -> View<'a> {
         let of_copy = |path: &PathBuf| self.copies.borrow().get(path).map(|(_, root)| root.clone());
-        // Nothing is below this root.
+        // A document that was never saved gets a root with nothing below it, so it can read no file.
         let nowhere = || PathBuf::from("/dev/null");
         let root = document
             .path
@@ -143,6 +150,7 @@ pub(crate) fn copies_directory() -> Option<PathBuf> {
     Some(settings::cache_directory()?.join("sources"))
 }
 
+/// The modules as one document sees them: through its project, and with the editor's unsaved texts.
 pub(crate) struct View<'a> {
     workspace: &'a Workspace,
     documents: &'a Documents,
@@ -150,6 +158,7 @@ pub(crate) struct View<'a> {
 }
 
 impl View<'_> {
+    /// The URI that an import `address` in the module `base` leads to.
     fn resolve(&self, base: &str, address: &str) -> Option<String> {
         let evaluator = &self.project.host.as_ref()?.evaluator;
         // The built-in package is known even if the project is not.
@@ -158,6 +167,7 @@ impl View<'_> {
         Some(evaluator.other_uri(&uri).filter(|other| other.starts_with("formae:")).unwrap_or(uri))
     }
 
+    /// The file of the module with this URI, if it has one.
     fn file(&self, uri: &str) -> Option<PathBuf> {
         path_of(uri).or_else(|| path_of(&self.project.host.as_ref()?.evaluator.other_uri(uri)?))
     }
@@ -169,6 +179,7 @@ impl View<'_> {
         if let Some(file) = self.file(uri) {
             return Some(file);
         }
+        // Prefer the project's copy of a built-in module. Otherwise, write a read-only copy into the user's cache.
         let has_text = |path: &PathBuf| std::fs::read(path).is_ok_and(|found| found == text.as_bytes());
         let in_project = |path| self.project.root.join(schemas::DIRECTORY).join("formae").join(path);
         if let Some(copy) =
@@ -187,7 +198,8 @@ impl View<'_> {
         Some(copy)
     }
 
-    /// Whether a module builds on the base module of formae.
+    /// Whether a module is a forma (a file that declares resources): it amends or extends `@formae/forma.pkl`, directly
+    /// or through other modules.
     pub(crate) fn is_forma(&self, module: Rc<Module>) -> bool {
         let mut chain =
             std::iter::successors(Some(module), |current| self.import(current.uri(), current.base()?))
@@ -197,6 +209,7 @@ impl View<'_> {
         })
     }
 
+    /// The names of the project's dependencies.
     fn dependencies(&self) -> impl Iterator<Item = &String> {
         self.project
             .host
@@ -207,6 +220,7 @@ impl View<'_> {
 
     /// The modules and directories in a directory, sorted.
     fn entries(&self, base: &str, directory: &str) -> Vec<String> {
+        // Only the address of a module can be resolved, so a dummy name is appended and then removed.
         let inside = self.resolve(base, &format!("{directory}any.pkl"));
         let (Some(host), Some(uri)) =
             (&self.project.host, inside.as_ref().and_then(|uri| uri.strip_suffix("any.pkl")))
@@ -258,6 +272,7 @@ impl View<'_> {
 }
 
 impl Sources for View<'_> {
+    /// Returns the parsed module that an import leads to, from the editor's buffer if it is open. Parses are cached.
     fn import(&self, base: &str, address: &str) -> Option<Rc<Module>> {
         let uri = self.resolve(base, address)?;
         let mut modules = self.project.modules.borrow_mut();
@@ -273,6 +288,7 @@ impl Sources for View<'_> {
         }
     }
 
+    /// The names that can follow `directory` in an import. The empty directory also offers the packages and `pkl:`.
     fn list(&self, base: &str, directory: &str) -> Vec<String> {
         match directory {
             "pkl:" => pkl_core::stdlib::names().map(str::to_owned).collect(),
@@ -284,10 +300,12 @@ impl Sources for View<'_> {
         }
     }
 
+    /// The module addresses that match a typed word, the best first.
     fn search<'m>(&self, word: &str, addresses: &[&'m str]) -> Vec<&'m str> {
         formwork_type_catalog::search_modules(addresses, word)
     }
 
+    /// The modules of each dependency. The listing is cached for a short time.
     fn packages(&self, base: &str) -> Packages {
         let mut kept = self.project.packages.borrow_mut();
         kept.take_if(|(listed, _)| listed.elapsed() > LISTING_AGE);

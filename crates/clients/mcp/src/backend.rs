@@ -1,4 +1,7 @@
-//! The work that tools leave to the program which embeds the server.
+//! The jobs that the MCP tools leave to the program which embeds the server, and their replies.
+//!
+//! A *source* declares resources. It is a *forma*, which is written in Pkl, or a *template* in YAML or JSON, whose
+//! deployments are called *formations*. The *person* is the user of the assistant.
 
 use crate::Failure;
 use formwork_api::Detail;
@@ -88,6 +91,7 @@ impl Get {
         Self { stack: Some(stack.to_owned()), ..self }
     }
 
+    /// The same request, whose response is null instead of an error if the caller may not read it.
     pub(crate) fn optional(self) -> Self {
         Self { is_optional: true, ..self }
     }

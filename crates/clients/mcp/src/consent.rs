@@ -1,7 +1,8 @@
 //! Asks the person who uses the assistant for consent to apply a plan, in both revisions of the MCP protocol.
 //!
-//! The question is written from the plan. Names are the only text in it that a forma chooses, and they are reduced to
-//! one short word each, so that they cannot pass for a sentence of Formwork's.
+//! The question is written from the plan. Names are the only text in it that come from the forma (the Pkl source, which
+//! the assistant may have written). Each is reduced to one short word, so that it cannot pass for a sentence of
+//! Formwork's.
 
 use crate::Failure;
 use crate::limit::cut;
@@ -60,18 +61,21 @@ impl Consent {
         stage: &mut Stage,
     ) -> Result<Option<ConsentAnswer>, Failure> {
         let Some(state) = &call.request_state else { return Ok(None) };
+        // The returned state must be signed by this server for this plan, and hold the id of the open question.
         let opened = self.0.open_with(state, binding(plan).as_bytes());
         if !matches!((&*stage, opened), (Stage::Asked(id), Ok(opened)) if id.as_bytes() == opened) {
             let message = "The answer is not to the open question about this plan, so nothing was applied.";
             return Err(Failure::new(WireCode::Forbidden, message).hint("call `apply` again"));
         }
+        // A question can be answered only once.
         *stage = Stage::Planned;
         let response = call.input_responses.as_ref().and_then(|all| all.get(KEY));
         let response = response.and_then(|value| ElicitResult::deserialize(value).ok());
         Ok(Some(Question::of(plan).judge(response.as_ref())))
     }
 
-    /// Asks the person.
+    /// Asks the person whether to apply a plan. Depending on the protocol's revision, it waits for the answer, or
+    /// returns the question for the client to ask before it calls again.
     pub(crate) async fn ask(
         &self,
         context: &RequestContext<RoleServer>,
@@ -85,6 +89,8 @@ impl Consent {
         }
         let question = Question::of(plan);
         let request = question.request()?;
+        // In the revision without `initialize`, the question is the call's result, and the answer comes with the next
+        // call.
         if context.protocol_version().is_some_and(|version| !version.has_initialize()) {
             let id = formwork_secret::hex(&formwork_secret::random_bytes::<16>());
             let binding = binding(plan);
@@ -104,6 +110,7 @@ impl Consent {
     }
 }
 
+/// The data that ties a signed question to one plan: its id and its hash.
 fn binding(plan: &KeptPlan) -> String {
     format!("apply:{}:{}", plan.id, plan.result.plan.plan_hash.as_deref().unwrap_or_default())
 }
@@ -115,6 +122,7 @@ struct Question {
 }
 
 impl Question {
+    /// Writes the question for a plan: its stacks, its counts, and a line for each change, with the risky ones first.
     fn of(KeptPlan { result, command, .. }: &KeptPlan) -> Self {
         let changes = plans::changes(result);
         let settings = &result.plan.settings;
@@ -141,6 +149,7 @@ impl Question {
         let harmless_settings = settings.iter().filter(|setting| !plans::is_risky(setting));
         lines.extend(harmless_settings.map(setting_line).collect::<BTreeSet<_>>());
 
+        // Assemble the message. If lines are cut off, it says how many of them are risky.
         let counts: Vec<String> =
             plans::counts(result).iter().map(|(action, n)| format!("{n} to {action}")).collect();
         let stacks = plans::stacks(result);
@@ -169,6 +178,7 @@ impl Question {
             let _ = write!(message, "\n\nTo see every value, run: {command} --dry-run");
         }
 
+        // For a risky plan, the person must type the names of the stacks at risk, or else of all its stacks.
         let at_stake = risky
             .iter()
             .map(|change| change.stack.as_deref())
@@ -203,6 +213,7 @@ impl Question {
         serde_json::from_value(request).map_err(|_| Failure::unexpected())
     }
 
+    /// Decides whether a response is consent: the box is ticked, or exactly the required names are typed, in any order.
     fn judge(&self, response: Option<&ElicitResult>) -> ConsentAnswer {
         let Some(response) = response else { return ConsentAnswer::No("The person did not answer.") };
         let content =
@@ -221,6 +232,7 @@ impl Question {
     }
 }
 
+/// Describes one change in the question: its action, its address and its side effects.
 fn line(change: &Change) -> String {
     let names = [change.stack.as_deref().unwrap_or_default(), &change.resource_type, &change.logical_id];
     let mut line = format!(
@@ -272,7 +284,7 @@ fn endangers(SettingChange { kind, change, .. }: &SettingChange) -> bool {
     }
 }
 
-/// Says what a setting will do. A forma chooses a policy's name, so that alone would not tell.
+/// Describes the effect of a changed stack setting. A policy's name alone would not do, since the forma chooses it.
 fn setting_line(SettingChange { kind, stack, change, .. }: &SettingChange) -> String {
     let name = sanitized_name(&change.name);
     let stack = stack.as_deref().map_or_else(
@@ -320,6 +332,7 @@ fn listed(names: &BTreeSet<&str>) -> String {
     names.iter().take(MAX_NAMES).map(|name| sanitized_name(name)).collect::<Vec<_>>().join(", ")
 }
 
+/// Shortens a name, and replaces every character that is not a letter, a digit or one of `-_.:$` with `_`.
 fn sanitized_name(name: &str) -> String {
     let plain =
         |letter: char| if letter.is_ascii_alphanumeric() || "-_.:$".contains(letter) { letter } else { '_' };

@@ -1,4 +1,5 @@
-//! The error of a tool.
+//! The error of an MCP tool, and its conversion to the JSON that the assistant reads. The *person* is the assistant's
+//! user.
 
 use crate::limit;
 use formwork_api::{Detail, KnownRefusal};
@@ -64,6 +65,7 @@ impl Failure {
         Self::new(WireCode::ResourceNotFound, message)
     }
 
+    /// The failure for a response of the Formwork server that cannot be decoded.
     pub(crate) fn unexpected() -> Self {
         Self::new(WireCode::InternalError, "The server's response has an unexpected form.")
     }
@@ -87,7 +89,7 @@ impl Failure {
     }
 }
 
-/// A message of the server, which calls every source a template.
+/// Replaces the server's message for an invalid source, which calls every source a template. Others stay as they are.
 pub(crate) fn reworded(message: &str) -> &str {
     if KnownRefusal::of(message) == Some(KnownRefusal::InvalidSource) {
         "The source is invalid."
@@ -96,7 +98,7 @@ pub(crate) fn reworded(message: &str) -> &str {
     }
 }
 
-/// A note for texts that name a flag, unless they say whose it is.
+/// A note that flags are not arguments of tools, if one of the texts names a flag and is not addressed to the person.
 pub(crate) fn flag_note(audience: Audience, texts: [Option<&str>; 2]) -> Option<&'static str> {
     if audience == Audience::Person {
         return None;
@@ -130,6 +132,7 @@ fn problem(detail: &Detail) -> Value {
     problem_for(Audience::Anyone, detail)
 }
 
+/// Converts an error or a warning in a source to JSON, with a note about flags unless the `audience` is the person.
 fn problem_for(audience: Audience, detail: &Detail) -> Value {
     // A `Detail` is the API's type, and has no member for an audience.
     let hint_for_anyone = detail.hint.as_deref().filter(|hint| *hint != CONFINED_HINT);

@@ -71,7 +71,7 @@ pub(crate) fn item(value: Value) -> Value {
     shrunk(value, ITEM).0
 }
 
-/// Any document, shortened if it is too large. Every result passes through this.
+/// Shortens a document if it is too large for a result. Every result passes through this.
 pub(crate) fn fitted(document: Value) -> Value {
     if cost(&document) <= BUDGET {
         return document;
@@ -81,7 +81,7 @@ pub(crate) fn fitted(document: Value) -> Value {
     document
 }
 
-/// Adds as many items as fit. Returns how many those are.
+/// Adds a list under `key` to the object `head`, with as many items as fit. Returns the document and their number.
 fn fill(head: Value, key: &str, items: impl IntoIterator<Item = Value>) -> (Value, usize) {
     let mut document = shrunk(head, HEAD).0;
     let mut left = BUDGET - RESERVE - cost(&document);
@@ -95,7 +95,7 @@ fn fill(head: Value, key: &str, items: impl IntoIterator<Item = Value>) -> (Valu
     (document, count)
 }
 
-/// Adds the first items of a list. `advice` says how to get the others.
+/// Adds the first items of a list to the object `head`, under `key`. `advice` says how to get the others.
 pub(crate) fn first(head: Value, key: &str, items: Vec<Value>, advice: &str) -> Value {
     let total = items.len();
     let (mut document, count) = fill(head, key, items);

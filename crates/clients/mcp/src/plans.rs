@@ -1,4 +1,7 @@
-//! The plans that a server keeps, and what each would change.
+//! The plans that the MCP server keeps between the calls of `plan` and `apply`, and summaries of their changes.
+//!
+//! A plan has *changes* of resources and *settings* of stacks. Targets (provider configurations) appear as changes in
+//! the pseudo-stack `TARGET_STACK`.
 
 use crate::{Failure, SavedPlan};
 use formwork_api::view::{Change, FormaResult};
@@ -52,6 +55,7 @@ impl KeptPlan {
 pub(crate) struct Plans(Mutex<VecDeque<Arc<KeptPlan>>>);
 
 impl Plans {
+    /// Stores a plan, and forgets the oldest one if there are too many.
     pub(crate) fn keep(&self, plan: KeptPlan) -> Arc<KeptPlan> {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let plan = Arc::new(plan);
@@ -134,7 +138,8 @@ pub(crate) fn stacks(result: &FormaResult) -> BTreeSet<&str> {
         .collect()
 }
 
-/// The first thing that a plan changes outside these stacks. Any stack may use a stored target or a shared policy.
+/// Describes the first thing that a plan changes outside the `allowed` stacks. A stored target or a shared policy
+/// counts as outside, since any stack may use it.
 pub(crate) fn change_outside_stacks(result: &FormaResult, allowed: &[String]) -> Option<String> {
     let stack = stacks(result).into_iter().find(|stack| !allowed.iter().any(|name| name == stack));
     let is_shared = |change: &&Change| match change.stack.as_deref() {

@@ -2,6 +2,9 @@
 //!
 //! Confinement covers only the evaluation. Planning also configures plugins and reads data sources, with the user's
 //! rights. A provider cannot be confined, so this knows only the usual ways.
+//!
+//! A *forma* (Pkl) or a *template* (YAML or JSON) declares resources and *targets*, which are provider configurations.
+//! A *namespace* is the first part of a type's name, and stands for its plugin.
 
 use formwork_api::FormaTarget;
 use serde_json::{Map, Value};
@@ -70,7 +73,7 @@ impl Reach {
         })
     }
 
-    /// Whether the limits name this namespace.
+    /// Whether a namespace is one of those whose types are refused unless the person trusts it.
     pub fn limits(namespace: &str) -> bool {
         LOCAL_ACCESS_NAMESPACES.iter().any(|name| name.eq_ignore_ascii_case(namespace))
     }
@@ -104,6 +107,7 @@ impl Reach {
         self.trusted.iter().any(|name| name.eq_ignore_ascii_case(namespace))
     }
 
+    /// Refuses a resource type whose namespace reaches this machine while it is planned, unless that is trusted.
     fn check_type(&self, name: &Value) -> Result<(), String> {
         let name = name.as_str().unwrap_or_default();
         let namespace = name.split("::").next().unwrap_or_default().to_ascii_uppercase();
@@ -116,6 +120,8 @@ impl Reach {
         ))
     }
 
+    /// Refuses a target with a setting that names a file or a program, unless the `stored` configuration has the same
+    /// value, the namespace is trusted, or it is a `LOCAL` target whose root is in the project.
     fn check_target(
         &self,
         label: &str,
@@ -184,6 +190,7 @@ fn resolved(part: &Value, template: &Value, given: &Map<String, Value>) -> Value
     }
 }
 
+/// The sentence that says how the person can allow a namespace.
 fn advice(namespace: &str) -> String {
     format!("The person can use the command line, or start `formwork mcp` with `--trust {namespace}`")
 }

@@ -1,4 +1,4 @@
-//! The protocol's methods, and the state of one connection.
+//! The MCP server: its handlers for the protocol's methods, and the setup of one connection.
 
 use crate::consent::Consent;
 use crate::plans::Plans;

@@ -71,6 +71,7 @@ fn next(input: &mut impl BufRead) -> io::Result<Option<Result<ClientJsonRpcMessa
     Ok(Some(parse(&line)))
 }
 
+/// Parses a line as a message. The error is the response to send.
 fn parse(line: &[u8]) -> Result<ClientJsonRpcMessage, Value> {
     let value: Value = serde_json::from_slice(line)
         .map_err(|_| error(None, ErrorCode::PARSE_ERROR, "The message is not JSON."))?;
@@ -86,6 +87,7 @@ fn parse(line: &[u8]) -> Result<ClientJsonRpcMessage, Value> {
     })
 }
 
+/// A JSON-RPC error response.
 fn error(id: Option<&Value>, code: ErrorCode, message: &str) -> Value {
     let mut response = json!({ "jsonrpc": "2.0", "error": { "code": code, "message": message } });
     if let Some(id) = id {

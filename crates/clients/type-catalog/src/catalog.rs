@@ -1,4 +1,4 @@
-//! Finds the types in packages, and searches them.
+//! Finds the resource types in packages of Pkl schemas, by parsing their modules, and searches them.
 
 use crate::example::Import;
 use crate::module::Module;
@@ -122,6 +122,7 @@ impl Catalog {
         };
         let mut config = None;
         let mut add = |relative: &str, text: &str| {
+            // The first top-level module with a class `Config` defines the configuration of the package's targets.
             let may_configure = config.is_none() && !relative.contains('/') && text.contains("class Config");
             if !may_configure && !text.contains("ResourceHint") {
                 return;
@@ -132,6 +133,7 @@ impl Catalog {
                 if entry.kind == TypeKind::TargetConfig {
                     config = Some(uri.clone());
                 }
+                // Modules come in ascending order of versions, so the highest version replaces the others.
                 if let Some(older) = self.types.remove(&entry.name) {
                     entry.older_modules = older.older_modules;
                     entry.older_modules.push(older.module);
@@ -179,6 +181,7 @@ impl Catalog {
         let all: Vec<&Entry> = self.types.values().collect();
         let names: Vec<&SearchName> = all.iter().map(|entry| &entry.search_name).collect();
         let ranking = rank::search(&names, query);
+        // An exact name goes first. Others then follow only if they have every word of the query.
         let named = self.named(query);
         let others = ranking.positions.into_iter().map(|position| all[position]);
         let others = others.filter(|entry| match named {
@@ -246,7 +249,7 @@ fn provider_heading(text: &str) -> Option<&str> {
     Some(heading)
 }
 
-/// The types of a module. Its class `Config` is one only if it `may_configure` targets.
+/// The types that a module declares. Its class `Config` counts as a target's configuration only with `may_configure`.
 fn entries(package: &str, uri: &str, module: &Module, may_configure: bool) -> Vec<Entry> {
     let of_provider = PROVIDER_DOCS.iter().find_map(|(start, kind)| {
         let name = module.doc.strip_prefix(*start)?.split('`').next()?;

@@ -1,4 +1,5 @@
-//! Describes a type or one of its blocks, as the author of a forma writes it.
+//! Describes a resource type, or one of its *blocks* (properties whose value is an object of a class), as the author of
+//! a Pkl file writes it.
 
 use crate::catalog::{Catalog, Entry, TypeKind};
 use crate::example::{self, Import};
@@ -156,6 +157,7 @@ impl Catalog {
             }
             Some(_) => (DescribedPart::Block, resolver.fields(&class)),
         };
+        // `res` is not listed as a property. The names that can follow it are listed as the attributes.
         let res = fields.iter().position(|field| field.property.name == RES && field.shape.block().is_some());
         let res = res.map(|position| fields.remove(position));
         let references = res.as_ref().and_then(|field| field.shape.block());
@@ -174,6 +176,7 @@ impl Catalog {
             other_versions: Vec::new(),
             example: None,
         };
+        // Only a whole type has other versions, a target and an example.
         if let (Some(entry), DescribedPart::Class) = (entry, subject) {
             description.other_versions =
                 entry.older_modules.iter().filter(|uri| **uri != class.uri).cloned().collect();
@@ -233,11 +236,14 @@ fn attributes(resolver: &Resolver<'_>, references: &LocatedClass) -> Vec<Field> 
     fields
 }
 
+/// Sorts the required fields first and the deprecated ones last.
 fn ordered(mut fields: Vec<Field>) -> Vec<Field> {
     fields.sort_by_key(|field| (!field.is_required(), field.property.deprecated.is_some()));
     fields
 }
 
+/// Describes a field. If `nesting` is open, its block's properties are included, to the greatest depth at which they
+/// stay within the limit.
 fn with_block(resolver: &Resolver<'_>, field: &Field, nesting: Nesting) -> PropertyDescription {
     let mut description = property(field);
     if nesting == Nesting::Open && field.property.deprecated.is_none() {
@@ -272,6 +278,7 @@ fn nested(
     Some(properties)
 }
 
+/// Describes a field, without the properties of its block.
 fn property(field: &Field) -> PropertyDescription {
     let Field { property, shape } = field;
     let is_block = shape.block().is_some();

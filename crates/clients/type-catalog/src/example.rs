@@ -1,4 +1,4 @@
-//! Writes the import of a module, and a minimal forma for a type.
+//! Writes the import of a module, and a minimal forma (a Pkl file that declares resources) that uses a type.
 
 use crate::resolve::{Field, Kind, LocatedClass, Resolver, Shape};
 use crate::vocabulary::SAMPLES;
@@ -16,6 +16,8 @@ pub(crate) struct Import<'a> {
 }
 
 impl<'a> Import<'a> {
+    /// The import of a URI, with the alias `DIRECTORY_NAME`. A package's main module, such as `@aws/aws.pkl`, gets
+    /// none.
     pub(crate) fn of(uri: &'a str) -> Self {
         let mut parts = uri.trim_start_matches('@').rsplit('/');
         let name = pkl_parser::import_name(uri);
@@ -30,6 +32,7 @@ impl<'a> Import<'a> {
         Self { uri, alias: (uri != format!("@{name}/{name}.pkl")).then_some(alias) }
     }
 
+    /// The `import` clause.
     pub(crate) fn line(&self) -> String {
         let alias = self.alias.as_ref().map(|alias| format!(" as {alias}")).unwrap_or_default();
         format!("import \"{}\"{alias}", self.uri)
@@ -57,7 +60,7 @@ pub(crate) fn forma(
     let mut listed = String::new();
     let mut target = "";
     if let Some(config) = config {
-        // Such a setting, like a region, says where the target is.
+        // A create-only setting without a default, such as a region, says where the target is, so it is shown too.
         let body = body(resolver, config, 2, |field| {
             field.is_required() || field.has_hint("createOnly") && field.property.default.is_none()
         });

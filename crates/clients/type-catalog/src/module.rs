@@ -98,6 +98,7 @@ fn cut(text: &str, most: usize) -> String {
     text.char_indices().nth(most).map_or_else(|| text.to_owned(), |(end, _)| format!("{}…", &text[..end]))
 }
 
+/// Extracts declarations from the syntax tree of one module.
 struct Reader<'a> {
     source: &'a str,
     ast: &'a Ast,
@@ -110,11 +111,13 @@ impl<'a> Reader<'a> {
         name.span.text(self.source)
     }
 
+    /// The text of a doc comment, on one line.
     fn doc(&self, doc: Option<DocComment>) -> String {
         doc.map(|comment| comment.text(self.source).split_whitespace().collect::<Vec<_>>().join(" "))
             .unwrap_or_default()
     }
 
+    /// Extracts a class with its properties, and the resource type that its `ResourceHint` names.
     fn class(&self, class: &ast::Class) -> Class {
         let members = class.body.as_ref().map_or(&[][..], |body| &self.ast[body.members]);
         let properties = members.iter().filter_map(|member| match member {
@@ -136,7 +139,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// `None` for a local one.
+    /// Extracts a property with its hints. `None` for a local one.
     fn property(&self, property: &ast::Property) -> Option<Property> {
         let modifiers = self.ast.modifier_set(property.modifiers);
         if modifiers.contains(ModifierKind::Local) {
@@ -165,6 +168,7 @@ impl<'a> Reader<'a> {
         })
     }
 
+    /// The first of some annotations whose class name `is_wanted`.
     fn annotation(&self, all: List<Annotation>, is_wanted: impl Fn(&str) -> bool) -> Option<&'a Annotation> {
         self.ast[all].iter().find(|annotation| is_wanted(self.ast[annotation.ty].span.text(self.source)))
     }
@@ -197,6 +201,7 @@ impl<'a> Reader<'a> {
         })
     }
 
+    /// Converts a type of the syntax tree. `depth` counts the enclosing types, to limit the recursion.
     fn type_of(&self, id: TypeId, depth: usize) -> Type {
         let inner = |id: &TypeId| self.type_of(*id, depth + 1);
         match &self.ast[id].kind {

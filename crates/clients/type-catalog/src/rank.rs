@@ -57,6 +57,7 @@ impl SearchName {
         Self { words, context, is_data_source, ..Self::default() }
     }
 
+    /// The name's position in the list of commonly used types, if it is one of them.
     fn everyday_position(&self) -> Option<usize> {
         let name = self.words.join(" ");
         EVERYDAY_TYPES.iter().position(|everyday| *everyday == name)
@@ -103,6 +104,8 @@ impl QueryVariant {
     }
 }
 
+/// The variants of a query: as typed, with each pair of adjacent words joined, without a service's name, and with
+/// synonyms.
 fn variants(typed: &[String]) -> Vec<QueryVariant> {
     let terms = typed.iter().map(|text| Term { text: text.clone(), is_typed: true }).collect();
     let literal = QueryVariant { terms, is_shortened: false };
@@ -143,8 +146,9 @@ fn spelling(words: &[String], term: &str, may_stop_early: bool) -> Option<usize>
     None
 }
 
-/// Marks the words that spell a term, and returns whether there are any.
-fn cover(covered: &mut [bool], words: &[String], term: &str, is_partial: bool) -> bool {
+/// Marks in `covered` the words of a name that spell a term, and returns whether there are any. With `is_partial`, the
+/// term may also be the beginning or a part of a word.
+fn mark_matching_words(covered: &mut [bool], words: &[String], term: &str, is_partial: bool) -> bool {
     let mut is_found = false;
     for (start, word) in words.iter().enumerate() {
         // Shorter terms are inside too many words.
@@ -167,22 +171,25 @@ struct Fit {
     extra: usize,
 }
 
+/// Measures how well a name fits one variant of a query. `None` if it does not match at all.
 fn fit(name: &SearchName, variant: &QueryVariant) -> Option<Fit> {
     let mut covered = vec![false; name.words.len()];
     let mut fit = Fit::default();
     for Term { text, is_typed } in &variant.terms {
-        if name.context.contains(text) | cover(&mut covered, &name.words, text, false) {
+        // `|` does not short-circuit, so the name's own words are marked even if the context has the term.
+        if name.context.contains(text) | mark_matching_words(&mut covered, &name.words, text, false) {
             continue;
         }
         let begins_context =
             text.len() > 2 && name.context.iter().any(|word| word.starts_with(text.as_str()));
-        if *is_typed && (cover(&mut covered, &name.words, text, true) || begins_context) {
+        if *is_typed && (mark_matching_words(&mut covered, &name.words, text, true) || begins_context) {
             fit.partial += 1;
         } else if *is_typed && text.len() > 2 && name.doc.contains(text.as_str()) {
             fit.only_in_doc += 1;
         } else if *is_typed {
             fit.missing += 1;
         } else {
+            // A term that was not typed, such as a synonym, must match exactly.
             return None;
         }
     }
@@ -216,6 +223,7 @@ struct Rank {
     length: usize,
 }
 
+/// Ranks a name by the variant that it fits best. `None` if it fits none.
 fn rank(name: &SearchName, variants: &[QueryVariant]) -> Option<Rank> {
     let Fit { missing, only_in_doc, partial, extra } =
         variants.iter().filter_map(|variant| fit(name, variant)).min()?;
@@ -262,6 +270,7 @@ fn ranking(names: &[&SearchName], terms: &[String]) -> Ranking {
     }
 }
 
+/// The words of a query, without fillers such as "the" unless it has nothing else.
 fn terms(query: &str) -> Vec<String> {
     let all = words(query);
     let is_only_fillers = all.iter().all(|word| FILLERS.contains(&word.as_str()));
@@ -297,6 +306,7 @@ pub(crate) fn search(names: &[&SearchName], query: &str) -> Ranking {
     }
 }
 
+/// The module addresses that have all terms, the best first. `terms_for` computes the terms from the modules' names.
 fn rank_modules<'a>(
     addresses: &[&'a str],
     terms_for: impl Fn(&[&SearchName]) -> Vec<String>,

@@ -53,6 +53,8 @@ impl Field {
         self.property.hints.iter().any(|hint| hint == name)
     }
 
+    /// Whether the property must be set: it has no default, and is neither nullable nor a collection, or a hint
+    /// requires it.
     pub(crate) fn is_required(&self) -> bool {
         let is_collection = matches!(self.shape.alternatives.first(), Some(Kind::Collection(..)));
         let needs_value = !self.shape.is_nullable && !is_collection;
@@ -90,6 +92,7 @@ impl Shape {
         })
     }
 
+    /// The type as it is shown, with its alternatives joined by `|`.
     pub(crate) fn text(&self) -> String {
         let mut texts: Vec<String> = (self.alternatives.iter())
             .map(|kind| match kind {
@@ -129,6 +132,8 @@ impl<'c> Resolver<'c> {
         }
     }
 
+    /// Finds the class or alias that a name, which may begin with an import, stands for in a module or in those that it
+    /// extends.
     fn find(&self, uri: &str, name: &str) -> Option<TypeDefinition> {
         let (mut uri, name) = match name.split_once('.') {
             Some((import, name)) => (join(uri, self.module(uri)?.imports.get(import)?), name),
@@ -166,6 +171,8 @@ impl<'c> Resolver<'c> {
                     fields.push(Field { property: property.clone(), shape: shape.unwrap_or_else(untyped) });
                     continue;
                 };
+                // A subclass overrides the property. It inherits the documentation and the type unless it gives its
+                // own.
                 let doc = if property.doc.is_empty() { &known.property.doc } else { &property.doc }.clone();
                 known.property = Property { doc, ..property.clone() };
                 if let Some(shape) = shape {
@@ -177,12 +184,14 @@ impl<'c> Resolver<'c> {
         fields
     }
 
+    /// Resolves a type that is written in the module `uri`. `depth` counts the aliases that led here.
     fn shape(&self, uri: &str, written: &Type, depth: usize) -> Shape {
         let mut shape = Shape::default();
         self.add(&mut shape, uri, written, depth);
         shape
     }
 
+    /// Adds the alternatives of a written type to a shape.
     fn add(&self, shape: &mut Shape, uri: &str, written: &Type, depth: usize) {
         match written {
             Type::Other(text) => shape.alternatives.push(Kind::Plain(text.clone())),
@@ -206,6 +215,8 @@ impl<'c> Resolver<'c> {
         }
     }
 
+    /// Adds a type that is given by name to a shape. An alias is expanded, and a class of references or secrets only
+    /// sets a flag.
     fn add_named(&self, shape: &mut Shape, uri: &str, name: &str, depth: usize) {
         match self.find(uri, name) {
             Some(TypeDefinition::Class(located))

@@ -185,6 +185,7 @@ impl Host {
             console = Some(taken);
         }
         if is_shared(settings) {
+            // A copy of this data directory may use the same store, and must not be taken for this one.
             lock.bind_to_inode();
         }
         let (plugins, types) = outside_types(context, custom, settings).await?;

@@ -1,5 +1,8 @@
 //! Diagnostics from the stored state: drift (changes made outside Formwork) with quick fixes, and edits that would
 //! replace a resource.
+//!
+//! To *absorb* drift is to write it into the source. A *forma* is a Pkl file that declares resources, and a
+//! *divergence* is the server's report of how one of them differs from the state.
 
 use super::finding::path_named;
 use super::{Check, Finding, Fix};
@@ -47,6 +50,7 @@ fn changes(found: &[Divergence]) -> Vec<(&Divergence, Drifted)> {
     all.map(|(divergence, drift)| (divergence, drifted(divergence, drift))).collect()
 }
 
+/// Combines a resource's identity with one item of its drift, in the form that `absorb` takes.
 fn drifted(divergence: &Divergence, drift: Unabsorbed) -> Drifted {
     Drifted {
         stack: Some(divergence.stack.clone()),
@@ -57,6 +61,7 @@ fn drifted(divergence: &Divergence, drift: Unabsorbed) -> Drifted {
     }
 }
 
+/// The forma's declaration of the resource that a divergence is about.
 fn resource<'f>(forma: &'f Forma, divergence: &Divergence) -> Option<&'f Resource> {
     let wanted = (divergence.stack.as_str(), divergence.resource_type.as_str(), divergence.label.as_str());
     forma.resources.iter().find(|own| (&*own.stack, own.type_name.as_str(), own.label.as_str()) == wanted)
@@ -73,6 +78,7 @@ fn named(resource: &Resource, path: &Path) -> Path {
     path.segments().iter().enumerate().map(own).collect()
 }
 
+/// A value as a message shows it: shortened, and hidden if it contains a secret.
 fn shown(value: &Json) -> String {
     if formwork_absorb::has_mask(value) {
         return "a secret value".to_owned();
@@ -81,6 +87,7 @@ fn shown(value: &Json) -> String {
     text.char_indices().nth(MAX_VALUE).map_or(text.clone(), |(end, _)| format!("{}…", &text[..end]))
 }
 
+/// The message for a drifted property, with the first few values that have changed in it.
 fn change_message(resource: &Resource, property: &DriftedProperty) -> String {
     let name = named(resource, &Path::of([&property.name]));
     let values = property.amendments.iter().take(MAX_VALUES).map(|amendment| {
@@ -117,6 +124,7 @@ impl Check<'_> {
         let remedies =
             if changes.is_empty() { None } else { stacks.and_then(|stacks| self.remedies(&changes, stacks)) };
         let mut remedies = remedies.unwrap_or_default().into_iter();
+        // First the drift: one warning for each change, at the property if there is one.
         let mut findings = Vec::new();
         for (source, change) in sources.into_iter().zip(&changes) {
             let DriftFixes { fixes, obstacle } = remedies.next().unwrap_or_default();
@@ -136,6 +144,7 @@ impl Check<'_> {
             message.extend(obstacle.map(|reason| format!("\nthere is no quick fix: {reason}")));
             findings.push(Finding { fixes, ..finding(resource, path.as_ref(), "drifted", &message) });
         }
+        // Then the edits of the forma that would replace a resource.
         for divergence in found {
             let Some(resource) = resource(forma, divergence) else { continue };
             let protected =
@@ -151,16 +160,20 @@ impl Check<'_> {
         findings
     }
 
-    /// One for each change, as `drift --absorb --yes` would judge it.
+    /// Computes the quick fixes for each change, as `drift --absorb --yes` would. `None` if the forma cannot be
+    /// evaluated again.
     fn remedies(&self, changes: &[Drifted], stacks: Stacks) -> Option<Vec<DriftFixes>> {
         let (host, evaluated) = forma::evaluate(&self.confined, &self.input).ok()?;
         let neighbours = Neighbours::find(&host, &evaluated.forma, &self.input, stacks.applied).ok()?;
+        // An edit is refused if it would also change another stack that shares the module.
         let guard = |edited: &[SourceFile]| {
             let changed = neighbours.changed_by(edited);
             if changed.is_empty() { Ok(()) } else { Err(Obstacle::OtherStacks(changed)) }
         };
         let all = host.absorb(&evaluated.forma, changes, &guard).ok()?;
         let accepted = all.outcomes.iter().filter(|outcome| outcome.refusal.is_none()).count();
+        // If the stacks of some environment are unknown, the titles warn of that, and there is no fix for all changes
+        // at once.
         let doubt = (!stacks.unseen.is_empty())
             .then(|| format!(" (other environments may share this code: `{}`)", stacks.unseen.join("`, `")));
         let of_all = if doubt.is_none() {
@@ -180,6 +193,7 @@ impl Check<'_> {
             if accepted == 1 {
                 return DriftFixes { fixes: fix(&all, title).into_iter().collect(), obstacle: None };
             }
+            // A fix for this change alone takes further evaluations, so only the first few get one.
             singles += 1;
             let alone = (singles <= MAX_SINGLE_FIXES)
                 .then(|| host.absorb(&evaluated.forma, std::slice::from_ref(change), &guard).ok())
@@ -197,6 +211,7 @@ impl Check<'_> {
     }
 }
 
+/// Converts absorbed edits to a quick fix. `None` if there are none, or one is in a module without a file.
 fn fix(absorbed: &Absorbed<'_>, title: String) -> Option<Arc<Fix>> {
     let files = absorbed
         .files

@@ -1,4 +1,5 @@
-//! Checks formae as `formwork validate` does, on a thread of its own.
+//! Checks formae (Pkl files that declare resources) as `formwork validate` does, on a thread of its own. An *entry* is
+//! a forma that is evaluated, as opposed to a module that it imports.
 
 mod finding;
 mod live;
@@ -86,6 +87,8 @@ impl Job {
             let root = root_of(entry);
             let var_files: Vec<PathBuf> =
                 self.settings.var_files.iter().map(|file| root.join(file)).collect();
+            // The forma gets two contexts: the user's own for reading the state, and a confined one for running its
+            // code.
             let mut unconfined = self.context.clone().with_observer(Arc::new(Silent));
             let project = project_of(entry, self.settings.environment.as_deref());
             unconfined.project = project.map(|found| found.map(Arc::new));
@@ -128,6 +131,8 @@ fn project_of(entry: &Path, environment: Option<&str>) -> Result<Option<Project>
 }
 
 impl Check<'_> {
+    /// Evaluates the forma and asks the server to validate it. `send` receives the findings, and the reason if the
+    /// state could not be read.
     fn run(&self, root: &Path, send: &dyn Fn(Vec<Finding>, Option<String>)) {
         let at_entry = |severity, message: &str| vec![self.places.at_entry(severity, message)];
         if let Some(missing) = self.missing_schemas(root) {
@@ -143,7 +148,7 @@ impl Check<'_> {
             warnings.iter().map(|warning| self.places.finding(warning)).collect();
         match checked {
             Ok(Checked { evaluated: Some(evaluated), unchecked }) => {
-                // The values that stand in for lookups would be taken for edits.
+                // A forma with lookups is not compared with the state: their stand-in values would be taken for edits.
                 self.ask_server(&evaluated.forma, unchecked.is_empty(), findings, send);
             }
             Ok(_) => send(findings, None),
@@ -186,6 +191,7 @@ impl Check<'_> {
         Some(format!("The schema `{missing}` is missing from `{}`. Run `formwork init`.", schemas::DIRECTORY))
     }
 
+    /// Converts the error of loading a forma to findings.
     fn failure(&self, error: &LoadError) -> Vec<Finding> {
         let diagnostic = |message: String| {
             Diagnostic::error(
@@ -222,6 +228,7 @@ impl Check<'_> {
     }
 }
 
+/// An error's message, followed by those of all its causes.
 fn with_causes(error: &(dyn std::error::Error + 'static)) -> String {
     std::iter::successors(Some(error), |cause| cause.source())
         .map(ToString::to_string)

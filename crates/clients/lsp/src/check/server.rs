@@ -1,4 +1,6 @@
-//! The server's half of `validate`: the rules of types, references and cycles.
+//! The server's half of `validate`: it checks a forma (a Pkl file that declares resources) against the rules of types,
+//! and for unknown references and cycles. With the setting *live state*, it also compares the forma with the stored
+//! state.
 //!
 //! Without live state, it runs in this process on an empty store, and starts no plugin. A live session lasts for one check, so
 //! the data directory is not locked in between.
@@ -41,6 +43,7 @@ struct Connection {
 }
 
 impl Connection {
+    /// Waits for a session to open, on a runtime of its own and with a time limit.
     fn open(connecting: BoxFuture<'_, Result<Session, SessionError>>) -> Result<Self, String> {
         let runtime =
             Builder::new_current_thread().enable_all().build().map_err(|error| error.to_string())?;
@@ -63,6 +66,7 @@ impl Drop for Connection {
     }
 }
 
+/// The message for a session that cannot be opened, with a hint for editors where there is one.
 fn session_failure(error: &SessionError) -> String {
     let reason = with_causes(error);
     if matches!(error, SessionError::Project(ProjectError::SeveralProfiles { .. })) {
@@ -73,6 +77,7 @@ fn session_failure(error: &SessionError) -> String {
     reason
 }
 
+/// The message for a failed request, with a hint if the server needs to be told a tenant.
 fn request_failure(error: &ClientError) -> String {
     let missing = error.api().map(|refusal| refusal.body.known_meta().missing_fields).unwrap_or_default();
     if missing == ["project_id"] {
@@ -81,6 +86,7 @@ fn request_failure(error: &ClientError) -> String {
     with_causes(error)
 }
 
+/// Whether an error may only mean that a plugin is missing or unusable on this machine.
 fn is_about_plugin(code: DiagnosticCode) -> bool {
     matches!(code, DiagnosticCode::UnknownType | DiagnosticCode::TypeUnavailable)
 }
@@ -93,7 +99,9 @@ enum ServerValidation {
 }
 
 impl Check<'_> {
-    /// Adds to the findings of a forma's evaluation, and sends them.
+    /// Validates an evaluated forma on a server, adds the results to `findings`, and sends them. The real state is used
+    /// if that is enabled and the forma `is_whole`, with no lookup left out. Otherwise, or if that fails, an empty
+    /// store is.
     pub(super) fn ask_server(
         &self,
         forma: &Forma,
@@ -103,10 +111,11 @@ impl Check<'_> {
     ) {
         let mut failure = None;
         if self.job.settings.live_state && is_whole {
+            // After a recent failure the state is not asked again, and the same reason is shown.
             match self.job.live_failure.clone().map_or_else(|| self.answer(forma, true), Err) {
                 Ok(ServerValidation::Valid(found, stacks)) => {
                     if found.iter().any(|divergence| divergence.drift.is_some()) {
-                        // The fixes take several more evaluations.
+                        // The fixes take several more evaluations, so the drift is shown without them first.
                         send([findings.clone(), self.live_findings(forma, &found, None)].concat(), None);
                     }
                     findings.extend(self.live_findings(forma, &found, Some(stacks)));
@@ -155,6 +164,8 @@ impl Check<'_> {
         }
     }
 
+    /// Validates a forma in a new session on the real state if `is_live`, and otherwise on the kept server with the
+    /// empty store.
     fn answer(&self, forma: &Forma, is_live: bool) -> Result<ServerValidation, String> {
         if is_live {
             let connection = Connection::open(Session::connect(&self.unconfined, Need::Read))?;
@@ -175,6 +186,7 @@ impl Check<'_> {
         answer
     }
 
+    /// Runs the requests of one validation on a connection, until they end or the check is cancelled.
     fn ask(&self, connection: &Connection, forma: &Forma, is_live: bool) -> Result<ServerValidation, String> {
         let client = connection.session.client().clone().with_timeout(Some(SERVER_TIMEOUT));
         // One empty server answers for all projects.
@@ -192,6 +204,7 @@ impl Check<'_> {
         })
     }
 
+    /// Posts the forma for validation. If it has drifted, also lists the state's stacks, which the quick fixes need.
     async fn request(
         &self,
         client: &Client,
@@ -203,6 +216,7 @@ impl Check<'_> {
             forma: wire::write(forma),
             places: Some(wire::Places::of(&forma.source_map).to_json()),
         });
+        // `last_sync` is sent only to the real state.
         let query = &[("validate", "true"), ("last_sync", "true")][..=usize::from(is_live)];
         let answer = match client.request(HttpMethod::Post, "/commands/graph", query, Some(&body)).await {
             Ok(answer) => answer.body.unwrap_or_default(),
@@ -246,7 +260,7 @@ impl Check<'_> {
         project.environments().into_iter().filter(|name| !seen.contains(&name.as_str())).collect()
     }
 
-    /// As for `drift --absorb`, a list that the user may not read counts as empty.
+    /// Gets a list from the server. As for `drift --absorb`, a list that the user may not read counts as empty.
     async fn list<T: DeserializeOwned>(&self, client: &Client, path: &str) -> Result<Vec<T>, String> {
         let query: Vec<_> =
             self.job.settings.project_id.iter().map(|id| ("project_id", id.as_str())).collect();
@@ -265,7 +279,7 @@ fn refers_outside(forma: &Forma) -> bool {
         match value {
             serde_json::Value::Array(items) => items.iter().any(|item| names_other(item, forma)),
             serde_json::Value::Object(members) => {
-                // The references within a string are encoded, so any may.
+                // The references within a string template are encoded, so any of them may name another stack.
                 members.contains_key("$template")
                     || members.get("$stack").and_then(|name| name.as_str()).is_some_and(is_other)
                     || members.values().any(|member| names_other(member, forma))
@@ -281,6 +295,7 @@ fn refers_outside(forma: &Forma) -> bool {
     names_known || has_other_target || names_other(&wire::write(forma), forma)
 }
 
+/// Converts a detail of the server's error response to a diagnostic with its source locations.
 fn diagnostic(detail: &Detail) -> Diagnostic {
     let place = |source: &SourcePlace| {
         let SourcePlace { line, column, end_line, end_column, .. } = *source;

@@ -1,4 +1,4 @@
-//! Completion items in the protocol's terms.
+//! Answers completion requests, by converting the items of `pkl_analysis` to the protocol's.
 
 use super::Requests;
 use super::hover::{explanation, is_deprecated, markup};
@@ -12,7 +12,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::fmt::Write as _;
 
-/// The data for finishing the item of an unread module.
+/// The data that an item carries if its module has not been parsed yet. `completionItem/resolve` uses it to finish the
+/// item.
 #[derive(Serialize, Deserialize)]
 struct Unread {
     position: TextDocumentPositionParams,
@@ -21,6 +22,7 @@ struct Unread {
 }
 
 impl Requests<'_> {
+    /// Answers `textDocument/completion`. The items keep the order in which the analysis ranks them.
     pub(super) fn completion(&self, position: &TextDocumentPositionParams) -> Option<CompletionList> {
         let (document, view, offset) = self.at(position)?;
         let completion = pkl_analysis::complete(&view, &document.module, offset);
@@ -50,7 +52,8 @@ impl Requests<'_> {
         })
     }
 
-    /// Reads the module of the selected item. An editor that ignores the new text inserts the module's name and a dot.
+    /// Answers `completionItem/resolve`: reads the module of the selected item, and completes its text. An editor that
+    /// ignores the new text inserts the module's name and a dot.
     pub(super) fn resolve(&self, item: CompletionItem) -> CompletionItem {
         let finished = || {
             let Unread { position, address, revision } = Unread::deserialize(item.data.as_ref()?).ok()?;
@@ -72,6 +75,8 @@ impl Requests<'_> {
         }
     }
 
+    /// Converts an item to the protocol's form, as a snippet if the editor supports those. It will replace the range
+    /// `replaced`.
     fn item(&self, text: &Text, line_end: &str, replaced: Range, item: Item) -> CompletionItem {
         let is_snippet = self.abilities.snippets && item.text.contains(TAB_STOP);
         let new_text = if is_snippet {

@@ -8,13 +8,14 @@ use gen_lsp_types::{CodeActionParams, TextEdit, Uri};
 use pkl_analysis::Text;
 use serde_json::{Value, json};
 
-/// A text without its byte order mark, and the mark.
+/// Splits a text into its byte order mark, which may be empty, and the rest.
 fn split_mark(text: &str) -> (&str, &str) {
     text.split_at(text.len() - text.trim_start_matches('\u{feff}').len())
 }
 
 impl Requests<'_> {
-    /// `None` if the text has syntax errors. It keeps its line ends.
+    /// The edits that format a document, keeping its line ends. `None` if the text has syntax errors, or may differ
+    /// from the editor's.
     pub(super) fn formatting(&self, uri: &Uri) -> Option<Vec<TextEdit>> {
         let text = self.documents.get(uri).filter(|document| document.is_exact())?.module.text();
         let (mark, source) = split_mark(text.as_str());
@@ -22,6 +23,7 @@ impl Requests<'_> {
         Some(edits(text, &format!("{mark}{formatted}")))
     }
 
+    /// The quick fixes of the findings on the requested lines, as code actions. Each fix is offered once.
     pub(super) fn fixes(&self, params: &CodeActionParams) -> Vec<Value> {
         let Some(file) =
             self.documents.get(&params.text_document.uri).and_then(|document| document.path.as_ref())
@@ -48,7 +50,8 @@ impl Requests<'_> {
         actions
     }
 
-    /// `None` if a file no longer has the text that the fix was made for. The versions let the editor check that again.
+    /// Converts a fix to a workspace edit. `None` if a file has changed since the fix was computed. The documents'
+    /// versions let the editor check that again.
     fn edit(&self, fix: &Fix) -> Option<Value> {
         let mut versioned = Vec::new();
         let mut plain = serde_json::Map::new();

@@ -6,6 +6,7 @@ use gen_lsp_types::{Contents, Hover, MarkupContent, MarkupKind, TextDocumentPosi
 use pkl_analysis::{Annotation, Description};
 
 impl Requests<'_> {
+    /// Answers `textDocument/hover` with the signature and the documentation of the declaration at a position.
     pub(super) fn hover(&self, position: &TextDocumentPositionParams) -> Option<Hover> {
         let (document, view, offset) = self.at(position)?;
         let (span, description) = pkl_analysis::describe(&view, &document.module, offset)?;
@@ -20,9 +21,10 @@ impl Requests<'_> {
     }
 }
 
+/// Wraps a text as Markdown or as plain text for the editor.
 pub(super) fn markup(is_markdown: bool, text: &str) -> MarkupContent {
     let kind = if is_markdown { MarkupKind::Markdown } else { MarkupKind::PlainText };
-    // An editor would download an image in a doc comment. With a space of no width, it is a link.
+    // An editor would download an image in a doc comment. A zero-width space turns the image into a link.
     let value = if is_markdown { text.replace("![", "!\u{200b}[") } else { text.to_owned() };
     MarkupContent { kind, value }
 }
@@ -44,6 +46,7 @@ pub(super) fn explanation(description: &Description) -> String {
     };
     let is_property =
         !description.signature.starts_with("class ") && !description.signature.starts_with("function ");
+    // The default of a secret is not shown.
     if description.annotations.iter().any(is_secret)
         || is_property && description.signature.contains("SecretValue")
     {
@@ -55,10 +58,12 @@ pub(super) fn explanation(description: &Description) -> String {
     paragraphs.join("\n\n")
 }
 
+/// Whether an annotation sets a property to `true`.
 fn is_set(annotation: &Annotation, property: &str) -> bool {
     annotation.get(property) == Some("true")
 }
 
+/// The sentences that explain an annotation, such as `createOnly`, to the author.
 fn hints(annotation: &Annotation) -> Vec<String> {
     let text = |property| annotation.get(property).and_then(|code| code.strip_prefix('"')?.strip_suffix('"'));
     match annotation.name.as_str() {

@@ -37,13 +37,14 @@ pub(crate) fn capabilities() -> Value {
     })
 }
 
-/// The reason is left out, since it may quote the text of a document.
+/// Deserialises a message's parameters. The error leaves out the reason, since that may quote a document's text.
 pub(crate) fn parse<T: DeserializeOwned>(params: Value) -> Result<T, Failure> {
     serde_json::from_value(params)
         .map_err(|_| Failure(ErrorCode::InvalidParams, "The parameters are invalid.".to_owned()))
 }
 
 impl Requests<'_> {
+    /// Dispatches a request by its method, and returns its result.
     pub(crate) fn answer(&self, method: &str, params: Value) -> Result<Value, Failure> {
         Ok(match method {
             "textDocument/completion" => json!(self.completion(&parse(params)?)),
@@ -64,6 +65,7 @@ impl Requests<'_> {
         Some((document, view, offset(document.module.text(), position.position)))
     }
 
+    /// The location of the declaration that the name at a position refers to.
     fn definition(&self, position: &TextDocumentPositionParams) -> Option<Location> {
         let (document, view, offset) = self.at(position)?;
         let found = pkl_analysis::definition(&view, &document.module, offset)?;
@@ -76,6 +78,7 @@ impl Requests<'_> {
     }
 }
 
+/// The URI of the document that a message's parameters name.
 pub(crate) fn document_of(mut params: Value) -> Result<Uri, Failure> {
     parse(params.pointer_mut("/textDocument/uri").map(Value::take).unwrap_or_default())
 }

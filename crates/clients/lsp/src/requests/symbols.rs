@@ -7,6 +7,8 @@ use pkl_analysis::Symbol;
 use serde_json::{Value, json};
 
 impl Requests<'_> {
+    /// Answers `textDocument/documentSymbol`: a tree if the editor supports that, and otherwise a list in document
+    /// order.
     pub(super) fn symbols(&self, uri: &Uri) -> Option<Vec<Value>> {
         let document = self.documents.get(uri)?;
         let outline = pkl_analysis::outline(&document.module);
@@ -24,6 +26,7 @@ impl Requests<'_> {
     }
 }
 
+/// A symbol with its children, as the protocol's `DocumentSymbol`.
 fn nested(document: &Document, symbol: &Symbol) -> Value {
     let text = document.module.text();
     json!({

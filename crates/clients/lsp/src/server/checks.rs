@@ -1,4 +1,7 @@
 //! Decides when formae are checked, and which. One check runs at a time, and a change cancels it.
+//!
+//! A *forma* is a Pkl file that declares resources, and an *entry* is one that a check evaluates. The *live state* is
+//! the stored state, with which formae are compared if the user enables that.
 
 use super::{Event, Phase, STACK_BYTES, Server};
 use crate::check::{EmptyServer, Job, Report};
@@ -28,6 +31,7 @@ const GRACE: Duration = Duration::from_secs(2);
 /// The most formae of one check.
 const MAX_ENTRIES: usize = 32;
 
+/// The schedule of checks, and the data that is kept from one to the next.
 #[derive(Default)]
 pub(super) struct Checks {
     due: Option<Instant>,
@@ -37,7 +41,8 @@ pub(super) struct Checks {
     /// When the projects were last looked at, with a digest of what was seen.
     polled: Option<(Instant, u64)>,
     live_failure: Option<(Instant, String)>,
-    /// With the digest of the projects that it was started for. A change of those may be an upgrade of a plugin.
+    /// The server for validating without a state, with the digest of the projects that it was started for. A change of
+    /// the digest may be an upgrade of a plugin, so the server is then replaced.
     empty_server: (u64, EmptyServer),
     /// The configured entries that the user has been told are missing.
     missing: BTreeSet<PathBuf>,
@@ -46,6 +51,7 @@ pub(super) struct Checks {
 }
 
 impl Checks {
+    /// Cancels the running check, and makes a new one due after a pause in the typing.
     pub(super) fn schedule(&mut self) {
         self.cancel();
         self.due = Some(Instant::now() + PAUSE);
@@ -56,6 +62,7 @@ impl Checks {
         self.running.iter().for_each(|(cancellation, _)| cancellation.cancel());
     }
 
+    /// Lets the next check try the live state again, even if that has just failed.
     pub(super) fn forget_failure(&mut self) {
         self.live_failure = None;
     }
@@ -66,6 +73,7 @@ impl Checks {
         due.map_or(POLL, |due| due.saturating_duration_since(Instant::now()))
     }
 
+    /// Cancels the running check, and waits briefly for its thread to end.
     pub(super) fn stop(&mut self) {
         self.cancel();
         let began = Instant::now();
@@ -78,6 +86,7 @@ impl Checks {
 }
 
 impl Server {
+    /// Starts a check if one is due and none is running. Once all is quiet, it answers the `formwork/checked` requests.
     pub(super) fn check_if_due(&mut self) -> io::Result<()> {
         if self.phase == Phase::Running && self.checks.running.is_none() {
             self.poll();
@@ -120,6 +129,7 @@ impl Server {
             .collect()
     }
 
+    /// A hash of the times and sizes of the open projects' definitions, schema copies and variable files.
     fn projects_digest(&self) -> u64 {
         let mut hasher = DefaultHasher::new();
         for root in self.roots() {
@@ -162,6 +172,7 @@ impl Server {
             let is_own = |path: &&PathBuf| path.iter().all(|component| component != schemas::DIRECTORY);
             let Some(path) = document.path.as_ref().filter(is_own) else { continue };
             let root = root_of(path);
+            // The candidates are the document, if it amends or extends a module, and once for each project its entries.
             let mut files = Vec::from_iter(document.module.base().map(|_| path.clone()));
             if roots.insert(root.clone()) {
                 let default = self.settings.entries.is_empty().then(|| PathBuf::from("main.pkl"));
@@ -183,6 +194,7 @@ impl Server {
         entries
     }
 
+    /// Selects the formae, clears the diagnostics of all others, and starts the check on a new thread.
     fn start_check(&mut self) -> io::Result<()> {
         let digest = self.projects_digest();
         self.checks.polled = Some((Instant::now(), digest));
@@ -236,6 +248,7 @@ impl Server {
         Ok(())
     }
 
+    /// Records that the check's thread has ended, and warns the user if it panicked.
     pub(super) fn checked(&mut self, has_panicked: bool) -> io::Result<()> {
         self.checks.running = None;
         self.checks.ended = Some(Instant::now());

@@ -1,4 +1,5 @@
-//! The loop that receives messages and the reports of checks.
+//! The language server's main loop. It handles the editor's messages, and the reports of the checks that evaluate Pkl
+//! files on another thread.
 
 mod checks;
 
@@ -134,6 +135,7 @@ impl From<io::Error> for Failure {
 }
 
 impl Server {
+    /// Handles events until the editor exits or closes the input. After each event, a check starts if one is due.
     fn run(&mut self, events: &Receiver<Event>) -> io::Result<()> {
         loop {
             let handled = match events.recv_timeout(self.checks.wait_time()) {
@@ -144,11 +146,13 @@ impl Server {
                     return Ok(());
                 }
                 Ok(Event::Received(Incoming::Notification(notification))) => {
+                    // A notification that failed may have been a change of a document.
                     guarded(|| self.notification(notification))
                         .inspect_err(|_| self.documents.mark_all_out_of_sync())
                 }
                 Ok(Event::Received(Incoming::Request(request))) => Ok(self.request(request)?),
                 Ok(Event::Received(Incoming::Unreadable(id, failure))) => {
+                    // Without an id, the lost message may have been a change of a document.
                     if id.is_null() {
                         self.documents.mark_all_out_of_sync();
                     }
@@ -164,6 +168,7 @@ impl Server {
         }
     }
 
+    /// Handles a request according to the protocol's phase, and sends the response.
     fn request(&mut self, Request { id, method, params }: Request) -> io::Result<()> {
         let refused = |code, message: &str| Err(Failure(code, message.to_owned()));
         let result = match (self.phase, method.as_str()) {
@@ -185,6 +190,7 @@ impl Server {
                 Ok(Value::Null)
             }
             (Phase::Running, "formwork/checked") => {
+                // `check_if_due` responds once no check is running or due.
                 self.checks.waiting.push(json!(id));
                 return Ok(());
             }
@@ -199,6 +205,7 @@ impl Server {
         self.output.respond(json!(id), result)
     }
 
+    /// Handles a notification: a document that is opened, changed, saved or closed, or new settings.
     fn notification(&mut self, Notification { method, params }: Notification) -> Result<(), Failure> {
         match method.as_str() {
             _ if self.phase != Phase::Running => {}
@@ -238,6 +245,7 @@ impl Server {
         Ok(())
     }
 
+    /// Applies the settings that the editor has sent, and schedules a check. Invalid ones are ignored with a warning.
     fn configure(&mut self, sent: &Value) -> io::Result<()> {
         self.published.outdate(None);
         self.checks.forget_failure();
@@ -251,7 +259,7 @@ impl Server {
         Ok(())
     }
 
-    /// The server asks for whole texts, but some editors send parts all the same.
+    /// Applies the changes of a document. The server asks for whole texts, but some editors send parts all the same.
     fn change(&mut self, params: DidChangeTextDocumentParams) -> io::Result<()> {
         let uri = params.text_document.text_document_identifier.uri;
         let Some(document) = self.documents.get(&uri) else { return Ok(()) };
@@ -278,6 +286,7 @@ impl Server {
         Ok(())
     }
 
+    /// Stores a document's new text, publishes its syntax errors at once, and schedules a check.
     fn set_text(&mut self, uri: &Uri, version: i32, text: String) -> io::Result<()> {
         let path = path_of(&uri.0);
         self.published.outdate(path.as_deref());

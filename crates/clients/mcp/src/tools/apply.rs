@@ -1,4 +1,5 @@
-//! `apply`: starts a kept plan once the person has agreed, or submits it for review.
+//! The MCP tool `apply`: starts a plan that `plan` has kept, once the person who uses the assistant has agreed, or
+//! submits it for review.
 
 use super::{Call, ToolOutcome, operations};
 use crate::consent::ConsentAnswer;
@@ -19,6 +20,8 @@ pub(super) struct Apply {
     plan_id: String,
 }
 
+/// Moves a plan on if it has not started, and reports its operation or its review. Repeating the call starts nothing
+/// new.
 pub(super) async fn run(call: &Call<'_>, Apply { plan_id }: Apply) -> Result<ToolOutcome, Failure> {
     let plan = call.state.plans.get(&plan_id)?;
     let mut stage = plan.stage.lock().await;
@@ -36,7 +39,8 @@ pub(super) async fn run(call: &Call<'_>, Apply { plan_id }: Apply) -> Result<Too
     Ok(if has_failed { ToolOutcome::Failed(document) } else { ToolOutcome::Document(document) })
 }
 
-/// Starts or submits a plan. Returns the outcome if it did neither.
+/// Submits a plan for review if a stack requires that, and otherwise asks for consent and starts it. Returns an outcome
+/// if the call ends here, with a question or without consent, and `None` if `stage` has the result.
 async fn advance(
     call: &Call<'_>,
     plan: &KeptPlan,
@@ -64,6 +68,7 @@ async fn advance(
         return Ok(None);
     }
     let consent = &call.state.consent;
+    // The call either repeats an earlier one with the person's answer, or must ask first.
     let answer = if let Some(answer) = consent.answer_from_call(call.request, plan, stage)? {
         answer
     } else {
@@ -104,7 +109,8 @@ async fn ensure_applicable(call: &Call<'_>, text: &str) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The operation has begun, so a failure to follow it must not look like a failure to apply.
+/// Waits briefly for a started operation, and returns its status. A failure to follow it is reported as "running", so
+/// that it does not look like a failure to apply.
 async fn started(call: &Call<'_>, operation: &str) -> Value {
     operations::wait(call, operation, WAIT, 0).await.unwrap_or_else(|failure| {
         let next = format!(
@@ -115,6 +121,7 @@ async fn started(call: &Call<'_>, operation: &str) -> Value {
     })
 }
 
+/// The result for a plan that was submitted: the review's current status, and the next step.
 async fn submitted(call: &Call<'_>, id: &str, url: Option<&str>) -> Value {
     let request = Get { is_in_project: false, ..Get::new(format!("/reviews/{}", Client::segment(id)), &[]) };
     let review: Review = call.get(request).await.unwrap_or_default();

@@ -1,4 +1,4 @@
-//! The list of tools. Every request of a model carries it, so it stays under 12 KB.
+//! The definitions of the MCP tools. Every request of a model carries them, so they stay under 12 KB.
 
 use serde_json::{Map, Value, json};
 
@@ -175,6 +175,7 @@ pub(crate) fn list(allow_apply: bool) -> Value {
 }
 
 impl Tool {
+    /// The tool's entry in `tools/list`, with its input and output schemas and its annotations.
     fn definition(&self, allow_apply: bool) -> Value {
         let input = |(name, kind, description): &Input| {
             (
@@ -202,6 +203,7 @@ impl Tool {
     }
 }
 
+/// Converts a member in the notation of [`Tool::outputs`] to its name and its JSON Schema.
 fn output(member: &str) -> (String, Value) {
     let kinds = [("[]", "array"), ("{}", "object"), ("?", "boolean"), ("#", "integer"), ("", "string")];
     let found = kinds.into_iter().find_map(|(mark, kind)| Some((member.strip_suffix(mark)?, kind)));

@@ -1,4 +1,7 @@
 //! The tools that read the state: `list_resources`, `get_resource`, `blame` and `extract`.
+//!
+//! A *stack* is a group of resources that is declared in Pkl. A *formation* is one that is deployed from a YAML or JSON
+//! template; the server lists those separately.
 
 use super::Call;
 use crate::{Failure, Get, Job, limit};
@@ -20,6 +23,7 @@ pub(super) struct Query {
     offset: usize,
 }
 
+/// The tool `list_resources`: a page of the resources that match a query, or an overview if there is no query.
 pub(super) async fn list(call: &Call<'_>, Query { query, offset }: Query) -> Result<Value, Failure> {
     let Some(query) = query.filter(|query| !query.trim().is_empty()) else {
         return overview(call, offset).await;
@@ -31,6 +35,7 @@ pub(super) async fn list(call: &Call<'_>, Query { query, offset }: Query) -> Res
     let requests = vec![Get::new("/resources/summary", &search), all_formations()];
     let (found, formations): (Vec<FormaResource>, Option<Page<Formation>>) =
         call.job(Job::Read(requests)).await?.decode()?;
+    // The search covers only stacks. If `stack:NAME` finds nothing, the name may be that of a formation.
     let only_stack = query.trim().strip_prefix("stack:").map(|name| name.trim_matches('"'));
     if let Some(name) = only_stack
         && found.is_empty()
@@ -65,6 +70,7 @@ pub(super) struct Formation {
     outputs: Option<Value>,
 }
 
+/// The request for the first 100 formations. Its response is null if the caller may not list them.
 pub(super) fn all_formations() -> Get {
     Get::new("/formations", &[("limit", Some("100"))]).optional()
 }
@@ -83,6 +89,7 @@ pub(super) async fn ensure_stack_exists(call: &Call<'_>, name: &str) -> Result<(
     formation(call, name).await?.map(drop).ok_or_else(no_such_stack)
 }
 
+/// Lists the stacks, targets and formations, without their resources.
 async fn overview(call: &Call<'_>, offset: usize) -> Result<Value, Failure> {
     let requests = vec![Get::new("/stacks", &[]), Get::new("/targets", &[]).optional(), all_formations()];
     let (stacks, targets, formations): (Vec<FormaStack>, Option<Vec<FormaTarget>>, Option<Page<Formation>>) =
@@ -113,6 +120,7 @@ pub(super) struct Resource {
     offset: Option<usize>,
 }
 
+/// The tool `get_resource`: the stored properties of the resource at `address`, or the outputs of `stack`.
 pub(super) async fn get(
     call: &Call<'_>,
     Resource { address, stack, offset }: Resource,
@@ -155,7 +163,7 @@ async fn in_any_formation(call: &Call<'_>, label: &str) -> Result<Option<StateEn
         .collect();
     match owners[..] {
         [] => Ok(None),
-        // A list has no properties.
+        // The listed entries have no properties, so the resource is requested again by its address.
         [only] => Ok(of_formation(call, only, Some(label)).await?.pop()),
         [one, other, ..] => Err(Failure::invalid(format!(
             "The address is ambiguous: it fits `{}/{label}` and `{}/{label}`.",
@@ -164,15 +172,18 @@ async fn in_any_formation(call: &Call<'_>, label: &str) -> Result<Option<StateEn
     }
 }
 
+/// Finds the resource at an address, in a stack or in a formation, and returns its stored data.
 async fn entry(call: &Call<'_>, address: &str) -> Result<Value, Failure> {
     let mut found: Result<Vec<StateEntry>, Failure> =
         call.get(Get::new("/state", &[("address", Some(address))])).await;
+    // The address may begin with the name of a formation.
     if found.is_err()
         && let Some((name, rest)) = address.split_once('/')
         && let Ok(Some(formation)) = formation(call, name).await
     {
         found = of_formation(call, &formation, rest.rsplit('/').next()).await;
     }
+    // A bare label may be a logical id in any formation.
     if found
         .as_ref()
         .is_err_and(|failure| KnownRefusal::of(&failure.message) == Some(KnownRefusal::UnknownAddress))
@@ -208,12 +219,16 @@ async fn outputs(call: &Call<'_>, stack: &str) -> Result<Value, Failure> {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Blamed {
+pub(super) struct BlameArguments {
     address: String,
     offset: Option<usize>,
 }
 
-pub(super) async fn blame(call: &Call<'_>, Blamed { address, offset }: Blamed) -> Result<Value, Failure> {
+/// The tool `blame`: the operation and the source line that set each property of a resource, and its drift.
+pub(super) async fn blame(
+    call: &Call<'_>,
+    BlameArguments { address, offset }: BlameArguments,
+) -> Result<Value, Failure> {
     let blame: Blame =
         call.get(Get::new("/blame", &[("address", Some(&address)), ("live", Some("true"))])).await?;
     let properties = blame.properties.iter().map(|property| {
@@ -255,6 +270,7 @@ pub(super) struct Extract {
     offset: usize,
 }
 
+/// The tool `extract`: Pkl source for the resources that match a query, with reports of what it does not preserve.
 pub(super) async fn extract(call: &Call<'_>, Extract { query, offset }: Extract) -> Result<Value, Failure> {
     let request = Get::new("/extract", &[("query", Some(&query)), ("secrets", Some("keep"))]);
     let for_person = |failure: Failure| {

@@ -85,6 +85,7 @@ pub(crate) async fn run(call: &Call<'_>) -> Result<ToolOutcome, Failure> {
 }
 
 impl Call<'_> {
+    /// Deserialises the call's arguments.
     fn arguments<T: DeserializeOwned>(&self) -> Result<T, Failure> {
         let mut given = self.request.arguments.clone().unwrap_or_default();
         // Some clients send null for an argument that is left out.
@@ -115,6 +116,7 @@ impl Call<'_> {
         Ok(response)
     }
 
+    /// The catalog of the project's types. The schemas are scanned only if no current catalog is cached.
     async fn catalog(&self) -> Result<Arc<Catalog>, Failure> {
         let scan = async {
             let schemas = self.job(Job::Schemas).await?.decode()?;
@@ -124,6 +126,7 @@ impl Call<'_> {
     }
 }
 
+/// Runs blocking work on another thread. A panic becomes the tool's failure.
 async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Failure> {
     let failed = |_| Failure::new(WireCode::InternalError, "The tool failed. The server's log says why.");
     tokio::task::spawn_blocking(work).await.map_err(failed)
@@ -137,6 +140,7 @@ struct Explain {
     offset: usize,
 }
 
+/// The tool `explain`: the page of an error code, or the guide if there is no code.
 async fn explain(call: &Call<'_>, Explain { code, offset }: Explain) -> Result<Value, Failure> {
     let page: String = match code.filter(|code| !code.is_empty() && code != "guide") {
         Some(code) => call.job(Job::Explain(code)).await?.decode()?,

@@ -1,4 +1,5 @@
-//! `get_operation` and `history`.
+//! The MCP tools `get_operation` and `history`. An *operation* is one execution of a plan; the API calls it a
+//! *command*.
 
 use super::{Call, inventory};
 use crate::{Failure, Get, INTERRUPTED, Job, limit};
@@ -21,6 +22,7 @@ pub(super) struct Operation {
     offset: usize,
 }
 
+/// The tool `get_operation`: waits for an operation and reports it, or lists the recent ones if there is no id.
 pub(super) async fn get(call: &Call<'_>, arguments: Operation) -> Result<Value, Failure> {
     match arguments.id.filter(|id| !id.is_empty()) {
         Some(id) => wait(call, &id, arguments.wait.unwrap_or(MAX_WAIT).min(MAX_WAIT), arguments.offset).await,
@@ -45,6 +47,7 @@ pub(super) async fn wait(call: &Call<'_>, id: &str, seconds: u64, offset: usize)
     }
     let mut unfinished: Vec<&CommandUpdate> =
         updates.iter().filter(|update| update.state != "Success").collect();
+    // Failed steps come first, then running ones.
     unfinished.sort_by_key(|update| (update.state != "Failed", update.state != "InProgress"));
     let entry = |update: &CommandUpdate| {
         limit::without_empty(json!({
@@ -77,6 +80,7 @@ fn advice(command: &CommandStatus) -> String {
     }
 }
 
+/// Converts a state of the API to the word that the tools' results use.
 fn status(state: &str) -> &str {
     match state {
         "NotStarted" => "waiting",
@@ -102,7 +106,7 @@ pub(super) struct History {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Listed {
+struct CommandPage {
     commands: Vec<ListedCommand>,
     #[serde(default)]
     more: bool,
@@ -116,6 +120,7 @@ struct ListedCommand {
     details: CommandDetails,
 }
 
+/// The tool `history`: a page of past operations, the newest first.
 pub(super) async fn history(call: &Call<'_>, arguments: History) -> Result<Value, Failure> {
     let query = [
         ("max_results", Some(PAGE)),
@@ -124,13 +129,13 @@ pub(super) async fn history(call: &Call<'_>, arguments: History) -> Result<Value
         ("since", arguments.since.as_deref()),
         ("before", arguments.before.as_deref()),
     ];
-    let Listed { commands, more } = call.get(Get::new("/commands/status", &query)).await?;
+    let CommandPage { commands, more } = call.get(Get::new("/commands/status", &query)).await?;
     if let Some(stack) = arguments.stack.as_deref()
         && commands.is_empty()
     {
-        // A stack that was destroyed still has its history.
+        // An empty list may mean a misspelt stack. A destroyed stack still has its history, so that is checked first.
         let any = Get::new("/commands/status", &[("max_results", Some("1")), ("stack", Some(stack))]);
-        if call.get::<Listed>(any).await?.commands.is_empty() {
+        if call.get::<CommandPage>(any).await?.commands.is_empty() {
             inventory::ensure_stack_exists(call, stack).await?;
         }
     }
@@ -145,6 +150,7 @@ pub(super) async fn history(call: &Call<'_>, arguments: History) -> Result<Value
     Ok(document)
 }
 
+/// Converts an operation to an entry of the history.
 fn entry(ListedCommand { status: command, details }: &ListedCommand) -> Value {
     let unknown = Provenance::default();
     let about = details.provenance.as_ref().unwrap_or(&unknown);

@@ -1,4 +1,5 @@
-//! `plan` and `get_plan`.
+//! The MCP tools `plan`, which plans a source and keeps the plan for `apply`, and `get_plan`, which shows more of a
+//! plan.
 
 use super::Call;
 use super::source::{at, source};
@@ -26,6 +27,7 @@ pub(super) struct Make {
     formation: Option<String>,
 }
 
+/// The tool `plan`: plans a source, keeps the plan, and returns its summary with the next step.
 pub(super) async fn make(call: &Call<'_>, arguments: Make) -> Result<Value, Failure> {
     let Make { file, variables, destroy, patch, overwrite_drift, formation } = arguments;
     if destroy && (patch || overwrite_drift) {
@@ -44,6 +46,7 @@ pub(super) async fn make(call: &Call<'_>, arguments: Make) -> Result<Value, Fail
     let of_evaluation = std::mem::take(&mut reply.warnings);
     let mut plan = KeptPlan::new(id, reply.decode()?)?;
     let warnings = &mut plan.result.plan.warnings;
+    // `next` says if a stack requires approval, so that warning is dropped.
     warnings.retain(|warning| warning.precise_code() != Some(ErrorCode::NeedsApproval.as_str()));
     warnings.extend(of_evaluation);
     let plan = call.state.plans.keep(plan);
@@ -87,6 +90,7 @@ pub(super) async fn make(call: &Call<'_>, arguments: Make) -> Result<Value, Fail
         "next": next,
     });
     let mut document = limit::page_of(limit::without_empty(head), "changes", entries(result), 0);
+    // Further pages come from `get_plan`: calling `plan` again would make another plan.
     if let Some(next) = document.as_object_mut().and_then(|members| members.shift_remove("next_offset")) {
         document["left_out"] = format!("more changes: call `get_plan` with `offset` {next}").into();
     } else if result.plan.warnings.len() > SHOWN_WARNINGS {
@@ -102,6 +106,7 @@ fn targets(result: &FormaResult) -> Option<usize> {
         .filter(|count| *count > 0)
 }
 
+/// Converts a reason why the plan cannot be applied to an entry of `refusals`.
 fn refusal(error: &ErrorDetail) -> Value {
     limit::without_empty(json!({
         "code": error.shown_code(),
@@ -125,6 +130,7 @@ fn entries(result: &FormaResult) -> Vec<Value> {
     entries
 }
 
+/// The chain of reasons for a change, each with its source line if it has one.
 fn causes(change: &Change) -> Vec<String> {
     let link = |link: &formwork_api::CauseLink| match at(link.place.as_ref()) {
         Some(place) => format!("{} ({place})", link.text),
@@ -133,6 +139,7 @@ fn causes(change: &Change) -> Vec<String> {
     change.cause.iter().map(link).collect()
 }
 
+/// The entry for a change in the list. It names the changed properties, without their values.
 fn summary(change: &Change) -> Value {
     let action = &change.effect.shown_action;
     let details = &change.details;
@@ -156,6 +163,7 @@ fn summary(change: &Change) -> Value {
     }))
 }
 
+/// The entry for a changed setting of a stack.
 fn setting(setting: &SettingChange) -> Value {
     let SettingChange { kind, stack, effect, change, .. } = setting;
     let owner =
@@ -174,6 +182,7 @@ pub(super) struct Show {
     offset: Option<usize>,
 }
 
+/// The tool `get_plan`: shows a kept plan, or the plan that an operation has applied.
 pub(super) async fn get(call: &Call<'_>, arguments: Show) -> Result<Value, Failure> {
     if arguments.plan_id.starts_with(ID_PREFIX) {
         return show(&call.state.plans.get(&arguments.plan_id)?.result, &arguments);
@@ -182,6 +191,7 @@ pub(super) async fn get(call: &Call<'_>, arguments: Show) -> Result<Value, Failu
     show(&call.get(Get { is_in_project: false, ..Get::new(path, &[]) }).await?, &arguments)
 }
 
+/// A page of a plan's changes, or with an `address` the full diff of that resource.
 fn show(result: &FormaResult, Show { address, offset, .. }: &Show) -> Result<Value, Failure> {
     let Some(address) = address else {
         let head = json!({ "counts": plans::counts(result), "targets_in_counts": targets(result) });

@@ -1,4 +1,5 @@
-//! `validate` and `drift`, and the arguments that name a source.
+//! The MCP tools `validate` and `drift`, and the arguments that name a *source*: a Pkl file or a template that declares
+//! resources. *Drift* is a change made outside Formwork, and to *absorb* it is to edit the source to match.
 
 use super::Call;
 use super::inventory::{Formation, all_formations};
@@ -40,6 +41,7 @@ pub(super) struct Validate {
     variables: Map<String, Value>,
 }
 
+/// The tool `validate`: checks a source, and returns its warnings. Errors are the call's failure.
 pub(super) async fn validate(
     call: &Call<'_>,
     Validate { file, variables }: Validate,
@@ -69,15 +71,19 @@ struct Absorb {
     failure: Option<String>,
 }
 
+/// The tool `drift`: reports the drifted resources, and the edits of the source that would keep their changes.
 pub(super) async fn drift(call: &Call<'_>, arguments: Drift) -> Result<Value, Failure> {
     let Drift { file, variables, stack, offset } = arguments;
+    // Without a file or a stack, the default file is used if it exists.
     let has_source = file.is_some() || stack.is_none() && call.state.options.root.join(DEFAULT_FILE).exists();
     let source = has_source.then(|| source(file, variables)).transpose()?;
     let body = call.job(Job::Drift { source, stack }).await?.body;
     let report: DriftReport = decode(&body).map_err(|_| Failure::unexpected())?;
     let Absorb { edits, mut changes, failure } = decode(&body["absorb"]).unwrap_or_default();
+    // The changes that no edit covers are left to be made by hand.
     changes.retain(|change| change["absorbed"] != true);
     let stacks = report.stacks.as_deref().unwrap_or(std::slice::from_ref(&report));
+    // The report names formations by id, so their names are looked up.
     let has_formations = !report.busy.is_empty() || stacks.iter().any(|stack| stack.formation_id.is_some());
     let formations: Option<Page<Formation>> =
         if has_formations { call.get(all_formations()).await? } else { None };
@@ -146,7 +152,8 @@ pub(super) async fn drift(call: &Call<'_>, arguments: Drift) -> Result<Value, Fa
     })
 }
 
-/// A drift report that is too large. It has all edits whole or none, since a shortened one would corrupt the source.
+/// Shortens a drift report that is too large. It keeps all edits whole or none, since a shortened one would corrupt the
+/// source.
 fn abridged(mut document: Value) -> Value {
     const ALL: &str = "call again with `offset` 0 to read the whole report, in parts";
     let take = |document: &mut Value, key: &str| document.as_object_mut()?.shift_remove(key);

@@ -13,6 +13,7 @@ const MAX_DEFINITION: u64 = 16 << 20;
 /// How long a catalog is used. A project's own package can change while its definition does not.
 const LIFETIME: Duration = Duration::from_secs(60);
 
+/// Builds the catalog from the modules of a project's packages.
 pub(crate) fn scan(schemas: Schemas) -> Catalog {
     let mut catalog = Catalog::default();
     for (name, directory) in schemas.packages {
@@ -27,6 +28,7 @@ pub(crate) fn scan(schemas: Schemas) -> Catalog {
     catalog
 }
 
+/// Reads a project's definition file. `None` if it is missing, too large or not a regular file.
 fn read(path: &Path) -> Option<String> {
     // Opening a pipe would block.
     path.metadata().ok().filter(|found| found.is_file() && found.len() <= MAX_DEFINITION)?;

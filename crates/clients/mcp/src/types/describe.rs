@@ -1,4 +1,4 @@
-//! `describe_type`.
+//! The MCP tool `describe_type`: the import, the properties and an example of a resource type, or of a block in one.
 
 use crate::{Failure, limit};
 use formwork_type_catalog::{
@@ -23,6 +23,7 @@ pub(crate) struct Describe {
     offset: usize,
 }
 
+/// Describes the type or class `name`, or its part at `path`, with a page of its properties.
 pub(crate) fn describe(
     catalog: &Catalog,
     Describe { name, path, offset }: &Describe,
@@ -44,6 +45,7 @@ pub(crate) fn describe(
         "doc": limit::cut(&found.doc, 600),
         "subclasses": found.subclasses,
     });
+    // Only the first page of a whole type has the example and the other details.
     if let (Some(entry), 0) = (entry, *offset) {
         head["terraform"] = json!(entry.terraform);
         head["about_properties"] = json!(entry.terraform.as_ref().map(|name| format!(
@@ -72,6 +74,7 @@ pub(crate) fn describe(
     ))
 }
 
+/// Converts the catalog's error to the tool's, with the names that may be meant.
 fn failure(catalog: &Catalog, name: &str, error: DescribeError) -> Failure {
     match error {
         DescribeError::UnknownType => {
@@ -97,13 +100,14 @@ fn failure(catalog: &Catalog, name: &str, error: DescribeError) -> Failure {
     }
 }
 
-/// Adds the names that follow `.res`.
+/// Adds the names that can follow `.res`, with which another resource refers to this one's values.
 fn add_references(head: &mut Value, found: &Description<'_>) {
     let Description { attributes, properties, .. } = found;
     if attributes.is_empty() {
         return;
     }
     let mut outputs = attributes.clone();
+    // If every property can be referred to, one sentence says so, and the list has only the other outputs.
     let has_all =
         !properties.is_empty() && properties.iter().all(|property| outputs.contains(&property.name));
     if has_all {
@@ -118,6 +122,7 @@ fn add_references(head: &mut Value, found: &Description<'_>) {
     head["outputs"] = outputs.into();
 }
 
+/// Converts a property's description to JSON, with its documentation cut to `doc_length` characters.
 fn property(property: &PropertyDescription, doc_length: usize) -> Value {
     let words = |note: &Note| match note {
         Note::Required => "required",

@@ -1,4 +1,4 @@
-//! `search_types`.
+//! The MCP tool `search_types`, which finds resource types by words or names.
 
 use crate::limit;
 use formwork_type_catalog::{Catalog, Entry, PackageFiles, TypeKind};
@@ -17,6 +17,7 @@ pub(crate) struct Search {
     offset: usize,
 }
 
+/// Returns a page of the types that match a query. If none does, it lists the project's packages instead.
 pub(crate) fn search(catalog: &Catalog, Search { query, offset }: &Search) -> Value {
     let found = catalog.search(query).entries;
     if found.is_empty() {
