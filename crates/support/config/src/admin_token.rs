@@ -56,6 +56,7 @@ impl DataDir {
     }
 }
 
+/// Reads the token file. `None` if it does not exist; an error if others can access it, or it holds no valid token.
 fn load(path: &Path) -> Result<Option<Secret<String>>, ConfigError> {
     let failed = |source| ConfigError::Io { action: "read", path: path.to_owned(), source };
     let file = match File::open(path) {

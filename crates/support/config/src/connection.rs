@@ -14,7 +14,7 @@ pub struct ConnectionRequest<'a> {
 /// The server that a command talks to.
 #[derive(Clone, Debug)]
 pub enum Connection {
-    /// The agent of the data directory; the command becomes one if none is running.
+    /// The agent (long-running server) of the data directory. If none is running, the command serves itself.
     Local {
         /// The token to send in place of the admin token.
         token: Option<Secret<String>>,
@@ -66,6 +66,7 @@ impl Connection {
                 let name = || named.unwrap_or("default").to_owned();
                 let base_url = base_url.ok_or_else(|| ConfigError::ProfileWithoutUrl { name: name() })?;
                 let ca_cert = ca_cert.or_else(|| profile.ca_cert.clone());
+                // The profile's token wins, unless it is a saved login of another server.
                 Ok(Self::Remote { token: profile.token_for(&base_url).or(token), base_url, ca_cert })
             }
             (None, Some(name), None) => Err(ConfigError::ProfileNotFound {
@@ -73,13 +74,14 @@ impl Connection {
                 files: profiles.searched_files().to_vec(),
             }),
             (None, _, Some(url)) => Ok(Self::Remote { base_url: url.to_owned(), token, ca_cert }),
-            // The job would otherwise run against a new, empty state on its runner.
+            // A CI job with an OIDC token would otherwise run against a new, empty state on its runner.
             (None, None, None) if environment.is_set(name::ID_TOKEN) => Err(ConfigError::IdTokenWithoutUrl),
             (None, None, None) => Ok(Self::Local { token }),
         }
     }
 }
 
+/// The value of the variable `first`, or else of its alias `second`.
 fn either<'e>(
     environment: &'e Environment,
     first: &'static str,

@@ -66,7 +66,7 @@ impl DataDir {
         &self.path
     }
 
-    /// The instance key.
+    /// The file of the instance key, which encrypts the secrets in the database.
     pub fn instance_key(&self) -> PathBuf {
         self.path.join("instance.key")
     }

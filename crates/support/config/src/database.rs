@@ -22,6 +22,7 @@ impl Database {
     /// looks like a mistyped connection string: its password would become part of a file name.
     pub fn parse(url: Option<&str>, data_dir: &DataDir) -> Result<Self, ConfigError> {
         let Some(url) = url else { return Ok(Self::Sqlite(data_dir.database())) };
+        // PostgreSQL's other form of connection string: `host=… dbname=…`.
         if url.split_once('=').is_some_and(|(word, _)| formwork_libpq::is_keyword(word.trim())) {
             return Ok(Self::Postgres(Secret::new(url.to_owned())));
         }

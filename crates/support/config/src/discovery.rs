@@ -1,4 +1,7 @@
 //! The operator's discovery settings for a plugin, as written in `plugins.json`.
+//!
+//! *Discovery* lists a target's objects to find the unmanaged ones. Filters skip some of them, and label queries choose
+//! the names that the others get.
 
 use formwork_plugin::{FilterCondition, LabelConfig, MatchFilter};
 use serde::Deserialize;

@@ -24,7 +24,8 @@ impl Environment {
         Self(std::env::vars_os().collect())
     }
 
-    /// The variable to read in place of this one: its `FORMWORK_` name, if it is a server's alias and that name is set.
+    /// The name to read in place of `variable`. If that is the `SOAT_` alias of a server's variable whose `FORMWORK_`
+    /// name is set, it is that name; otherwise it is `variable` itself.
     pub fn preferred<'n>(&self, variable: &'n str) -> &'n str {
         match ALIASES.into_iter().find(|(alias, _)| *alias == variable) {
             Some((_, own)) if self.is_set(own) => own,

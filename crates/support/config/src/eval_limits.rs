@@ -1,4 +1,4 @@
-//! The time and memory limits of a forma's evaluation.
+//! The time and memory limits for evaluating a forma, which is a Pkl file that declares resources.
 
 use crate::{ConfigError, Environment, intervals, name};
 use std::time::Duration;
@@ -63,6 +63,7 @@ impl EvalLimits {
     }
 }
 
+/// Reads and parses an environment variable. The error of `parse` describes the valid values.
 fn variable<T>(
     environment: &Environment,
     name: &'static str,

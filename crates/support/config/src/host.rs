@@ -1,4 +1,5 @@
-//! The parts of the server's machine that targets may reach, and the files that none may.
+//! The parts of the server's machine that targets (provider configurations) may name, and the files that no plugin may
+//! touch.
 
 use crate::{ConfigError, Database, Environment, Profiles, Settings, name};
 use std::path::{Component, Path, PathBuf};
@@ -22,6 +23,7 @@ pub struct AllowedOnHost {
 }
 
 impl AllowedOnHost {
+    /// Reads the `FORMWORK_ALLOWED_*` variables.
     pub(crate) fn read(environment: &Environment) -> Result<Self, ConfigError> {
         let directories = "comma-separated absolute paths without `..`";
         let files = "comma-separated absolute paths without `..`, `default` or `in-cluster`";
@@ -34,7 +36,7 @@ impl AllowedOnHost {
                 .map(str::to_owned)
                 .collect(),
         };
-        // Whoever can write a kubeconfig can run any program.
+        // A kubeconfig can name any program to run, so it must not be in a directory that callers can write to.
         let is_writable = |file: &&PathBuf| allowed.local_roots.iter().any(|root| file.starts_with(root));
         if let Some(file) = allowed.kubeconfigs.iter().find(is_writable) {
             return Err(ConfigError::InvalidVariable {
@@ -47,11 +49,13 @@ impl AllowedOnHost {
     }
 }
 
+/// The comma-separated entries of a variable.
 fn entries<'e>(environment: &'e Environment, name: &'static str) -> Result<Vec<&'e str>, ConfigError> {
     let text = environment.text(name)?.unwrap_or_default();
     Ok(text.split(',').map(str::trim).filter(|entry| !entry.is_empty()).collect())
 }
 
+/// Reads a variable's entries as absolute paths without `..`. The keywords in `words` are accepted too.
 fn paths(
     environment: &Environment,
     name: &'static str,

@@ -19,7 +19,8 @@ pub struct Otlp {
 }
 
 impl Otlp {
-    /// `None` if no endpoint is set, or traces are turned off. There is no default endpoint.
+    /// Reads the collector's settings. `None` if no endpoint is set, or traces are turned off. There is no default
+    /// endpoint.
     ///
     /// # Errors
     /// A variable cannot be used.
@@ -35,7 +36,7 @@ impl Otlp {
             return Ok(None);
         }
         let Some(url) = whole.or(base) else { return Ok(None) };
-        // Each has a twin for traces alone, which takes precedence.
+        // Each general variable has a counterpart for traces alone, which takes precedence.
         let setting = |of_traces: &'static str, general: &'static str| {
             let name = if environment.is_set(of_traces) { of_traces } else { general };
             environment.text(name).map(|value| value.map(|value| (name, value)))
@@ -53,6 +54,7 @@ impl Otlp {
             return Err(invalid(other, "`http/protobuf`, `http/json` or `grpc`"));
         }
         let is_grpc = protocol.is_some_and(|(_, value)| is(value, "grpc"));
+        // Only the general endpoint over HTTP is a base URL, to which the route for traces is added.
         let endpoint = if is_grpc || whole.is_some() {
             url.to_owned()
         } else {

@@ -116,6 +116,7 @@ impl PluginSettings {
         let Some(path) = named.or_else(|| default_file(environment)) else { return Ok(settings) };
         match formwork_diagnostics::text::read(&path) {
             Ok(text) => settings.plugins = parse(&path, &text, environment)?,
+            // The default file is optional. One that the user has named must exist.
             Err(error) if error.kind() == io::ErrorKind::NotFound && !is_named => {}
             Err(source) => return Err(ConfigError::Io { action: "read", path, source }),
         }
@@ -123,12 +124,14 @@ impl PluginSettings {
     }
 }
 
+/// The default path of `plugins.json`, in the user's configuration directory.
 pub(crate) fn default_file(environment: &Environment) -> Option<PathBuf> {
     let config = environment.path(name::XDG_CONFIG_HOME).filter(|path| path.is_absolute());
     let config = config.or_else(|| Some(environment.path(name::HOME)?.join(".config")))?;
     Some(config.join("formwork/plugins.json"))
 }
 
+/// Parses the text of `plugins.json` into the settings of each plugin, by name.
 fn parse(
     path: &Path,
     text: &str,
@@ -144,6 +147,7 @@ fn parse(
         .collect()
 }
 
+/// Parses one plugin's entry. The variables that it names get their values from `environment`.
 fn parse_entry(
     path: &Path,
     plugin: &str,

@@ -26,8 +26,9 @@ pub struct Profile {
 }
 
 impl Profile {
-    /// The token to send to a server. A saved login goes only to the server that issued it. A key may be valid at
-    /// several addresses, and scripts rely on its being sent to the one in the environment.
+    /// The profile's token, if it may be sent to this URL. A saved login goes only to the server that issued it. An API
+    /// key goes to any, because it may be valid at several addresses, and scripts rely on overriding the URL in the
+    /// environment.
     pub(crate) fn token_for(&self, url: &str) -> Option<Secret<String>> {
         let is_own = self.base_url.as_deref().is_none_or(|own| plain_url(own) == plain_url(url));
         self.token.clone().filter(|token| is_own || !token.expose().starts_with(LOGIN_PREFIX))

@@ -1,4 +1,6 @@
 //! The settings that a process reads from its environment variables.
+//!
+//! The *agent* is the long-running server of a data directory. The *instance key* encrypts the secrets in its database.
 
 use crate::{AllowedOnHost, ConfigError, DataDir, Database, Environment, SyncIntervals, intervals, name};
 use formwork_secret::Secret;
@@ -152,6 +154,7 @@ impl Settings {
     }
 }
 
+/// Reads the name and the password of the admin to create. Either both are set, or neither.
 fn first_admin(environment: &Environment) -> Result<Option<(String, Secret<String>)>, ConfigError> {
     let of_username = environment.preferred(name::SOAT_ADMIN_USERNAME);
     let of_password = environment.preferred(name::SOAT_ADMIN_PASSWORD);
@@ -182,6 +185,7 @@ fn trusted_proxies(environment: &Environment) -> Result<Vec<IpNet>, ConfigError>
 /// The fewest bytes of a key for HMAC-SHA-256 (RFC 7518 §3.2).
 const MIN_KEY_BYTES: usize = 32;
 
+/// Reads the key that signs logins, and rejects one that is too short.
 fn jwt_secret(environment: &Environment) -> Result<Option<Secret<String>>, ConfigError> {
     match environment.text(name::JWT_SECRET)? {
         Some(secret) if secret.len() < MIN_KEY_BYTES => {

@@ -16,6 +16,8 @@ pub struct SharedDatabase {
 }
 
 impl SharedDatabase {
+    /// Parses a database URL from a project's file, and checks that it has no credential or local setting.
+    ///
     /// # Errors
     /// The URL cannot be shared. The reason continues a sentence, and quotes no value.
     pub fn parse(url: &str) -> Result<Self, SharingError> {
@@ -80,6 +82,7 @@ impl ConfirmedDatabases {
             urls.push(database.url.clone());
         }
         let text = format!("{:#}\n", serde_json::json!(urls));
+        // If the file is a link, its target is replaced, and the link stays.
         let path = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
         fs::create_dir_all(path.parent().unwrap_or(&path))
             .and_then(|()| formwork_files::write(&path, text.as_bytes(), Mode::Private, Flush::Contents))

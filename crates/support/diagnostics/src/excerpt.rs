@@ -19,6 +19,8 @@ pub(crate) struct Excerpt {
 }
 
 impl Excerpt {
+    /// Cuts the excerpt for a source location out of its first line. A location of several lines is underlined to the
+    /// end of that line.
     pub(crate) fn of(line: &str, place: &Place) -> Self {
         let length = line.chars().count();
         let start = (place.column.max(1) as usize - 1).min(length);
@@ -27,6 +29,7 @@ impl Excerpt {
         } else {
             place.end_column.max(1) as usize - 1
         };
+        // A long line is cut to a window that begins shortly before the location.
         let first = if length <= WINDOW { 0 } else { start.saturating_sub(LEAD).min(length - WINDOW) };
         let last = (first + WINDOW).min(length);
         let mut text = String::new();

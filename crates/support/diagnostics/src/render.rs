@@ -71,6 +71,7 @@ fn headline(diagnostic: &Diagnostic) -> String {
         message.strip_suffix(&format!(". {word}: {list}"))
     });
     let Some(short) = listed else { return message.to_owned() };
+    // The API's wording for an unknown property is reworded for people.
     let property = short.strip_prefix("Unknown ").and_then(|rest| rest.split_once(" field '"));
     match (diagnostic.code, property) {
         (DiagnosticCode::UnknownProperty, Some((title, name))) => {
@@ -114,6 +115,7 @@ struct Renderer {
 }
 
 impl Renderer {
+    /// Appends text, in the colour of its style if colour is on.
     fn paint(&mut self, style: Style, text: &str) {
         if self.color == Color::Never {
             self.text.push_str(text);
@@ -164,6 +166,7 @@ impl Renderer {
         true
     }
 
+    /// Appends a line such as `= hint: …`.
     fn note(&mut self, note: &str) {
         let pad = " ".repeat(self.width);
         self.paint(Style::Gutter, &format!("{pad} ="));

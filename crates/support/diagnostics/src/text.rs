@@ -110,6 +110,7 @@ impl Encoding {
     }
 }
 
+/// Decodes UTF-8. The error tells a binary file from text in a legacy encoding.
 fn utf8(bytes: &[u8]) -> Result<&str, DecodeError> {
     std::str::from_utf8(bytes).map_err(|error| {
         if bytes.contains(&0) {
@@ -119,6 +120,7 @@ fn utf8(bytes: &[u8]) -> Result<&str, DecodeError> {
     })
 }
 
+/// Decodes UTF-16. `unit` reads two bytes in the file's byte order.
 fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, DecodeError> {
     let pairs = bytes.chunks_exact(2);
     if !pairs.remainder().is_empty() {

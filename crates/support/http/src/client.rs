@@ -101,6 +101,8 @@ impl Client {
         self.send(request, Some(connect_timeout), &Arc::default()).await
     }
 
+    /// Sends a request, and waits for the response's headers until a deadline. A timeout says whether the connection
+    /// was open by then.
     pub(crate) async fn send_until(
         &self,
         request: Request,
@@ -112,7 +114,8 @@ impl Client {
         sent.unwrap_or_else(|_| Err(Error::Timeout { connected: connected.load(Ordering::SeqCst) }))
     }
 
-    /// Sets `connected` when the connection is ready, which is before the first byte of the request is written.
+    /// Sends a request over a new connection. It sets `connected` when the connection is ready, which is before the
+    /// first byte of the request is written.
     async fn send(
         &self,
         request: Request,

@@ -52,7 +52,7 @@ impl Client {
         self.download_with(url, limits, |_| HeaderMap::new(), |_| None).await
     }
 
-    /// As [`download`](Self::download), with further headers. They are asked for anew after each redirect, so that
+    /// As [`download`](Self::download), with further headers. `headers` is called again after each redirect, so that
     /// those for one host do not reach another. `rewrite` may name another URL for the target of a redirect.
     ///
     /// # Errors
@@ -69,6 +69,7 @@ impl Client {
         body.map_err(|failure| DownloadError { url: url.into(), failure })
     }
 
+    /// Requests `url` and follows its redirects. `url` is updated on the way, so that an error can name the last one.
     async fn follow(
         &self,
         url: &mut Url,
@@ -110,6 +111,7 @@ fn resolve(base: &Url, location: &str) -> Result<Url, DownloadFailure> {
     }
 }
 
+/// Reads the body of a final response, which must have the status 200 and no content encoding.
 async fn read_content(response: Response<Body>, limits: Limits) -> Result<Bytes, DownloadFailure> {
     if response.status() != StatusCode::OK {
         return Err(DownloadFailure::Status(response.status()));

@@ -56,6 +56,7 @@ impl ConnectionError {
         Self(error.without_url())
     }
 
+    /// The first error in the chain that is not a wrapper of `reqwest` or `hyper`.
     fn cause(&self) -> &(dyn StdError + 'static) {
         let is_wrapper =
             |error: &(dyn StdError + 'static)| error.is::<reqwest::Error>() || error.is::<legacy::Error>();
@@ -100,6 +101,7 @@ pub fn with_causes(error: &(dyn StdError + 'static)) -> String {
     line
 }
 
+/// An error, followed by its causes.
 fn chain<'a>(error: &'a (dyn StdError + 'static)) -> impl Iterator<Item = &'a (dyn StdError + 'static)> {
     iter::successors(Some(error), |&error| error.source())
 }

@@ -78,6 +78,7 @@ impl Proxies {
         Ok(self.select(url)?.map(|proxy| proxy.0.clone()))
     }
 
+    /// The proxy for a URL. `None` means a direct connection.
     pub(crate) fn select(&self, url: &Url) -> Result<Option<&Proxy>, ProxyError> {
         if self.exclusions.iter().any(|exclusion| exclusion.matches(url)) {
             return Ok(None);
@@ -118,6 +119,7 @@ impl fmt::Debug for Proxy {
     }
 }
 
+/// Replaces everything before the `@` of an address, so that an error shows no password.
 fn mask_login(address: &str) -> String {
     address.rsplit_once('@').map_or_else(|| address.to_owned(), |(_, host)| format!("…@{host}"))
 }

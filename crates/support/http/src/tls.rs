@@ -90,6 +90,7 @@ fn config_trusting(certificates: Vec<CertificateDer<'static>>, leaves: Leaves) -
     builder.with_no_client_auth()
 }
 
+/// Reads the certificates in a PEM file, or in all files of a directory.
 fn certificates_at(path: &Path) -> Result<Vec<CertificateDer<'static>>, RootsError> {
     let failed = |source| RootsError { path: path.to_owned(), source };
     let mut certificates = Vec::new();

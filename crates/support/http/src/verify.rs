@@ -27,8 +27,9 @@ pub(crate) enum Leaves {
 }
 
 impl Verifier {
-    /// Whether being trusted itself makes up for a certificate's problem. `webpki` reports either problem only within
-    /// the period of validity, and an unknown issuer only of a certificate that is meant for servers.
+    /// Whether a verification problem may be overlooked if the server's certificate is itself a trusted one. That skips
+    /// no other check: `webpki` reports either problem only within the period of validity, and an unknown issuer only
+    /// for a certificate that is meant for servers.
     fn excuses(&self, problem: &CertificateError) -> bool {
         match problem {
             CertificateError::Other(other) => {
@@ -104,6 +105,7 @@ pub enum TlsFailure {
 impl TlsFailure {
     /// The reason in the source of an [`Error::Connect`](crate::Error::Connect), if it is one of these.
     pub fn of(error: &io::Error) -> Option<Self> {
+        // The TLS error may be wrapped in further I/O errors, or have been classified already.
         let inner = error.get_ref()?;
         if let Some(known) = inner.downcast_ref::<Self>() {
             return Some(known.clone());

@@ -1,9 +1,9 @@
 //! Validation against untrusted JSON Schemas, with limits on the cost of compiling a schema and of checking a value.
 //!
-//! **Architecture invariant:** what a schema costs is known before it is paid. A value is checked only if
-//! the size of the schema times that of the value is within a bound, and faults are told only where few
-//! can be found: a validator keeps each branch of an `anyOf` that failed. A reference counts as one value,
-//! whatever it leads to: whoever lets strangers bring schemas refuses `$ref` in them first.
+//! **Architecture invariant:** the cost of a schema is estimated before any of the work is done. A value is checked only
+//! if the size of the schema times that of the value is within a bound. Its errors are listed only within a lower bound,
+//! because the validator keeps every failed branch of an `anyOf`. A `$ref` counts as one value, whatever it leads to, so
+//! a caller that accepts schemas from untrusted users must reject `$ref` in them first.
 
 mod pattern;
 
@@ -14,10 +14,10 @@ use jsonschema::{PatternOptions, ValidationError, Validator};
 
 /// The most values in a schema, itself included.
 pub const MOST_NODES: u64 = 10_000;
-/// The most that a schema times a value may be, for the value to be checked.
+/// The largest product of a schema's size and a value's size at which the value is checked.
 const MOST_STEPS: u64 = 10_000_000;
-/// The same, for the faults to be told.
-const MOST_STEPS_TOLD: u64 = 500_000;
+/// The largest such product at which the value's errors are listed.
+const MOST_STEPS_LISTED: u64 = 500_000;
 /// How many bytes of text count as one value.
 const BYTES_PER_NODE: u64 = 16;
 /// The most bytes that a compiled pattern may take, should its weight have been misjudged.
@@ -29,14 +29,15 @@ pub enum SchemaError {
     /// It holds too many values.
     #[error("is too large: it holds more than {MOST_NODES} values")]
     TooLarge,
-    /// Its patterns would take too much.
+    /// Its regular expressions would be too costly to compile.
     #[error("is too large: {0}")]
     Patterns(TooMuch),
-    /// It is none.
+    /// It is not a valid JSON Schema.
     #[error("is no JSON Schema: {}", masked(.0))]
     Invalid(Box<ValidationError<'static>>),
 }
 
+/// The message of an error with its location, and without the offending value.
 fn masked(error: &ValidationError<'_>) -> String {
     let at = error.instance_path();
     let masked = error.masked();
@@ -53,20 +54,20 @@ pub struct JsonSchema {
 /// The result of checking a value against a schema.
 #[derive(Debug)]
 pub enum Verdict<'v> {
-    /// It fits.
+    /// The value is valid.
     Fits,
-    /// It does not.
+    /// The value is invalid.
     Unfit(Faults<'v>),
-    /// The two are too large to find out.
+    /// The schema and the value together are too large to be checked.
     TooLarge,
 }
 
 /// The validation errors of a value.
 #[derive(Debug)]
 pub enum Faults<'v> {
-    /// Each fault.
+    /// The list of errors.
     Told(Vec<ValidationError<'v>>),
-    /// The schema and the value are too large for the faults to be told.
+    /// The schema and the value are too large for the errors to be listed.
     Untold,
 }
 
@@ -90,7 +91,7 @@ impl JsonSchema {
         Ok(Self { validator, nodes })
     }
 
-    /// Checks a value.
+    /// Validates a value, unless that would cost too much.
     pub fn judge<'v>(&'v self, value: &'v Json) -> Verdict<'v> {
         let steps = self.nodes.saturating_mul(weight(value));
         if steps > MOST_STEPS {
@@ -99,7 +100,7 @@ impl JsonSchema {
         if self.validator.is_valid(value) {
             return Verdict::Fits;
         }
-        if steps > MOST_STEPS_TOLD {
+        if steps > MOST_STEPS_LISTED {
             return Verdict::Unfit(Faults::Untold);
         }
         Verdict::Unfit(Faults::Told(self.validator.iter_errors(value).collect()))
@@ -111,7 +112,8 @@ fn nodes(value: &Json) -> u64 {
     sum_over_values(value, |_| 1)
 }
 
-/// The same with its texts, which patterns are matched with.
+/// The size of a value for the cost estimate: its number of values, plus the length of its strings and keys, which
+/// patterns are matched against.
 fn weight(value: &Json) -> u64 {
     let bytes = |text: &str| text.len() as u64 / BYTES_PER_NODE;
     sum_over_values(value, |value| match value {
@@ -121,6 +123,7 @@ fn weight(value: &Json) -> u64 {
     })
 }
 
+/// The sum of `weigh` over a value and all values nested in it. It does not recurse, so any depth is safe.
 fn sum_over_values(value: &Json, weigh: impl Fn(&Json) -> u64) -> u64 {
     let mut sum = 0_u64;
     let mut pending = vec![value];

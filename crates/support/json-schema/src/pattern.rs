@@ -15,12 +15,12 @@ const MOST_OF_ALL: u64 = 80_000;
 const DEEPEST_NEST: u32 = 50;
 /// How much of a pattern's weight counts as one value of a schema.
 const WEIGHT_PER_NODE: u64 = 16;
-/// How many characters gone through in translating a pattern weigh as much as one that is compiled.
+/// The number of characters scanned in translating a pattern that weigh as much as one compiled character.
 const LENGTH_PER_WEIGHT: u64 = 100;
 /// How many characters of a pattern are quoted.
 const QUOTED: usize = 40;
 
-/// The patterns of a schema that are too much.
+/// The patterns of a schema that exceed a limit on their weight.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TooMuch {
     /// One of them.
@@ -42,7 +42,8 @@ impl fmt::Display for TooMuch {
     }
 }
 
-/// Refuses patterns that would take too much; else, as how many values they count when a value is checked.
+/// Checks the weight of a schema's patterns against the limits. Returns the number of schema values that they count as
+/// when a value is validated.
 pub(crate) fn check(schema: &Json) -> Result<u64, TooMuch> {
     let all = sum(schema)?;
     if all > MOST_OF_ALL { Err(TooMuch::All) } else { Ok(all / WEIGHT_PER_NODE) }
@@ -81,10 +82,11 @@ fn weight(pattern: &str) -> u64 {
     parts.unwrap_or_else(whole).iter().map(|part| weight_translated(part)).fold(0, u64::saturating_add)
 }
 
-/// A pattern that cannot be translated or parsed is never compiled, so its weight is its length.
+/// The weight of one part of a pattern, after its translation to Rust's syntax. A pattern that cannot be translated or
+/// parsed is never compiled, so its weight is its length.
 fn weight_translated(pattern: &str) -> u64 {
     let length = pattern.len() as u64;
-    // Each control character is translated by going through the whole.
+    // The translator scans the whole pattern once for each control escape.
     let translating = length.saturating_mul(pattern.matches(r"\c").count() as u64) / LENGTH_PER_WEIGHT;
     if translating > MOST_OF_ONE {
         return translating;
@@ -101,7 +103,8 @@ fn is_too_deep(error: &regex_syntax::ast::Error) -> bool {
     matches!(error.kind(), ErrorKind::NestLimitExceeded(_))
 }
 
-/// The recursion ends with the nesting of groups, which is bounded.
+/// The weight of a parsed pattern, with its repetitions written out. The recursion is bounded by the limit on nested
+/// groups.
 fn weight_of(part: &Hir) -> u64 {
     let sum = |parts: &[Hir]| parts.iter().map(weight_of).fold(1, u64::saturating_add);
     match part.kind() {

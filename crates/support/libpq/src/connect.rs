@@ -99,6 +99,8 @@ impl Dialer<'_> {
         None
     }
 
+    /// The password for a server: that of the settings, or else that of the password file. If the file must be ignored,
+    /// the reason is kept for the error.
     fn password(&mut self, server: &Server) -> Option<Secret<String>> {
         let Settings { password, passfile, database, user, .. } = self.settings;
         if password.is_some() {
@@ -111,7 +113,8 @@ impl Dialer<'_> {
         found.map_err(|why| self.note = Some(why)).ok()?
     }
 
-    /// Tries one address, twice if the mode allows both ways and the first is rejected.
+    /// Tries one address. If `sslmode` allows connections both with and without TLS, the second kind is tried after the
+    /// first is rejected. `place` names the address in errors.
     async fn try_address(&mut self, mut config: Config, mode: SslMode, place: &str) -> Option<Connected> {
         let ways: &[Negotiate] = match mode {
             SslMode::Disable => &[Negotiate::Disable],
@@ -143,9 +146,11 @@ impl Dialer<'_> {
                 Err(cause) => cause,
             };
             let Cause::Driver(error) = &cause else { return self.failed(place, cause) };
+            // A server that is starting or stopping has not rejected the login, so other servers are still tried.
             let is_starting = error.code() == Some(&SqlState::CANNOT_CONNECT_NOW);
             let is_refusal = error.code().is_some() && !is_starting;
             self.is_rejected |= is_refusal;
+            // Try TLS only if the server refused a plain login, and plain only if TLS was actually attempted.
             let tries_other_way =
                 if way == Negotiate::Disable { is_refusal } else { tls.was_used() && !is_starting };
             self.attempts.push((place, cause));
@@ -156,6 +161,7 @@ impl Dialer<'_> {
         None
     }
 
+    /// Records a failed attempt. Always returns `None`, for the caller to return.
     fn failed(&mut self, place: String, cause: Cause) -> Option<Connected> {
         self.attempts.push((place, cause));
         None
@@ -167,6 +173,7 @@ impl Dialer<'_> {
     }
 }
 
+/// The IP addresses of a server: its `hostaddr`, or else those that its name resolves to.
 async fn addresses(server: &Server) -> Result<Vec<IpAddr>, Cause> {
     if let Some(address) = server.address {
         return Ok(vec![address]);

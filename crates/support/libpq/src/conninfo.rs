@@ -50,6 +50,8 @@ struct Parser {
 }
 
 impl Parser {
+    /// Stores a parameter, and translates the legacy spellings of `sslmode`. An unknown word is quoted in the error
+    /// only if it looks like a name and does not follow a password.
     fn set(&mut self, word: &str, value: String) -> Result<(), SettingsError> {
         let (word, value) = match (word, value.as_str()) {
             ("requiressl", "1") | ("ssl", "true") => ("sslmode", "require".to_owned()),
@@ -70,10 +72,12 @@ impl Parser {
         }
     }
 
+    /// The error for a word without `=`.
     fn no_equals(&self) -> SettingsError {
         Malformed(if self.after_password { SPLIT_PASSWORD } else { "a parameter has no `=`" })
     }
 
+    /// Parses the form `key=value key='a value'`.
     fn pairs(&mut self, text: &str) -> Result<(), SettingsError> {
         let mut rest = text.trim_ascii_start();
         while !rest.is_empty() {
@@ -89,6 +93,7 @@ impl Parser {
         Ok(())
     }
 
+    /// Parses the URL form, without its scheme.
     fn url(&mut self, text: &str) -> Result<(), SettingsError> {
         let (credentials, rest) = split_credentials(text);
         let (user, password) = credentials.split_once(':').unwrap_or((credentials, ""));
@@ -138,8 +143,8 @@ fn value(text: &str) -> Result<(String, &str), SettingsError> {
     Ok((value, characters.as_str()))
 }
 
-/// `user:password` and what follows the `@`. Unlike in libpq, the password may contain a `/`: it would otherwise be
-/// taken for a port and a database, and be shown in errors.
+/// Splits a URL without its scheme into `user:password` and the rest. Unlike in libpq, the password may contain a `/`:
+/// it would otherwise be taken for a port and a database, and be shown in errors.
 fn split_credentials(text: &str) -> (&str, &str) {
     let Some((before, after)) = text.split_once('@') else { return ("", text) };
     let is_in_path = before.split_once('/').is_some_and(|(server, _)| !server.contains(':'));
@@ -158,6 +163,7 @@ fn host_and_port(server: &str) -> Result<(&str, &str), SettingsError> {
     parts.ok_or(Malformed("an IPv6 address must be written `[address]` or `[address]:port`"))
 }
 
+/// Percent-decodes a part of a URL. A malformed escape, invalid UTF-8 and `%00` are errors.
 fn decoded(text: &str) -> Result<String, SettingsError> {
     let is_escape =
         |rest: &str| rest.get(..2).is_some_and(|two| two.bytes().all(|byte| byte.is_ascii_hexdigit()));

@@ -103,6 +103,7 @@ impl fmt::Display for Cause {
     }
 }
 
+/// The message for an error of the driver: the server's own, advice for a TLS failure, or else the innermost cause.
 fn driver_message(error: &tokio_postgres::Error) -> String {
     if let Some(db_error) = error.as_db_error() {
         return db_error.message().to_owned();
@@ -124,6 +125,7 @@ fn driver_message(error: &tokio_postgres::Error) -> String {
     }
 }
 
+/// The next step for the user after a TLS failure.
 fn advice(rejection: Rejection) -> &'static str {
     match rejection {
         Rejection::UnknownIssuer | Rejection::SelfSigned => {

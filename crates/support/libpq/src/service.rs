@@ -26,7 +26,8 @@ pub(crate) fn fill(
     Err(SettingsError::NoService(service.to_owned()))
 }
 
-/// Returns whether the text has the service, or the number of a line that is wrong.
+/// Fills in unset parameters from a service's section in one file. Returns whether the file has that section. The error
+/// is the number of an invalid line.
 fn fill_from(parameters: &mut Parameters, service: &str, text: &str) -> Result<bool, usize> {
     let header = format!("[{service}]");
     let mut lines = (1_usize..).zip(text.lines().map(str::trim_ascii));

@@ -12,7 +12,8 @@ use tokio_postgres::Config;
 use tokio_postgres::config::{ChannelBinding, SslNegotiation, TargetSessionAttrs};
 
 const PORT: u16 = 5432;
-/// libpq leaves these four to the system, which waits for a silent server for minutes or hours.
+/// The defaults of four time limits. libpq leaves them to the system, which waits for a silent server for minutes or
+/// hours.
 const CONNECT_SECONDS: u64 = 10;
 const KEEPALIVE_IDLE_SECONDS: u64 = 15;
 const KEEPALIVE_INTERVAL_SECONDS: u64 = 5;
@@ -133,7 +134,7 @@ impl Parameters {
         self.get(keyword).map(|value| meaning(value).ok_or(invalid(keyword, expected))).transpose()
     }
 
-    /// A negative number means the same as 0.
+    /// The value of an integer parameter. A negative number means the same as 0.
     pub(crate) fn number(&self, keyword: &'static str) -> Result<Option<u64>, SettingsError> {
         let number = self.get(keyword).map(|value| value.trim().parse::<i32>()).transpose();
         let number = number.map_err(|_| invalid(keyword, "a whole number"))?;
@@ -145,6 +146,7 @@ impl Parameters {
     }
 }
 
+/// The TLS mode: `prefer` by default, and always `verify-full` with the system's authorities.
 fn ssl_mode(given: &Parameters) -> Result<SslMode, SettingsError> {
     let modes = [
         ("disable", SslMode::Disable),
@@ -157,12 +159,13 @@ fn ssl_mode(given: &Parameters) -> Result<SslMode, SettingsError> {
     let expected = "`disable`, `allow`, `prefer`, `require`, `verify-ca` or `verify-full`";
     match (given.choice("sslmode", &modes, expected)?, given.get("sslrootcert")) {
         (None | Some(SslMode::VerifyFull), Some("system")) => Ok(SslMode::VerifyFull),
-        // Anybody can get a certificate from a public authority.
+        // Anybody can get a certificate from a public authority, so without checking the host name it proves nothing.
         (Some(_), Some("system")) => Err(invalid("sslmode", "`verify-full` with `sslrootcert=system`")),
         (mode, _) => Ok(mode.unwrap_or(SslMode::Prefer)),
     }
 }
 
+/// Pairs up the lists `host`, `hostaddr` and `port`. An entry without a host uses the socket directory `sockets`.
 fn servers(given: &Parameters, sockets: &str) -> Result<Vec<Server>, SettingsError> {
     let hosts = given.list("host");
     let addresses = given.list("hostaddr");
@@ -196,6 +199,7 @@ fn servers(given: &Parameters, sockets: &str) -> Result<Vec<Server>, SettingsErr
     (0..count).map(server).collect()
 }
 
+/// The driver settings that all servers share: the application's name, channel binding, keepalives and the like.
 fn common(given: &Parameters, mode: SslMode) -> Result<Config, SettingsError> {
     let mut config = Config::new();
     let name = given.get("application_name").or(given.get("fallback_application_name"));
@@ -217,7 +221,7 @@ fn common(given: &Parameters, mode: SslMode) -> Result<Config, SettingsError> {
         }
         config.ssl_negotiation(SslNegotiation::Direct);
     }
-    // Whoever connects here writes, so a standby in a list of hosts is skipped unless `any` is asked for.
+    // The callers of this library write, so a standby in a list of hosts is skipped unless `any` is asked for.
     let kinds = [("any", false), ("read-write", true), ("primary", true)];
     if given.choice("target_session_attrs", &kinds, "`any`, `read-write` or `primary`")? != Some(false) {
         config.target_session_attrs(TargetSessionAttrs::ReadWrite);

@@ -76,6 +76,7 @@ pub fn place_of(text: &str) -> Option<String> {
     place(&Parameters::parse(text).ok()?)
 }
 
+/// Formats the servers and the database of parsed parameters as `host:port/database`.
 fn place(given: &Parameters) -> Option<String> {
     let ports: Vec<&str> = given.get("port").unwrap_or_default().split(',').collect();
     let server = |(at, host): (usize, &str)| {

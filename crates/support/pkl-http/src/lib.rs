@@ -45,6 +45,7 @@ impl HttpClient {
         Self { options, client: OnceLock::new() }
     }
 
+    /// Creates the HTTP client, and reads the configured certificate authorities.
     fn build(&self) -> Result<formwork_http::Client, String> {
         let roots = match self.options.authorities.as_slice() {
             [] => Roots::default(),
@@ -55,6 +56,7 @@ impl HttpClient {
         Ok(formwork_http::Client::new(self.options.proxies.clone(), roots))
     }
 
+    /// The time at which a download that starts now must end: after its own limit, or with the running evaluation.
     fn deadline(&self) -> Instant {
         let own = Instant::now() + self.options.timeout.unwrap_or(TIMEOUT);
         pkl_core::host::deadline().map_or(own, |evaluation| evaluation.min(own))
@@ -66,6 +68,8 @@ impl Client for HttpClient {
         self.get_rewriting(url, limit, &|_| None)
     }
 
+    /// Downloads at most `limit` bytes, and blocks until that is done. `rewrite` may replace the target of each
+    /// redirect.
     fn get_rewriting(&self, url: &str, limit: u64, rewrite: &Rewrite<'_>) -> Result<Vec<u8>, FetchError> {
         let failed = |reason: String| FetchError::Failed { url: url.to_owned(), reason };
         let client = self.client.get_or_init(|| self.build()).clone().map_err(failed)?;

@@ -28,6 +28,7 @@ pub(super) struct Certificate<'d> {
 }
 
 impl<'d> Certificate<'d> {
+    /// Splits a DER certificate into its fields. `None` if it is malformed.
     pub(super) fn parse(whole: &'d [u8]) -> Option<Self> {
         let contents = Der(whole).expect(SEQUENCE)?;
         let mut outer = Der(contents);
@@ -35,6 +36,8 @@ impl<'d> Certificate<'d> {
         let signed = &contents[..contents.len() - outer.0.len()];
         let algorithm = outer.expect(SEQUENCE)?;
         let signature = outer.expect(BITS)?.strip_prefix(&[0])?;
+        // Skip the version, which version 1 omits, and the serial number. The signed copy of the algorithm must be the
+        // same.
         if fields.0.first() == Some(&VERSION) {
             fields.element()?;
         }
@@ -64,7 +67,7 @@ impl<'d> Certificate<'d> {
         Some((next()?, next()?))
     }
 
-    /// Whether its first common name stands for a host.
+    /// Whether the first common name of its subject matches a host.
     pub(super) fn has_common_name(&self, host: &str) -> bool {
         let mut names = Der(self.subject);
         let found = std::iter::from_fn(|| names.expect(SET)).find_map(|set| {
@@ -99,7 +102,7 @@ fn matches_host(name: &str, host: &str) -> bool {
 struct Der<'d>(&'d [u8]);
 
 impl<'d> Der<'d> {
-    /// The tag and the contents of the next.
+    /// Reads the next element, and returns its tag and its contents.
     fn element(&mut self) -> Option<(u8, &'d [u8])> {
         let (&[tag, first], rest) = self.0.split_first_chunk()?;
         let (length, rest) = match first {
@@ -115,6 +118,7 @@ impl<'d> Der<'d> {
         Some((tag, contents))
     }
 
+    /// Reads the next element, and returns its contents if it has the wanted tag.
     fn expect(&mut self, wanted: u8) -> Option<&'d [u8]> {
         self.element().and_then(|(tag, contents)| (tag == wanted).then_some(contents))
     }

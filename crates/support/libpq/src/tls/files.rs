@@ -24,6 +24,7 @@ pub(crate) struct TlsFiles {
 }
 
 impl TlsFiles {
+    /// Reads the TLS parameters, and fills in the default paths below `~/.postgresql`. No file is opened yet.
     pub(crate) fn of(given: &Parameters, surroundings: &Surroundings) -> Result<Self, SettingsError> {
         let oldest =
             given.choice("ssl_min_protocol_version", &VERSIONS, "from `TLSv1` to `TLSv1.3`")?.unwrap_or(2);
@@ -79,6 +80,7 @@ impl TlsFiles {
         Ok(TlsOptions { trust, identity, ..self.rest.clone() })
     }
 
+    /// Reads the client's private key, and rejects one that other users can access.
     fn private_key(&self) -> Result<Secret<String>, SettingsError> {
         let path = self.key.as_deref().ok_or(invalid("sslkey", "given with `sslcert`"))?;
         let unreadable = |reason| SettingsError::File { path: path.to_owned(), reason };

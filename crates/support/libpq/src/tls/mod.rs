@@ -124,7 +124,8 @@ impl Tls {
     }
 }
 
-/// The server checks that the two belong together. The library's own check would reject X.509 version 1.
+/// Parses the client's certificate chain and key. Whether they belong together is left to the server, because the
+/// library's own check would reject X.509 version 1.
 fn identity(chain: &str, key: &Secret<String>) -> Option<CertifiedKey> {
     let chain: Vec<_> = CertificateDer::pem_slice_iter(chain.as_bytes()).collect::<Result<_, _>>().ok()?;
     let key = PrivateKeyDer::from_pem_slice(key.expose().as_bytes()).ok()?;

@@ -1,4 +1,4 @@
-//! TLS below PostgreSQL's protocol.
+//! Adapts rustls to the TLS traits of `tokio_postgres`: the handshake, the encrypted stream and its channel binding.
 
 use super::Tls;
 use super::certificate::Certificate;
@@ -19,7 +19,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> MakeTlsConnect<S> for T
     type Error = io::Error;
 
     fn make_tls_connect(&mut self, host: &str) -> Result<Handshake, io::Error> {
-        // A socket has no host, and no TLS; this is asked all the same.
+        // The driver calls this for a Unix socket too, although that has no host name and never uses TLS.
         let host = if host.is_empty() || host.starts_with('/') { "localhost" } else { host };
         let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
         Ok(Handshake { tls: self.clone(), name })
@@ -43,7 +43,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> TlsConnect<S> for Hands
     }
 }
 
-/// A handshake that goes on.
+/// The future of a handshake in progress.
 pub struct Handshaking<S>(Connect<S>);
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Future for Handshaking<S> {

@@ -1,4 +1,4 @@
-//! Which server certificates are trusted.
+//! Verifies a PostgreSQL server's certificate by libpq's rules, and classifies the reasons for rejecting one.
 
 use super::certificate::Certificate;
 use super::{Authorities, TlsError, Trust};
@@ -31,6 +31,8 @@ pub(super) struct Verifier {
 }
 
 impl Verifier {
+    /// Creates the verifier with the authorities and revocation lists of `trust`. With `None`, any certificate is
+    /// accepted.
     pub(super) fn of(trust: Option<&Trust>, provider: Arc<CryptoProvider>) -> Result<Self, TlsError> {
         let mut verifier = Self {
             chain: None,
@@ -110,6 +112,8 @@ impl Verifier {
             .any(|pinned| pinned.as_ref() == der.as_ref() || signed_by(pinned) == Some(true)))
     }
 
+    /// Checks that a certificate is for this host. If legacy certificates are accepted, the common name counts for one
+    /// without a subjectAltName.
     fn check_name(&self, der: &CertificateDer<'_>, name: &ServerName<'_>) -> Result<(), Error> {
         let checked = ParsedCertificate::try_from(der).and_then(|parsed| verify_server_name(&parsed, name));
         let has_no_alt_name = checked
@@ -145,6 +149,8 @@ impl ServerCertVerifier for Verifier {
         // The standard checks take the dates first, then the chain, then the name.
         let verdict = chain.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now);
         let Err(error @ Error::InvalidCertificate(problem)) = &verdict else { return verdict };
+        // A wrong name therefore means that the dates and the chain are good. The name is checked below, if the mode
+        // asks.
         let is_trusted = match problem {
             Expired | ExpiredContext { .. } | NotValidYet | NotValidYetContext { .. } | Revoked => false,
             NotValidForName | NotValidForNameContext { .. } => true,
@@ -237,6 +243,7 @@ impl Rejection {
         matches!(self, Self::OtherName | Self::Expired | Self::NoTls)
     }
 
+    /// Classifies a certificate error of the TLS library.
     fn of_certificate(error: &Error) -> Option<Self> {
         let Error::InvalidCertificate(problem) = error else { return None };
         match problem {
