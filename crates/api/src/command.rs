@@ -1,4 +1,5 @@
-//! Commands on the wire. A command is the forma workflow's name for an operation.
+//! The wire types of commands. A *command* is an operation (one execution of a plan) that applies or destroys a
+//! *forma*, which is a Pkl file that declares stacks and resources.
 
 use crate::{ErrorDetail, Time};
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,7 @@
-//! The one shape of errors.
+//! The body of error responses, which has the same shape on every route.
+//!
+//! Released clients know only the codes of their time. A newer, more precise code is therefore sent in `meta`, beside
+//! the released code that it *refines*.
 
 use formwork_model::{ErrorCode, Failure, Json};
 use serde::{Deserialize, Serialize};
@@ -12,7 +15,6 @@ pub struct ErrorBody {
 }
 
 /// An error. It has the same form in an error response, on a failed formation and on its operation.
-// The code, message and details of an error.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct ErrorDetail {
     /// The code; `formwork explain` knows each.

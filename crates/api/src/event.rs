@@ -1,4 +1,4 @@
-//! The event stream of an operation: what a live view is drawn from.
+//! The wire types of an operation's event stream, from which clients draw a live view of its progress.
 
 use crate::{ErrorDetail, Time};
 use formwork_model::{Event, EventAction, EventStatus, OperationStatus};

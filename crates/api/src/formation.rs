@@ -1,4 +1,5 @@
-//! Formations and their resources.
+//! The wire types of formations and their resources. A *formation* is one named deployment of a *template*, which is a
+//! YAML or JSON document that declares resources.
 
 use crate::{ErrorDetail, Time};
 use formwork_model::{Json, RowStatus};
@@ -6,7 +7,6 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 /// A formation.
-// A formation: a template and the resources that were deployed from it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Formation {
     /// Public id (`form_…`).
@@ -48,7 +48,6 @@ pub struct Formation {
 }
 
 /// How far a formation is.
-// The status of a formation as a whole.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum FormationStatus {
@@ -84,7 +83,6 @@ impl FormationStatus {
 }
 
 /// A resource of a formation.
-// A resource of a formation.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct FormationResource {
     /// Public id (`form_res_…`).
@@ -105,7 +103,6 @@ pub struct FormationResource {
 }
 
 /// How far a resource is.
-// The lifecycle status of one resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ResourceStatus {

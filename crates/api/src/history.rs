@@ -1,4 +1,5 @@
-//! The circumstances of operations, the origin of properties, rollbacks and rotations.
+//! The wire types of the history: who started an operation and from where, which operation set each property, and the
+//! requests to roll a stack back or to rotate a generated value.
 
 #![allow(unused_qualifications, reason = "the schema derive names types by their full paths")]
 

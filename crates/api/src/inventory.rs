@@ -1,4 +1,6 @@
-//! What an instance and a project have, in short.
+//! The wire types that summarise a server: a project's counts of resources, and the installed plugins with their
+//! schemas and versions. A target is *reaped* when it has been unreachable for so long that its resources are no longer
+//! managed.
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

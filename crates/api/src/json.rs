@@ -1,5 +1,5 @@
-//! JSON as it is taken from outside: no duplicate keys, bounded depth, nothing that would be lost
-//! where it is kept, and errors with a place.
+//! A strict parser for JSON from outside. It rejects duplicate keys, deep nesting, and values that could not be stored
+//! exactly (U+0000, integers beyond 64 bits). Its errors have a line and a column.
 
 use formwork_model::Json;
 use serde::de::{self, DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
@@ -7,16 +7,16 @@ use serde_json::map::Entry;
 use std::cell::Cell;
 use std::fmt;
 
-/// The most arrays and objects within each other that a request may have.
+/// The deepest nesting of arrays and objects that a request may have.
 pub const REQUEST_DEPTH: usize = formwork_model::INPUT_DEPTH;
-/// The same for an answer, which holds what came in requests and some more around it.
+/// The same for a response, which may wrap a request's values in further levels.
 pub const ANSWER_DEPTH: usize = REQUEST_DEPTH + 16;
 
-/// What is wrong with a JSON text.
+/// An error in a JSON text, with its position.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{problem} at line {line}, column {column}")]
 pub struct JsonError {
-    /// What.
+    /// The problem.
     pub problem: JsonProblem,
     /// The line, from 1.
     pub line: usize,
@@ -24,7 +24,7 @@ pub struct JsonError {
     pub column: usize,
 }
 
-/// What can be wrong with a JSON text.
+/// The reasons for rejecting a JSON text.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum JsonProblem {
     /// It is not JSON.
@@ -36,7 +36,7 @@ pub enum JsonProblem {
         /// How deep it may be.
         limit: usize,
     },
-    /// One key stands twice in one object.
+    /// A key appears twice in one object.
     #[error("the key `{key}` appears twice in one object")]
     DuplicateKey {
         /// The key, shortened where it is long.
@@ -66,11 +66,11 @@ pub fn parse(bytes: &[u8], depth: usize) -> Result<Json, JsonError> {
         line: error.line(),
         column: error.column(),
     })?;
-    // The parser reads such an integer as a float, in silence.
+    // `serde_json` silently reads an integer beyond 64 bits as a float, so the text is scanned for one.
     integer_beyond_64_bits(bytes).map_or(Ok(value), Err)
 }
 
-/// The first integer beyond 64 bits in a text that is JSON.
+/// The error for the first integer beyond 64 bits in a valid JSON text, if it has one.
 fn integer_beyond_64_bits(bytes: &[u8]) -> Option<JsonError> {
     let mut at = 0;
     while let Some(byte) = bytes.get(at) {
@@ -81,7 +81,7 @@ fn integer_beyond_64_bits(bytes: &[u8]) -> Option<JsonError> {
                 let rest = &bytes[at..];
                 let length = rest.iter().position(|byte| !is_number(byte)).unwrap_or(rest.len());
                 let number = std::str::from_utf8(&rest[..length]).unwrap_or_default();
-                if !is_kept(number) {
+                if !is_representable(number) {
                     let before = &bytes[..at];
                     let line_start = before.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
                     return Some(JsonError {
@@ -112,11 +112,11 @@ fn string_length(text: &[u8]) -> usize {
 }
 
 /// Whether a number is one with a fraction or an exponent, or an integer of at most 64 bits.
-fn is_kept(number: &str) -> bool {
+fn is_representable(number: &str) -> bool {
     number.contains(['.', 'e', 'E']) || number.parse::<i64>().is_ok() || number.parse::<u64>().is_ok()
 }
 
-/// The parser's words without the place it appends.
+/// The message of a `serde_json` error, without the position that it appends.
 fn without_place(error: &serde_json::Error) -> String {
     let text = error.to_string();
     match text.rfind(" at line ") {
@@ -125,7 +125,8 @@ fn without_place(error: &serde_json::Error) -> String {
     }
 }
 
-/// A value with the levels it may still have.
+/// The visitor that reads one value. `left` counts the levels that may still be nested in it, and `found` receives the
+/// reason if it is rejected.
 struct Value<'a> {
     left: usize,
     limit: usize,
@@ -133,6 +134,7 @@ struct Value<'a> {
 }
 
 impl Value<'_> {
+    /// The visitor for a nested value. Fails if the limit on nesting is reached.
     fn deeper<E: de::Error>(&self) -> Result<Self, E> {
         match self.left.checked_sub(1) {
             Some(left) => Ok(Self { left, limit: self.limit, found: self.found }),
@@ -140,10 +142,12 @@ impl Value<'_> {
         }
     }
 
+    /// Rejects a string or a key that contains U+0000.
     fn without_nul<E: de::Error>(&self, text: &str) -> Result<(), E> {
         if text.contains('\0') { Err(self.refuse(JsonProblem::Nul)) } else { Ok(()) }
     }
 
+    /// Records the problem for [`parse`] to report, and returns a placeholder error that stops the deserialiser.
     fn refuse<E: de::Error>(&self, problem: JsonProblem) -> E {
         self.found.set(Some(problem));
         E::custom("refused")
@@ -203,6 +207,7 @@ impl<'de> Visitor<'de> for Value<'_> {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<Json, A::Error> {
+        // An object counts as a level even if it is empty.
         self.deeper::<A::Error>()?;
         let mut object = serde_json::Map::new();
         while let Some(key) = members.next_key::<String>()? {

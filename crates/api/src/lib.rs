@@ -1,4 +1,4 @@
-//! What travels between a client and the server: wire types, the error body, and a typed client.
+//! The HTTP API between a client and the server: wire types, the error body, and a typed client.
 //!
 //! Clients depend on the names and the order of fields, so new fields are optional and come last.
 //!

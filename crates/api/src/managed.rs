@@ -1,4 +1,5 @@
-//! Owner marks: what the routes of a resource say of the formation that it belongs to.
+//! The headers and warnings with which a resource's own routes say that a formation (a deployment of a template)
+//! manages it.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -6,7 +7,7 @@ use utoipa::ToSchema;
 /// The header that names the formation: on every answer about a single resource that one owns.
 pub const MANAGED_BY: &str = "x-formwork-managed-by";
 
-/// The header with a warning, such as on the answer to a change that went past a formation.
+/// The header with a warning, such as that a request has changed a resource without going through its formation.
 pub const WARNING: &str = "x-formwork-warning";
 
 /// The resource of a formation that an object belongs to.
@@ -19,7 +20,7 @@ pub struct ManagedBy {
 }
 
 impl ManagedBy {
-    /// What to tell whoever changed the object by its own route.
+    /// The warning for a caller who has changed the object directly, through its own route.
     pub fn changed(&self) -> String {
         format!(
             "This resource is managed by formation {}: the next deploy may undo the change.",
@@ -27,7 +28,7 @@ impl ManagedBy {
         )
     }
 
-    /// What to tell whoever deleted it there.
+    /// The warning for a caller who has deleted the object directly.
     pub fn deleted(&self) -> String {
         format!("This resource was managed by formation {}: the next deploy recreates it.", self.formation_id)
     }

@@ -1,5 +1,6 @@
-//! The effects and the kinds of causes of plans that have none: those of an older server, and those that were stored
-//! without them.
+//! Derives the members that newer plans have, for plans that lack them: those of an older server, and those that were
+//! stored earlier. A change's *effect* is the action to show and whether it destroys data. Its *cause* is a chain of
+//! sentences (*links*) that say why it is needed, each of a certain kind.
 //!
 //! **Architecture invariant:** no other code reads a plan's sentences or labels. These rules describe plans that exist
 //! already, so a new action or kind of cause does not belong here.
@@ -34,6 +35,7 @@ impl OlderChange<'_> {
         }
     }
 
+    /// Refines the change's raw action into the one to show, from its other members.
     fn shown_action(&self) -> ShownAction {
         let details = &*self.details;
         match self.action {
@@ -96,8 +98,9 @@ fn property_kind(text: &str) -> CauseKind {
     }
 }
 
-/// Marks the changes that overwrite drift, unless the server has. The drift does not name its stack, so a namesake in
-/// another stack is told apart by its object's id, and counts if that is not known.
+/// Marks the changes that overwrite drift, unless the server has marked any. A drift entry does not name its stack, so
+/// a resource with the same label in another stack is told apart by its object's id, and is marked too if that is not
+/// known.
 pub(crate) fn mark_overwritten_drift(changes: &mut [Change], drift: &[DriftedResource]) {
     if changes.iter().any(|change| change.details.overwrites_drift) {
         return;

@@ -1,4 +1,5 @@
-//! Operations: every deploy and teardown leaves one.
+//! The wire types of operations and their plans. An *operation* is one execution of a plan: a deploy or a delete of a
+//! *formation*, which is a named deployment of a template.
 
 use crate::{CauseLink, ErrorDetail, SourcePlace, Time};
 use formwork_model::{EventAction, EventStatus, OperationKind, OperationStatus};
@@ -6,7 +7,6 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 /// One deploy or teardown.
-// One deploy or destroy of a formation.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct FormationOperation {
     /// Public id (`form_op_…`).

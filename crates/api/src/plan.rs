@@ -1,4 +1,4 @@
-//! Plans and graphs, as routes answer them.
+//! The wire types of plans and dependency graphs.
 
 use crate::{Detail, SourcePlace};
 use formwork_model::{Json, Unabsorbed};
@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 /// The response to a plan request.
-// The changes that a deploy would make.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct PlanResult {
     /// One change per resource, and one for each object that an earlier operation replaced and left.

@@ -172,7 +172,7 @@ pub struct SettingChange {
     pub change: PropertyChange,
 }
 
-/// A member that is there, even if it is `null`.
+/// Deserialises a member as `Some` even if it is `null`, so that `None` means that it is absent.
 pub(crate) fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Json>, D::Error> {
     Json::deserialize(deserializer).map(Some)
 }
@@ -185,6 +185,7 @@ impl PropertyChange {
 
     /// The change from a stored value to a planned one.
     pub fn new(name: &str, before: Option<&Stored>, after: Option<&Planned>) -> Self {
+        // A secret is shown as a number. Equal digests get equal numbers, which shows whether the secret changes.
         let mut digests: Vec<Digest> = Vec::new();
         let mut secret = |digest: Digest| {
             let number = digests.iter().position(|known| *known == digest).unwrap_or_else(|| {
@@ -232,6 +233,7 @@ impl PropertyChange {
     }
 }
 
+/// Converts a tree to JSON with escaped keys. `leaf` converts its special leaves, such as secrets and unknown values.
 fn encoded<L>(value: &Tree<L>, leaf: &mut dyn FnMut(&L) -> Json) -> Json {
     match value {
         Tree::Plain(value) => escaped(value),
@@ -243,6 +245,7 @@ fn encoded<L>(value: &Tree<L>, leaf: &mut dyn FnMut(&L) -> Json) -> Json {
     }
 }
 
+/// A copy of a value with all of its keys [escaped](key).
 fn escaped(value: &Json) -> Json {
     match value {
         Json::Array(items) => items.iter().map(escaped).collect(),
@@ -251,6 +254,7 @@ fn escaped(value: &Json) -> Json {
     }
 }
 
+/// Doubles the `$` at the start of a key, so that it cannot be taken for `$secret` or `$unknown`.
 fn key(name: &str) -> String {
     if name.starts_with('$') { format!("${name}") } else { name.to_owned() }
 }

@@ -1,4 +1,4 @@
-//! The account that a plan gives of the resources that it has not read.
+//! The part of a plan that reports the resources whose live state was not read, because `--refresh` limited the reads.
 
 use crate::Time;
 use serde::{Deserialize, Serialize};

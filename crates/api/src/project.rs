@@ -1,4 +1,4 @@
-//! Projects.
+//! The wire type of a project, which in the API means a tenant: a partition of the server.
 
 use crate::Time;
 use serde::{Deserialize, Serialize};

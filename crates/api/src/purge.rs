@@ -1,4 +1,4 @@
-//! What a purge of credentials found, as its route answers it.
+//! The response to a purge, which removes credentials from the stored outputs of formations (deployments of templates).
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

@@ -15,7 +15,7 @@ use utoipa::openapi::schema::{ObjectBuilder, OneOfBuilder, Schema, Type};
 /// A JSON object.
 type JsonMap = serde_json::Map<String, Json>;
 
-/// A template: an object, or a text with JSON or YAML, which keeps its places.
+/// The schema of a template: an object, or a string of JSON or YAML, whose errors then have source positions.
 fn template_schema() -> Schema {
     OneOfBuilder::new()
         .item(ObjectBuilder::new().schema_type(Type::Object))
@@ -24,7 +24,7 @@ fn template_schema() -> Schema {
         .into()
 }
 
-/// A template, or null for none.
+/// The schema of a template that may be null.
 fn optional_template_schema() -> Schema {
     OneOfBuilder::new()
         .item(ObjectBuilder::new().schema_type(Type::Object))
@@ -34,7 +34,7 @@ fn optional_template_schema() -> Schema {
         .into()
 }
 
-/// Reads what [`template_schema`] says.
+/// Deserialises a template, and rejects anything but an object or a string.
 fn template<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Json, D::Error> {
     let value = Json::deserialize(deserializer)?;
     let unexpected = match &value {
@@ -47,7 +47,7 @@ fn template<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Json, D::Error
     Err(D::Error::invalid_type(unexpected, &"an object or a string"))
 }
 
-/// Reads what [`optional_template_schema`] says.
+/// Deserialises a template that may be null.
 fn optional_template<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Json>, D::Error> {
     match Option::<Json>::deserialize(deserializer)? {
         None => Ok(None),
@@ -191,7 +191,7 @@ pub struct UpdateFormation {
     pub revision: Option<u64>,
 }
 
-/// Tells null from absent.
+/// Deserialises a member so that `null` is `Some(None)`, and only an absent member is `None`.
 #[expect(clippy::option_option, reason = "absent, null and a value are three things")]
 fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Option<Json>>, D::Error> {
     Option::deserialize(deserializer).map(Some)
@@ -263,7 +263,7 @@ pub struct CreateToken {
     pub project_id: Option<String>,
 }
 
-/// What stands for something that may hold credentials: a template's literals, values of parameters.
+/// Stands in `Debug` output for a template, whose literals may be credentials.
 struct Hidden;
 
 impl fmt::Debug for Hidden {
@@ -272,6 +272,7 @@ impl fmt::Debug for Hidden {
     }
 }
 
+/// Implements `Debug` for request types, showing only the listed fields.
 macro_rules! hiding {
     ($($name:ident shows $($field:ident)*;)+) => {
         $(

@@ -1,4 +1,5 @@
-//! The restore of an apply that has failed with `on_failure=restore`.
+//! The report of a *restore*: the operation that undoes the changes of an apply that has failed with
+//! `on_failure=restore`.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

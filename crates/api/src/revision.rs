@@ -1,4 +1,4 @@
-//! What a formation's deploys applied, as routes answer it.
+//! The wire type of a revision: the template and the parameters of one successful deploy of a formation.
 
 use crate::Time;
 use formwork_model::Json;

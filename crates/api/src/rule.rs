@@ -1,4 +1,5 @@
-//! Rules, which judge the changes of plans.
+//! The wire types of rules. A *rule* is a Pkl module that checks the changes of each plan, and rejects or warns of
+//! them.
 
 #![allow(unused_qualifications, reason = "the schema derive names types by their full paths")]
 

@@ -1,4 +1,5 @@
-//! The state and the outputs of stacks.
+//! The wire types of the state (Formwork's record of the resources that it manages), of its edits, and of stacks'
+//! outputs.
 
 use formwork_model::Json;
 use serde::{Deserialize, Serialize};

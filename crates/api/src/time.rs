@@ -18,7 +18,7 @@ impl From<Timestamp> for Time {
 
 impl fmt::Display for Time {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Beyond the years a calendar can show, the nearest moment that it can.
+        // A timestamp outside the calendar's range is shown as the nearest one inside it.
         let nearest = if self.0.0 < 0 { jiff::Timestamp::MIN } else { jiff::Timestamp::MAX };
         let moment = jiff::Timestamp::from_millisecond(self.0.0).unwrap_or(nearest);
         write!(formatter, "{moment:.3}")

@@ -1,10 +1,10 @@
-//! What is wrong with a template, place by place.
+//! The errors and warnings about a template or a Pkl source, with their source locations, as they are sent to clients.
 
 use formwork_model::{Diagnostic, Place};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// What the server calls a template that was sent.
+/// The file name that the server gives to a template which was sent in a request.
 const TEMPLATE: &str = "template";
 
 /// The result of a validation. The status is 200 even for an invalid template.
@@ -206,7 +206,7 @@ impl From<&Place> for SourcePlace {
     }
 }
 
-/// The file of a place. A template is the one text that was sent, so its name says nothing.
+/// The file of a source location. `None` for a template that was sent in the request, whose name is only a placeholder.
 fn named_file(place: &Place) -> Option<String> {
     (&*place.file != TEMPLATE).then(|| place.file.to_string())
 }

@@ -1,4 +1,4 @@
-//! Responses as a client reads them, from an older or a newer agent.
+//! Responses as a client reads them, from an older or a newer *agent* (Formwork server).
 //!
 //! Most responses are read as the wire type that the server writes. The views here are for those
 //! whose wire type would lose something or fail: it has a closed enum that a newer agent may extend,
@@ -93,7 +93,8 @@ pub struct Change {
 }
 
 impl Change {
-    /// Whether it has the type and label of a drifted resource, and no other object.
+    /// Whether the change may concern a drifted resource: it has the same type and label, and the same object id or
+    /// none.
     pub fn may_be_about(&self, drifted: &DriftedResource) -> bool {
         self.logical_id == drifted.logical_id
             && self.resource_type == drifted.resource_type
@@ -383,6 +384,7 @@ impl ErrorDetail {
     }
 }
 
+/// Deserialises a member, and falls back to the default if it has another shape.
 fn or_default<'de, D: Deserializer<'de>, T: DeserializeOwned + Default>(member: D) -> Result<T, D::Error> {
     Ok(serde_json::from_value(Json::deserialize(member)?).unwrap_or_default())
 }

@@ -33,12 +33,14 @@ impl Client {
     }
 }
 
+/// The `Authorization` header for a token, marked as sensitive so that it is not logged.
 pub(super) fn header(token: &Secret<String>) -> Result<HeaderValue, hyper::http::Error> {
     let mut value = HeaderValue::try_from(format!("Bearer {}", token.expose()))?;
     value.set_sensitive(true);
     Ok(value)
 }
 
+/// Sends a request with the bearer's current token. After a 401, it sends it once more with a new token.
 pub(super) async fn send(
     transport: &Transport,
     bearer: &dyn Bearer,

@@ -1,4 +1,4 @@
-//! One request and its answer.
+//! Builds one request to the API, sends it, and decodes its response.
 
 use super::{AnswerBody, ApiError, Client, ClientError, TransportError, encode};
 use crate::{ErrorBody, LargeAnswer, PROGRESS_HEADER, PROJECT_RULES, RequestProgress, WARNING, json};
@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 use std::time::Duration;
 use tower::ServiceExt;
 
-/// Where all routes but `/health` are.
+/// The path prefix of all routes except `/health`.
 pub(super) const BASE: &str = "/api/v1";
 
 /// The methods that the API uses.
@@ -47,7 +47,7 @@ impl From<HttpMethod> for Method {
 pub struct Answer {
     /// The HTTP status, 200 to 299.
     pub status: u16,
-    /// The body; `None` where it is empty.
+    /// The body; `None` if it is empty.
     pub body: Option<Json>,
     /// The warning of the server, such as that a formation owns the changed object.
     pub warning: Option<String>,
@@ -84,7 +84,7 @@ impl Client {
         call.answer().await
     }
 
-    /// Plans, applies or destroys a forma.
+    /// Plans, applies or destroys a forma: the evaluated declarations of stacks, targets and resources.
     ///
     /// # Errors
     /// As of [`request`](Self::request).
@@ -108,7 +108,7 @@ impl Client {
     /// answer is awaited.
     ///
     /// # Errors
-    /// The same.
+    /// As of [`request`](Self::request).
     pub async fn submit_owned_command(
         &self,
         command: crate::FormaCommand,
@@ -119,11 +119,12 @@ impl Client {
         call.answer().await
     }
 
-    /// A text as one segment of a path.
+    /// Percent-encodes a text, so that it is one segment of a path.
     pub fn segment(text: &str) -> String {
         encode::component(text)
     }
 
+    /// Starts building a request to a path below `/api/v1`, with the client's time limit.
     pub(super) fn call(&self, method: HttpMethod, path: impl Into<String>) -> Call<'_> {
         Call {
             method,
@@ -153,17 +154,17 @@ impl Call<'_> {
         self
     }
 
-    /// Waits as long as it takes: for a deploy, which has its own bounds.
-    pub(super) fn patient(mut self) -> Self {
+    /// Removes the time limit, for a request such as a deploy that the server limits itself.
+    pub(super) fn without_timeout(mut self) -> Self {
         self.timeout = None;
         self
     }
 
-    /// Sends it and reads the whole answer. What only reads is sent once more if the connection
-    /// breaks: a server that goes down or a proxy that closes in between must not fail a look.
+    /// Sends the request and reads the whole response. A read-only request is sent once more if the connection breaks,
+    /// so that a server that stops or a proxy that closes the connection does not fail it.
     pub(super) async fn answer(self) -> Result<Answer, ClientError> {
         let timeout = self.timeout;
-        let again = self.again();
+        let again = self.copy_for_retry();
         let exchange = async {
             match (self.exchange().await, again) {
                 (Err(ClientError::Transport(TransportError::Broken { .. })), Some(again)) => {
@@ -172,11 +173,11 @@ impl Call<'_> {
                 (answered, _) => answered,
             }
         };
-        within(timeout, exchange).await
+        with_time_limit(timeout, exchange).await
     }
 
-    /// The same request, if it may be sent twice.
-    fn again(&self) -> Option<Self> {
+    /// A copy of the request if it is safe to send twice, which only a `GET` without a body is.
+    fn copy_for_retry(&self) -> Option<Self> {
         let reads = self.method == HttpMethod::Get && self.body.is_none();
         reads.then(|| Self {
             method: self.method,
@@ -189,6 +190,7 @@ impl Call<'_> {
         })
     }
 
+    /// Sends the request once, and reads its response. The client's observer is told of both.
     async fn exchange(mut self) -> Result<Answer, ClientError> {
         let limit = self.client.max_answer;
         let endpoint = self.client.authority.clone();
@@ -206,21 +208,22 @@ impl Call<'_> {
         let status = response.status().as_u16();
         let warning = response.headers().get(WARNING).and_then(|value| value.to_str().ok());
         let warning = warning.map(str::to_owned);
+        // A server in this process hands over a large value directly, without encoding it.
         if let Some(large) = response.extensions().get::<LargeAnswer>() {
             return Ok(Answer { status, body: Some(large.take()), warning });
         }
         let bytes = collect(response.into_body(), limit, &endpoint).await?;
-        Ok(Answer { warning, ..understand(status, &bytes)? })
+        Ok(Answer { warning, ..parse_response(status, &bytes)? })
     }
 
-    /// Sends it and decodes the answer.
+    /// Sends the request, and deserialises the response's body.
     pub(super) async fn decoded<T: DeserializeOwned>(self) -> Result<T, ClientError> {
         let Answer { status, body, .. } = self.answer().await?;
         let unexpected = |source| TransportError::Unexpected { status, source: Some(source) };
         Ok(serde_json::from_value(body.unwrap_or_default()).map_err(unexpected)?)
     }
 
-    /// Sends it and leaves the answer's body to be read.
+    /// Sends the request, and returns the response with its body still unread.
     pub(super) async fn send(self) -> Result<Response<AnswerBody>, ClientError> {
         let client = self.client;
         let request = self.into_request().map_err(|source| TransportError::Unsendable { source })?;
@@ -230,7 +233,7 @@ impl Call<'_> {
         }
     }
 
-    /// Adds the client's rules, if the route runs them.
+    /// Adds the project's plan rules to the JSON body, and their flag to the query, if the route runs rules.
     fn add_project_rules(&mut self) {
         let Some(rules) = &self.client.project_rules else { return };
         if !crate::accepts_project_rules(Method::from(self.method).as_str(), &self.path) {
@@ -247,7 +250,8 @@ impl Call<'_> {
         }
     }
 
-    /// Adds the client's parallelism, if the route has one.
+    /// Adds the client's limit on concurrent plugin calls to the query. The routes that run rules are those that accept
+    /// it.
     fn add_parallelism(&mut self) {
         let Some(calls) = self.client.parallelism else { return };
         if crate::accepts_project_rules(Method::from(self.method).as_str(), &self.path) {
@@ -256,7 +260,8 @@ impl Call<'_> {
         }
     }
 
-    /// Adds the client's emergency if the route has one, and its default project if the request has a credential.
+    /// Adds two query parameters: the reason for skipping approvals, if the route accepts one, and the default project,
+    /// if the request has a credential.
     fn add_emergency_and_project(&mut self) {
         let client = &self.client;
         let mut pairs = Vec::new();
@@ -273,6 +278,7 @@ impl Call<'_> {
         }
     }
 
+    /// Builds the HTTP request, with the query parameters and headers for the client's settings.
     fn into_request(mut self) -> Result<Request<Full<Bytes>>, hyper::http::Error> {
         self.add_project_rules();
         self.add_parallelism();
@@ -319,8 +325,8 @@ impl Call<'_> {
     }
 }
 
-/// Bounds the time of an exchange.
-pub(super) async fn within<T>(
+/// Runs an exchange, and fails it with a timeout error if it takes longer than `timeout`.
+pub(super) async fn with_time_limit<T>(
     timeout: Option<Duration>,
     exchange: impl Future<Output = Result<T, ClientError>>,
 ) -> Result<T, ClientError> {
@@ -354,8 +360,8 @@ pub(super) async fn collect(
     Ok(bytes.freeze())
 }
 
-/// Turns status and body into an answer or the server's error.
-pub(super) fn understand(status: u16, bytes: &[u8]) -> Result<Answer, ClientError> {
+/// Parses a response: a success becomes an [`Answer`], and any other status the server's error.
+pub(super) fn parse_response(status: u16, bytes: &[u8]) -> Result<Answer, ClientError> {
     let succeeded = (200..300).contains(&status);
     if bytes.is_empty() && succeeded {
         return Ok(Answer { status, body: None, warning: None });

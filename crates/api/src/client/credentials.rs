@@ -1,4 +1,4 @@
-//! The operations of the life cycle of credentials.
+//! The client's methods for managing credentials: passwords, service accounts, tokens and logins.
 
 use super::operations::{borrowed, item, page};
 use super::{Client, ClientError, HttpMethod};

@@ -8,11 +8,11 @@ const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'
 /// A text as one path segment or query component.
 pub(crate) fn component(text: &str) -> String {
     let encoded = utf8_percent_encode(text, ENCODED).to_string();
-    // A segment of dots alone would be resolved away on the way.
+    // Path normalisation would remove a segment that has only dots, such as `..`.
     if encoded.bytes().all(|byte| byte == b'.') { encoded.replace('.', "%2E") } else { encoded }
 }
 
-/// A query with its question mark; empty where there is nothing in it.
+/// Encodes pairs as a query string with its leading `?`. It is empty if there are no pairs.
 pub(crate) fn query<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
     let mut text = String::new();
     for (name, value) in pairs {

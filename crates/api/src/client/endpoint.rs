@@ -1,4 +1,4 @@
-//! Where a server is.
+//! The address of a server: parses and prints `http://`, `https://` and `unix:` URLs.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -20,7 +20,7 @@ pub enum Endpoint {
         host: String,
         /// The port.
         port: u16,
-        /// What comes before `/api/v1`; empty, or `/…` without a slash at the end.
+        /// The path prefix before `/api/v1`; empty, or `/…` without a slash at the end.
         prefix: String,
     },
     /// A Unix socket.
@@ -42,7 +42,7 @@ pub enum EndpointError {
     /// The URL holds a user or password, which would be sent and logged in the clear.
     #[error("a server's URL must not contain a user name or password")]
     Credentials,
-    /// It is no such URL at all.
+    /// The text is not a URL of a supported form.
     #[error("`{url}` is not the URL of a server")]
     Malformed {
         /// The text.
@@ -51,7 +51,7 @@ pub enum EndpointError {
 }
 
 impl EndpointError {
-    /// What the person who sees the error can do, to print after `hint:`.
+    /// The next step for the user, to print after `hint:`.
     pub fn hint(&self) -> &'static str {
         match self {
             Self::Tls { .. } => "parse it as a `ServerUrl` and call `Client::remote`",
@@ -69,7 +69,7 @@ impl Endpoint {
         Self::Unix { path: path.into() }
     }
 
-    /// What stands in the `Host` header.
+    /// The value of the `Host` header.
     pub(crate) fn authority(&self) -> String {
         match self {
             Self::Tcp { host, port, .. } if host.contains(':') => format!("[{host}]:{port}"),
@@ -78,6 +78,7 @@ impl Endpoint {
         }
     }
 
+    /// The path prefix before `/api/v1`. A Unix socket has none.
     pub(crate) fn prefix(&self) -> String {
         match self {
             Self::Tcp { prefix, .. } => prefix.clone(),
@@ -124,7 +125,7 @@ impl FromStr for ServerUrl {
             let path = path.strip_prefix("//").unwrap_or(path);
             return if path.is_empty() { Err(malformed()) } else { Ok(Endpoint::unix(path).into()) };
         }
-        // Before anything quotes the text: what comes before the `@` may be a password.
+        // This check comes before any error that quotes the URL, because the text before an `@` may be a password.
         let after_scheme = text.split_once("://").map_or(text, |(_, rest)| rest);
         if after_scheme.split('/').next().is_some_and(|authority| authority.contains('@')) {
             return Err(EndpointError::Credentials);

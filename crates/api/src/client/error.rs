@@ -1,9 +1,9 @@
-//! How a request fails, as data.
+//! The errors of a request: an error response from the server, or a failure to get a usable response.
 
 use crate::{ErrorDetail, json::JsonError};
 use std::time::Duration;
 
-/// Why a request has no good answer.
+/// The reason that a request failed.
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
     /// The server answered with an error.
@@ -30,35 +30,35 @@ pub enum TransportError {
     /// The server cannot be reached.
     #[error("cannot connect to `{endpoint}`")]
     Connect {
-        /// Where it should be.
+        /// The server's address.
         endpoint: String,
-        /// What the operating system said.
+        /// The operating system's error.
         source: std::io::Error,
     },
-    /// It is not known who would answer.
+    /// No server could be found to send the request to.
     #[error("cannot locate a server")]
     Locate {
-        /// Why.
+        /// The cause.
         source: Box<dyn std::error::Error + Send + Sync>,
     },
     /// The connection broke. Whether the request had an effect is not known.
     #[error("the connection to `{endpoint}` broke")]
     Broken {
-        /// Where the server is.
+        /// The server's address.
         endpoint: String,
-        /// How.
+        /// The cause.
         source: Box<dyn std::error::Error + Send + Sync>,
     },
     /// The server did not answer in time. Whether the request had an effect is not known.
     #[error("the server did not respond within {} s", after.as_secs())]
     Timeout {
-        /// How long it was waited for.
+        /// The time limit.
         after: Duration,
     },
-    /// The answer is larger than the client takes.
+    /// The response is larger than the client accepts.
     #[error("the response is larger than {limit} bytes")]
     TooLarge {
-        /// How large it may be.
+        /// The limit, in bytes.
         limit: usize,
     },
     /// The answer is not JSON.
@@ -66,25 +66,25 @@ pub enum TransportError {
     NotJson {
         /// The HTTP status.
         status: u16,
-        /// What is wrong with it.
+        /// The parser's error.
         source: JsonError,
     },
-    /// The answer is JSON, but not what this route answers.
+    /// The response is JSON, but does not have the shape that this route returns.
     #[error("the response (HTTP {status}) does not have the expected shape")]
     Unexpected {
         /// The HTTP status.
         status: u16,
-        /// What is wrong with it, where anything is but the status.
+        /// The error in deserialising the body; `None` if only the status is unexpected.
         source: Option<serde_json::Error>,
     },
     /// The request cannot be sent: a path or token with characters that HTTP does not have, or a
     /// path with the segment `.` or `..`.
     #[error("the request cannot be encoded as HTTP")]
     Unsendable {
-        /// Why.
+        /// The cause.
         source: hyper::http::Error,
     },
-    /// The stream of events is not one.
+    /// The stream of server-sent events is malformed, or keeps closing before its end.
     #[error("the server's event stream is malformed")]
     Stream,
 }

@@ -1,4 +1,4 @@
-//! A client whose server is found anew for each request.
+//! A client that looks for its server before each request, because a local server may stop or be replaced at any time.
 
 use super::call::collect;
 use super::{AnswerBody, BoxError, Client, Transport, TransportError};
@@ -18,13 +18,13 @@ const TRIES: u32 = 20;
 /// The pauses between those tries. A server that is stopping stays until its work is done, which takes seconds on a busy
 /// machine.
 const BACKOFF: Backoff = Backoff::from_millis(5, 250);
-/// The most bytes of a refusal that may say that the server stops.
+/// The most bytes of a 503 response that are read to see whether the server is shutting down.
 const MAX_REFUSAL: usize = 64 << 10;
 
-/// What [`Locate::locate`] gives.
+/// The future that [`Locate::locate`] returns.
 pub type Located<'a> = Pin<Box<dyn Future<Output = Result<Client, TransportError>> + Send + 'a>>;
 
-/// Knows who answers the next request: a server that may leave at any time, or whoever took its place.
+/// Finds the server for the next request. That may be a server that can stop at any time, or its successor.
 pub trait Locate: Send + Sync + 'static {
     /// A client of the server that answers now.
     ///
@@ -40,9 +40,9 @@ pub trait Locate: Send + Sync + 'static {
 }
 
 impl Client {
-    /// A client that asks before each request who answers it, and asks again if that server is gone
-    /// before the request reached it, or stops and says that it began nothing. A request that may have had
-    /// an effect is not sent twice.
+    /// Creates a client that locates its server before each request. It locates it again and retries if the connection
+    /// fails, or if the server refuses the request because it is shutting down. A request that may have had an effect
+    /// is not sent twice.
     pub fn located(locate: Arc<dyn Locate>) -> Self {
         Self::over(transport(locate), "localhost".to_owned(), String::new())
     }
@@ -55,6 +55,8 @@ fn transport(locate: Arc<dyn Locate>) -> Transport {
     }))
 }
 
+/// Sends a request to the located server. It retries, with pauses, only while the request is known to have had no
+/// effect.
 async fn send(
     locate: &dyn Locate,
     request: Request<Full<Bytes>>,
@@ -76,18 +78,20 @@ async fn send(
         }
         tokio::time::sleep(BACKOFF.delay(retries)).await;
     }
+    // The result of the last try is returned, whatever it is.
     locate.locate().await?.transport.oneshot(request).await
 }
 
-/// Whether a refusal says that the server stops; and the refusal, to be read again.
+/// Reads a 503 response. Returns whether it says that the server is shutting down, and the response with its body
+/// restored.
 async fn read_refusal(
     response: Response<AnswerBody>,
     authority: &str,
 ) -> Result<(bool, Response<AnswerBody>), TransportError> {
     let (head, body) = response.into_parts();
     let bytes = collect(body, MAX_REFUSAL, authority).await?;
-    let told = serde_json::from_slice::<ErrorBody>(&bytes);
-    let stops = told.is_ok_and(|told| told.error.code == WireCode::ShuttingDown.as_str());
+    let parsed = serde_json::from_slice::<ErrorBody>(&bytes);
+    let stops = parsed.is_ok_and(|parsed| parsed.error.code == WireCode::ShuttingDown.as_str());
     let body = Full::new(bytes).map_err(BoxError::from).boxed_unsync();
     Ok((stops, Response::from_parts(head, body)))
 }

@@ -39,21 +39,22 @@ type BoxError = Box<dyn std::error::Error + Send + Sync>;
 type AnswerBody = UnsyncBoxBody<Bytes, BoxError>;
 type Transport = BoxCloneSyncService<Request<Full<Bytes>>, Response<AnswerBody>, TransportError>;
 
-/// How long a request may take, where it does not wait for a deploy.
+/// The default time limit of a request. Requests that wait for a deploy have none.
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// The most bytes of an answer.
 const MAX_ANSWER: usize = 256 << 20;
 
 /// A client of the server's API.
 ///
-/// It sends each request once, but for a read whose connection breaks and a renewed [`Bearer`]: whether any other repetition
-/// is safe is the caller's to know. It follows no redirect, so that a bearer token goes only where it was meant to.
+/// It sends each request once, with two exceptions: a read whose connection breaks, and a request whose [`Bearer`]
+/// token was renewed. Only the caller knows whether any other retry is safe. It follows no redirect, so that a bearer
+/// token reaches only the server that it is meant for.
 #[derive(Clone)]
 pub struct Client {
     transport: Transport,
-    /// What stands in the `Host` header, and for people.
+    /// The value of the `Host` header, which also names the server in errors.
     authority: String,
-    /// What comes before `/api/v1` in paths.
+    /// The path prefix before `/api/v1`.
     prefix: String,
     bearer: Option<Secret<String>>,
     /// Supplies the token in place of `bearer`.
@@ -108,6 +109,7 @@ impl Client {
         Self::over(transport::in_process(service), "localhost".to_owned(), String::new())
     }
 
+    /// Creates a client on a transport, with the default limits and no token.
     fn over(transport: Transport, authority: String, prefix: String) -> Self {
         Self {
             transport,
@@ -201,8 +203,8 @@ impl Client {
         self
     }
 
-    /// The same client with another bound on how long a request may take; `None` waits for ever,
-    /// as deploys that are waited for do by themselves.
+    /// The same client with another time limit for a request; `None` means no limit. Methods that wait for a deploy
+    /// never have one.
     #[must_use]
     pub fn with_timeout(mut self, timeout: Option<Duration>) -> Self {
         self.timeout = timeout;
@@ -217,7 +219,7 @@ impl Client {
     }
 }
 
-/// Where it talks to; no token.
+/// Shows the server's address, and never the token.
 impl fmt::Debug for Client {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.debug_struct("Client").field("authority", &self.authority).finish_non_exhaustive()

@@ -1,4 +1,6 @@
 //! The API's operations, one method each, named after their operation ids.
+//!
+//! A *template* is a YAML or JSON document that declares resources, and a *formation* is one named deployment of it.
 
 use super::{Client, ClientError, HttpMethod, encode};
 use crate::{
@@ -12,29 +14,32 @@ use formwork_model::Json;
 
 const DO_NOT_WAIT: [(&str, &str); 1] = [("wait", "false")];
 
+/// The path of one item of a collection, with its id percent-encoded.
 pub(super) fn item(collection: &str, id: &str) -> String {
     format!("{collection}/{}", encode::component(id))
 }
 
+/// The query parameters that select a page of a list.
 pub(super) fn page(limit: Option<u64>, offset: Option<u64>) -> Vec<(&'static str, String)> {
     let limit = limit.map(|limit| ("limit", limit.to_string()));
     limit.into_iter().chain(offset.map(|offset| ("offset", offset.to_string()))).collect()
 }
 
+/// Borrows owned query parameters, in the form that a call's `query` takes.
 pub(super) fn borrowed<'a>(pairs: &'a [(&'static str, String)]) -> impl Iterator<Item = (&'a str, &'a str)> {
     pairs.iter().map(|(name, value)| (*name, value.as_str()))
 }
 
 /// Formations.
 impl Client {
-    /// What is wrong with a template; nothing is changed.
+    /// Validates a template, and returns its errors and warnings. Nothing is changed.
     pub async fn validate_formation(&self, body: &ValidateFormation) -> Result<Validation, ClientError> {
         self.call(Post, "/formations/validate").body(body).decoded().await
     }
 
-    /// What a deploy would do; nothing is changed.
+    /// Returns the changes that a deploy would make. Nothing is changed.
     pub async fn plan_formation(&self, body: &PlanFormation) -> Result<PlanResult, ClientError> {
-        self.call(Post, "/formations/plan").body(body).patient().decoded().await
+        self.call(Post, "/formations/plan").body(body).without_timeout().decoded().await
     }
 
     /// A template's dependency graph.
@@ -45,7 +50,7 @@ impl Client {
     /// Creates a formation and waits for its deploy. A failed deploy is not an error of the request: check the
     /// formation's status.
     pub async fn create_formation(&self, body: &CreateFormation) -> Result<Formation, ClientError> {
-        self.call(Post, "/formations").body(body).patient().decoded().await
+        self.call(Post, "/formations").body(body).without_timeout().decoded().await
     }
 
     /// Creates a formation without waiting for its deploy.
@@ -53,12 +58,12 @@ impl Client {
         &self,
         body: &CreateFormation,
     ) -> Result<OperationAccepted, ClientError> {
-        self.call(Post, "/formations").query(DO_NOT_WAIT).body(body).patient().decoded().await
+        self.call(Post, "/formations").query(DO_NOT_WAIT).body(body).without_timeout().decoded().await
     }
 
     /// Deploys a formation again and waits for it.
     pub async fn update_formation(&self, id: &str, body: &UpdateFormation) -> Result<Formation, ClientError> {
-        self.call(Put, item("/formations", id)).body(body).patient().decoded().await
+        self.call(Put, item("/formations", id)).body(body).without_timeout().decoded().await
     }
 
     /// Deploys a formation again without waiting for it.
@@ -67,7 +72,12 @@ impl Client {
         id: &str,
         body: &UpdateFormation,
     ) -> Result<OperationAccepted, ClientError> {
-        self.call(Put, item("/formations", id)).query(DO_NOT_WAIT).body(body).patient().decoded().await
+        self.call(Put, item("/formations", id))
+            .query(DO_NOT_WAIT)
+            .body(body)
+            .without_timeout()
+            .decoded()
+            .await
     }
 
     /// A page of formations, oldest first, without their resources.
@@ -87,12 +97,13 @@ impl Client {
         self.call(Get, item("/formations", id)).decoded().await
     }
 
-    /// What was changed out of band.
+    /// Returns a formation's drift: the changes that were made to its objects outside Formwork.
     pub async fn get_formation_drift(&self, id: &str) -> Result<FormationDrift, ClientError> {
-        self.call(Get, format!("{}/drift", item("/formations", id))).patient().decoded().await
+        self.call(Get, format!("{}/drift", item("/formations", id))).without_timeout().decoded().await
     }
 
-    /// A page of what a formation's deploys applied, newest first, without the templates.
+    /// A page of a formation's revisions, one for each successful deploy. The newest come first, without their
+    /// templates.
     pub async fn list_formation_revisions(
         &self,
         id: &str,
@@ -104,7 +115,7 @@ impl Client {
         self.call(Get, path).query(borrowed(&query)).decoded().await
     }
 
-    /// What one of a formation's deploys applied.
+    /// The template and the parameters of one of a formation's deploys.
     pub async fn get_formation_revision(
         &self,
         id: &str,
@@ -119,18 +130,18 @@ impl Client {
         dry_run: bool,
     ) -> Result<SecretOutputPurge, ClientError> {
         let query = dry_run.then_some(("dry_run", "true"));
-        self.call(Post, "/formations/purge-secret-outputs").query(query).patient().decoded().await
+        self.call(Post, "/formations/purge-secret-outputs").query(query).without_timeout().decoded().await
     }
 
     /// Tears a formation down and waits for it. A teardown that could not finish is the error
     /// `FORMATION_DELETE_FAILED`.
     pub async fn delete_formation(&self, id: &str) -> Result<DeleteResult, ClientError> {
-        self.call(Delete, item("/formations", id)).patient().decoded().await
+        self.call(Delete, item("/formations", id)).without_timeout().decoded().await
     }
 
     /// Tears a formation down without waiting for it.
     pub async fn start_delete_formation(&self, id: &str) -> Result<OperationAccepted, ClientError> {
-        self.call(Delete, item("/formations", id)).query(DO_NOT_WAIT).patient().decoded().await
+        self.call(Delete, item("/formations", id)).query(DO_NOT_WAIT).without_timeout().decoded().await
     }
 
     /// A page of a formation's operations, oldest first.
@@ -153,7 +164,7 @@ impl Client {
         self.call(Get, item("/operations", id)).decoded().await
     }
 
-    /// Asks an operation to stop; `force` gives up its undos too.
+    /// Asks an operation to stop. With `force`, its rollback is skipped too.
     pub async fn cancel_operation(&self, id: &str, force: bool) -> Result<Operation, ClientError> {
         let path = format!("{}/cancel", item("/operations", id));
         self.call(Post, path).body(&CancelOperation { force }).decoded().await
@@ -175,7 +186,7 @@ impl Client {
 
 /// Projects and tokens.
 impl Client {
-    /// Makes a project.
+    /// Creates a project.
     pub async fn create_project(&self, body: &CreateProject) -> Result<Project, ClientError> {
         self.call(Post, "/projects").body(body).decoded().await
     }
@@ -200,7 +211,7 @@ impl Client {
         self.call(Delete, item("/projects", id)).answer().await.map(drop)
     }
 
-    /// Makes a token; this answer is the only one with its plaintext.
+    /// Creates a token. No other response contains its plaintext.
     pub async fn create_token(&self, body: &CreateToken) -> Result<NewToken, ClientError> {
         self.call(Post, "/tokens").body(body).decoded().await
     }
@@ -223,7 +234,7 @@ impl Client {
 
 /// Users and the audit.
 impl Client {
-    /// Makes the first user, an admin.
+    /// Creates the first user, who is an admin.
     pub async fn bootstrap_user(&self, body: &Credentials) -> Result<User, ClientError> {
         self.call(Post, "/users/bootstrap").body(body).decoded().await
     }
@@ -233,12 +244,12 @@ impl Client {
         self.call(Post, "/users/login").body(body).decoded().await
     }
 
-    /// The user who stands behind the credential.
+    /// The user who owns this client's credential.
     pub async fn get_current_user(&self) -> Result<User, ClientError> {
         self.call(Get, "/users/me").decoded().await
     }
 
-    /// Makes a user.
+    /// Creates a user.
     pub async fn create_user(&self, body: &CreateUser) -> Result<User, ClientError> {
         self.call(Post, "/users").body(body).decoded().await
     }
@@ -263,7 +274,7 @@ impl Client {
         self.call(Delete, item("/users", id)).answer().await.map(drop)
     }
 
-    /// Puts policies in place of those a user had.
+    /// Replaces a user's policies.
     pub async fn attach_user_policies(&self, id: &str, body: &AttachPolicies) -> Result<(), ClientError> {
         let path = format!("{}/policies", item("/users", id));
         self.call(Put, path).body(body).answer().await.map(drop)
@@ -284,7 +295,7 @@ impl Client {
 
 /// The platform's types: `collection` is the route's first segment (`agents`).
 impl Client {
-    /// Makes a resource.
+    /// Creates a resource.
     pub async fn create_resource(&self, collection: &str, body: &Json) -> Result<Json, ClientError> {
         self.call(Post, item("", collection)).body(body).decoded().await
     }
@@ -313,7 +324,7 @@ impl Client {
         self.call(Patch, item(&item("", collection), id)).body(body).decoded().await
     }
 
-    /// Deletes a resource; `force` takes along what the type documents.
+    /// Deletes a resource. With `force`, the dependents that its type's documentation names are deleted too.
     pub async fn delete_resource(&self, collection: &str, id: &str, force: bool) -> Result<(), ClientError> {
         let query = force.then_some(("force", "true"));
         self.call(Delete, item(&item("", collection), id)).query(query).answer().await.map(drop)
@@ -322,7 +333,7 @@ impl Client {
 
 /// The server itself.
 impl Client {
-    /// Whether the server is there: its answer, which needs no token.
+    /// Checks that the server is up, and returns its response. No token is needed.
     pub async fn health(&self) -> Result<Json, ClientError> {
         self.call(Get, "/health").decoded().await
     }

@@ -1,6 +1,6 @@
-//! The operations of sign-on.
+//! The client's methods for single sign-on: identity providers, their rules, and obtaining a login.
 
-use super::call::{collect, understand, within};
+use super::call::{collect, parse_response, with_time_limit};
 use super::operations::{borrowed, item, page};
 use super::{ApiError, Client, ClientError, HttpMethod, TransportError};
 use crate::{
@@ -126,6 +126,7 @@ impl Client {
         self.request_login(&request).await
     }
 
+    /// Posts a grant to the token endpoint. Its refusals have OAuth's form, and are converted to the API's.
     async fn request_login(&self, request: &TokenRequest) -> Result<IssuedLogin, ClientError> {
         let exchange = async {
             let response = self.call(Post, "/auth/token").body(request).send().await?;
@@ -134,14 +135,15 @@ impl Client {
             if let (400, Ok(refusal)) = (status, serde_json::from_slice::<OAuthError>(&bytes)) {
                 return Err(unauthorized(refusal).into());
             }
-            let body = understand(status, &bytes)?.body.unwrap_or_default();
+            let body = parse_response(status, &bytes)?.body.unwrap_or_default();
             let unexpected = |source| TransportError::Unexpected { status, source: Some(source) };
             Ok(serde_json::from_value(body).map_err(unexpected)?)
         };
-        within(self.timeout, exchange).await
+        with_time_limit(self.timeout, exchange).await
     }
 }
 
+/// Converts an OAuth error to a 401, with the OAuth code in `meta`.
 fn unauthorized(OAuthError { error, error_description }: OAuthError) -> ApiError {
     let meta = Some(serde_json::json!({ OAUTH_ERROR: error }));
     let code = WireCode::Unauthorized.as_str().to_owned();

@@ -1,6 +1,6 @@
-//! An operation's events as they happen, from server-sent events, across broken connections.
+//! Reads streams of server-sent events. The stream of an operation's events reconnects where it broke off.
 
-use super::call::{collect, understand, within};
+use super::call::{collect, parse_response, with_time_limit};
 use super::{AnswerBody, Client, ClientError, HttpMethod, TransportError, encode};
 use crate::{OperationEnd, OperationEvent, WaitingFor};
 use formwork_rules::Backoff;
@@ -23,14 +23,14 @@ const MAX_FRAME: usize = 4 << 20;
 /// The most bytes of an error answer.
 const MAX_ERROR: usize = 1 << 20;
 
-/// What an operation's stream tells.
+/// An item of an operation's stream.
 #[derive(Clone, Debug, PartialEq)]
 pub enum StreamItem {
-    /// Something happened.
+    /// An event of the operation or of one of its steps.
     Event(OperationEvent),
-    /// Nothing happened for a while; this is what it waits for.
+    /// There was no event for a while. These steps are waiting.
     Waiting(Vec<WaitingFor>),
-    /// It is over. Nothing comes after this.
+    /// The operation has ended. This is the last item.
     End(OperationEnd),
 }
 
@@ -83,7 +83,7 @@ impl Client {
     ) -> Result<Events, ClientError> {
         let call = self.call(HttpMethod::Post, path).query(query.iter().copied()).body(body);
         let response = call.header(ACCEPT, "text/event-stream".to_owned()).send().await?;
-        Ok(Events { connection: accepted(self, response).await?, endpoint: self.authority.clone() })
+        Ok(Events { connection: into_event_stream(self, response).await?, endpoint: self.authority.clone() })
     }
 }
 
@@ -117,11 +117,11 @@ impl OperationStream {
         self.after
     }
 
-    /// What comes next; `None` after the end.
+    /// The next item; `None` after the end. A broken connection is opened again.
     ///
     /// # Errors
-    /// What the server refused with; a transport error once opening the connection again has
-    /// failed several times in a row. A server that answers 502, 503 or 504 is waited for, for six minutes.
+    /// The server's error, or a transport error once reconnecting has failed several times in a row. A server that
+    /// answers 502, 503 or 504 is retried for six minutes.
     pub async fn next(&mut self) -> Result<Option<StreamItem>, ClientError> {
         let mut unavailable = 0;
         while !self.ended {
@@ -147,8 +147,8 @@ impl OperationStream {
         Ok(None)
     }
 
-    /// The next item of the present connection, which is opened where there is none; `None` where
-    /// the server closed it.
+    /// Reads the next item from the current connection, and opens one first if there is none. `None` if the server has
+    /// closed it.
     async fn attempt(&mut self) -> Result<Option<StreamItem>, ClientError> {
         let connection = match &mut self.connection {
             Some(connection) => connection,
@@ -158,7 +158,7 @@ impl OperationStream {
             while let Some(frame) = connection.parser.next_frame() {
                 let Some(item) = frame.item()? else { continue };
                 match &item {
-                    // A server that repeats itself after a reconnect is heard once.
+                    // Skip the events that the server sends again after a reconnect.
                     StreamItem::Event(event) if event.sequence <= self.after => continue,
                     StreamItem::Event(event) => {
                         self.after = event.sequence;
@@ -172,7 +172,7 @@ impl OperationStream {
             let frame = tokio::time::timeout(SILENCE, connection.body.frame()).await;
             match frame.map_err(|_| TransportError::Timeout { after: SILENCE })? {
                 None => {
-                    // Closed without an end: the server is stopping, or bounds its streams.
+                    // There was no `end` event: the server is stopping, or limits how long streams last.
                     self.failures += 1;
                     if self.failures >= ATTEMPTS {
                         return Err(TransportError::Stream.into());
@@ -205,20 +205,24 @@ fn is_unavailable(error: &ClientError) -> bool {
     matches!(status, 502..=504)
 }
 
+/// Opens the stream of an operation's events after the cursor `after`.
 async fn open(client: &Client, operation: &str, after: u64) -> Result<Connection, ClientError> {
     let call = client
         .call(HttpMethod::Get, format!("/operations/{}/events", encode::component(operation)))
         .header(ACCEPT, "text/event-stream".to_owned())
         .header(HeaderName::from_static("last-event-id"), after.to_string());
-    accepted(client, within(Some(SILENCE), call.send()).await?).await
+    into_event_stream(client, with_time_limit(Some(SILENCE), call.send()).await?).await
 }
 
 /// The stream that a response begins, or the error that it holds.
-async fn accepted(client: &Client, response: hyper::Response<AnswerBody>) -> Result<Connection, ClientError> {
+async fn into_event_stream(
+    client: &Client,
+    response: hyper::Response<AnswerBody>,
+) -> Result<Connection, ClientError> {
     let status = response.status().as_u16();
     if status != 200 {
         let bytes = collect(response.into_body(), MAX_ERROR, &client.authority).await?;
-        understand(status, &bytes)?;
+        parse_response(status, &bytes)?;
         return Err(TransportError::Unexpected { status, source: None }.into());
     }
     Ok(Connection { body: response.into_body(), parser: Parser::default() })
@@ -242,6 +246,7 @@ struct Frame {
 }
 
 impl Parser {
+    /// Consumes received bytes. Lines may end with LF, CR or CRLF, and an event has a size limit.
     fn push(&mut self, bytes: &[u8]) -> Result<(), TransportError> {
         for &byte in bytes {
             let after_return = std::mem::take(&mut self.after_return);
@@ -264,6 +269,7 @@ impl Parser {
         Ok(())
     }
 
+    /// Adds the finished line to the current event. An empty line completes the event.
     fn end_line(&mut self) -> Result<(), TransportError> {
         let line = std::mem::take(&mut self.line);
         if line.is_empty() {
@@ -283,7 +289,7 @@ impl Parser {
                 }
                 none => *none = Some(value.to_owned()),
             },
-            // Ids stand in the data; comments have an empty field; the rest is not for us.
+            // `id` is repeated in the data, a comment has an empty field name, and no other field is used.
             _ => {}
         }
         Ok(())
@@ -295,7 +301,7 @@ impl Parser {
 }
 
 impl Frame {
-    /// What it tells; `None` for one that tells nothing, or of a kind that is not known yet.
+    /// Decodes the event. `None` if it has no data, or is of an unknown kind.
     fn item(&self) -> Result<Option<StreamItem>, TransportError> {
         let Some(data) = &self.data else { return Ok(None) };
         match self.event.as_str() {

@@ -1,4 +1,4 @@
-//! How a request gets to the server.
+//! The transports that carry a request to the server: a TCP or Unix socket, or a service in this process.
 
 use super::{AnswerBody, BoxError, Endpoint, ServerUrl, Transport, TransportError};
 use bytes::Bytes;
@@ -15,8 +15,8 @@ use tower::{Service, ServiceExt, service_fn};
 /// How long a connection may take to open, its TLS handshake included.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// One connection per request, so no request can meet a connection that the server has just closed,
-/// and [`TransportError::Connect`] always means that nothing was sent.
+/// The transport over TCP or a Unix socket. Each request has its own connection, so none can meet a connection that the
+/// server has just closed, and [`TransportError::Connect`] always means that nothing was sent.
 pub(super) fn socket(server: &ServerUrl, proxies: Proxies, roots: Roots) -> Transport {
     let client = match &server.endpoint {
         Endpoint::Tcp { .. } => formwork_http::Client::new(proxies.except_loopback(), roots),
@@ -29,6 +29,7 @@ pub(super) fn socket(server: &ServerUrl, proxies: Proxies, roots: Roots) -> Tran
     }))
 }
 
+/// Sends one request. A failure is `Connect` if nothing can have been sent, and `Broken` otherwise.
 async fn send(
     client: &formwork_http::Client,
     server: &ServerUrl,
@@ -66,6 +67,7 @@ fn absolute(server: &ServerUrl, path: &Uri) -> Result<Url, TransportError> {
     })
 }
 
+/// The transport that calls a service directly, without a socket.
 pub(super) fn in_process<S, B>(service: S) -> Transport
 where
     S: Service<Request<Full<Bytes>>, Response = Response<B>> + Clone + Send + Sync + 'static,
