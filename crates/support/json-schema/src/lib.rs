@@ -1,9 +1,9 @@
 //! Validation against untrusted JSON Schemas, with limits on the cost of compiling a schema and of checking a value.
 //!
-//! **Architecture invariant:** the cost of a schema is estimated before any of the work is done. A value is checked only
-//! if the size of the schema times that of the value is within a bound. Its errors are listed only within a lower bound,
-//! because the validator keeps every failed branch of an `anyOf`. A `$ref` counts as one value, whatever it leads to, so
-//! a caller that accepts schemas from untrusted users must reject `$ref` in them first.
+//! **Architecture invariant:** the cost of a schema is estimated before any of the work is done. A value is checked
+//! only if the size of the schema times that of the value is within a limit. Its errors are listed only within a
+//! stricter limit, because the validator keeps every failed branch of an `anyOf`. A `$ref` counts as one value,
+//! whatever it leads to, so a caller that accepts schemas from untrusted users must reject `$ref` in them first.
 
 mod pattern;
 

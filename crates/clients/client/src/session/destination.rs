@@ -128,8 +128,8 @@ impl UserConfig {
                 }
             }
         };
-        // Last comes the default profile. It is ignored if it is for one of the project's servers, which then belongs to
-        // another environment.
+        // Last comes the default profile. It is ignored if it is for one of the project's servers, since that
+        // server then belongs to another environment.
         let default = self.profiles.get(DEFAULT_PROFILE).and_then(|profile| profile.base_url.as_deref());
         match (default.map(|url| project.states().any(|state| state.is_server(url))), unconfirmed) {
             (None | Some(true), Some(error)) => Err(error.into()),

@@ -367,7 +367,7 @@ impl Host {
                 () = Box::pin(run_periodic_jobs(&self.control, settings, &jobs)) => {}
                 () = Box::pin(self.agents.serve(&self.context)) => {}
             }
-            // Only a rotated key ends the work. The server stays up, so that its clients and its readiness probe learn why.
+            // Only a rotated key ends the work. The server stays up, so that clients and readiness probes learn why.
             tracing::error!(
                 "the instance key was rotated, so this agent has stopped all work; restart it with the new key"
             );

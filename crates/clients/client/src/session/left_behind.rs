@@ -97,7 +97,7 @@ impl Session {
             }
             // Then look for the missing stacks or formation in the local state.
             settings.database = Database::Sqlite(local.database.clone());
-            // If there is a local key file, `FORMWORK_INSTANCE_KEY` holds the key of the project's state, and is ignored.
+            // With a local key file, `FORMWORK_INSTANCE_KEY` is ignored: it holds the key of the project's state.
             settings.instance_key.take_if(|_| local.key.exists());
             let own = Self::of_store(context, settings, None, Need::Read).await?;
             let found = match planned {
