@@ -47,7 +47,9 @@ impl Translator<'_> {
         second.or(Err(gap))
     }
 
-    /// An argument of a resource, if references do not suffice and its value needs no other resource.
+    /// Reads the argument `key` directly from `of`, an instance of the declaration at `position`.
+    ///
+    /// Returns `None` unless direct reads are on, and the argument is a scalar that needs no resource and no secret.
     pub(crate) fn argument(&mut self, of: &Term, position: usize, key: &str) -> Option<Term> {
         let declaration = &self.declarations[position];
         if !self.direct_reads.is_on
@@ -64,7 +66,7 @@ impl Translator<'_> {
             _ => return None,
         };
         let mut mentions = Mentions::of(declaration.declared.attribute(key)?);
-        // They belong to the loop of that resource, and not to that of the reader.
+        // `each.key` and `each.value` belong to the loop of the resource that is read, not to the reader's loop.
         mentions.0.retain(|address| !address.starts_with("each."));
         let is_known =
             self.dependencies(mentions.clone()).is_empty() && self.secret_variables(mentions).is_empty();

@@ -45,7 +45,7 @@ impl<'b> Member<'b> {
         self.parts.iter().copied().filter_map(Structure::as_block).filter_map(content).collect()
     }
 
-    /// Whether all of its values are written out, so that they follow nothing.
+    /// Whether all of its values are literals, which depend on no variable or resource.
     pub(crate) fn is_literal(&self) -> bool {
         self.parts.iter().copied().all(is_literal)
     }
@@ -55,6 +55,7 @@ impl<'b> Member<'b> {
         Comments::found(|comments| self.parts.iter().for_each(|part| comments.visit_structure(part)))
     }
 
+    /// The addresses that its expressions refer to, such as `var.name`.
     pub(crate) fn mentions(&self) -> Mentions {
         let mut mentions = Mentions::default();
         for part in &self.parts {
@@ -110,6 +111,7 @@ pub(crate) struct BodyLocation {
 }
 
 impl BodyLocation {
+    /// The location one `step` deeper. Without a step, the result has no pointer.
     fn below(&self, step: Option<&str>) -> Self {
         Self {
             pointer: self.pointer.as_ref().zip(step).map(|(own, step)| format!("{own}{step}")),
@@ -140,6 +142,7 @@ impl Translator<'_> {
         let address =
             at.object.map(|position| self.declarations[position].address.clone()).unwrap_or_default();
         let mut written = TranslatedBody::default();
+        // The properties for `keepStored`: those without a translation whose stored values have secrets.
         let mut kept = Vec::new();
         let data_source = at.object.filter(|position| self.declarations[*position].is_data());
         written.lines = self.comment_lines(&Comments::found(|comments| comments.add(body.decor().prefix())));
@@ -166,11 +169,13 @@ impl Translator<'_> {
                 continue;
             };
             let at = at.below(Some(&format!("/{key}")));
+            // In a provider, or without a fixed place in the state, there is no stored value to fall back on.
             let Some((position, pointer)) = at.object.zip(at.pointer.as_deref()) else {
                 written.lines.extend(self.member(member, field, &at)?.0);
                 continue;
             };
             let name = format!("{address}{pointer}");
+            // Marks the origin of the following lines, so that an evaluation error can be traced to this argument.
             written.lines.push(site(&name));
             if data_source.is_some() {
                 written.lines.extend(self.data_argument(position, member, field, &at));
@@ -241,9 +246,9 @@ impl Translator<'_> {
             })
     }
 
-    /// Accounts for a member that has a placeholder in place of its expression.
+    /// Reports that a secret's placeholder replaces the expression of a member, which so keeps the state's value.
     fn record_placeholder(&mut self, position: usize, member: &Member<'_>, pointer: &str) {
-        // Fixed blocks have done so for their own members.
+        // The members of blocks that are not `dynamic` have been reported one by one.
         if member.expression().is_none()
             && member.parts.iter().filter_map(|part| part.as_block()).all(|block| !block.has_ident("dynamic"))
         {
@@ -289,7 +294,7 @@ impl Translator<'_> {
         comment(&format!("`{}` is write-only. Set it before you change this resource.", field.name))
     }
 
-    /// The lines of a member, and whether its value is calculated.
+    /// Translates one argument or group of blocks. Returns its lines, and whether its value is calculated.
     pub(crate) fn member(
         &mut self,
         member: &Member<'_>,
@@ -393,6 +398,7 @@ impl Translator<'_> {
         let iterator = iterator.map_or(label, |name| name.as_str());
         let over = self.term(&block.body.get_attribute("for_each").ok_or_else(needs_value)?.value)?;
         self.withheld.check(&over.code)?;
+        // Only the iterator's `key` and `value` can be used, not the iterator as a whole.
         let bound = |entries| vec![(iterator.to_owned(), Term { ty: Ty::Unusable, ..Term::object(entries) })];
         if is_single {
             // A `for` cannot define a property.

@@ -1,4 +1,7 @@
 //! Translates module calls and providers. A state has none of their arguments, so Terraform gives the missing values.
+//!
+//! A *question* is an HCL expression that the caller evaluates with `terraform console`, before it asks for the next draft.
+//! A [`Gap`] is the reason why something has no translation, and a *site* marks the origin of the generated lines after it.
 
 use crate::bodies::{BodyLocation, members};
 use crate::comments::Comments;
@@ -35,6 +38,7 @@ impl Translator<'_> {
     pub(crate) fn answer(&mut self, expression: &Expression, gap: &Gap) -> Translated {
         let mentions = Mentions::of(expression);
         self.record_wanted_lookups(expression.span().as_ref(), mentions.clone());
+        // If the value differs between instances, the question asks for a map of all of them, by instance key.
         let own_loop = if mentions.vary() { self.own_loop.clone() } else { None };
         // The question can bind the block's own loop, but no `for` or `dynamic` inside it.
         if self.scope.len() > usize::from(self.own_loop.is_some()) {
@@ -46,6 +50,7 @@ impl Translator<'_> {
             .map_or_else(|| text.clone(), |own_loop| format!("{} {text} }}", own_loop.in_hcl));
         let secrecy = self.secrecy(mentions.clone(), gap);
         let literals = Literals::new(self.source.configuration, self.source.variables);
+        // A value that may be secret is taken from the configuration, if it is written out there.
         let written = if secrecy == Secrecy::Doubtful {
             literals.exact(expression).map(ConsoleAnswer::Value)
         } else {
@@ -105,7 +110,8 @@ impl Translator<'_> {
         }
     }
 
-    /// A provider's setting. It has no reference, since its target must work before anything is adopted.
+    /// Translates a provider's setting. References are replaced by their values, since the target must work before
+    /// any resource is imported.
     pub(crate) fn setting(&mut self, expression: &Expression) -> Translated {
         match self.term(expression) {
             Ok(term) if term.ty.is_plain() => Ok(term),
@@ -169,7 +175,7 @@ impl Translator<'_> {
         lines
     }
 
-    /// An input's line, and its member of `nullInputs`.
+    /// Translates one input of a module call. Returns its line, and its entry in `nullInputs`; either may be absent.
     fn input(
         &mut self,
         position: usize,
@@ -230,7 +236,8 @@ impl Translator<'_> {
         ))
     }
 
-    /// The reference to the target of a call.
+    /// The reference to the target of a module call. For several provider configurations, or an aliased one, this
+    /// defines a target that combines them.
     pub(crate) fn target_of_call(&mut self, name: &str, module: &Module) -> Translated<String> {
         let targets = self.source.targets;
         let known: Vec<&(String, String)> =
@@ -302,6 +309,7 @@ impl Translator<'_> {
             self.assign_file(&symbol, block);
             self.warn_of_overrides(block, target);
         }
+        // The target exists already, so the forma only refers to it by its label.
         let Some(given) = &target.settings else {
             let text =
                 format!("{}\nlocal {symbol} = new {formae}.TargetResolvable {{ label = {label} }}", site(""));
@@ -359,6 +367,7 @@ impl Translator<'_> {
         self.scope = outer_scope;
         self.waits = outer_waits;
         lines.push(site(""));
+        // The settings that the caller gives replace those of the `provider` block.
         for (key, value) in given {
             let field = fields.get(key).ok_or_else(needs_value)?;
             if key == WORKING_DIRECTORY_KEY && *value == source.directory {

@@ -7,7 +7,7 @@ use crate::term::{Term, Translated, Ty};
 use crate::translator::{Section, Translator, site};
 use formwork_hcl::hcl::edit::expr::{Expression, FuncCall};
 
-/// The argument of a call of a function that has one.
+/// The argument of `call`, if it calls `function` with exactly one argument.
 fn argument_of<'c>(call: &'c FuncCall, function: &str) -> Option<&'c Expression> {
     let is_called = call.name.namespace.is_empty() && call.name.name.as_str() == function;
     if is_called && call.args.len() == 1 && !call.args.expand_final() { call.args.get(0) } else { None }
@@ -61,6 +61,7 @@ impl Translator<'_> {
         symbol
     }
 
+    /// Imports the Pkl module with the functions on paths, and returns its symbol.
     fn paths_module(&mut self) -> String {
         self.import("@formae/ext/paths.pkl", &["paths", "path_functions"])
     }

@@ -47,6 +47,7 @@ impl Comments {
         }
     }
 
+    /// Adds the comments before a node, those that `visit` finds in it, and those after it.
     fn inside(&mut self, node: &impl Decorate, visit: impl FnOnce(&mut Self)) {
         self.add(node.decor().prefix());
         visit(self);

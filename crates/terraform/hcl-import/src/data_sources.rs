@@ -1,7 +1,8 @@
 //! Decides which data sources are looked up, and translates the attributes of those.
 //!
-//! A reference is better where it is enough, since it needs no provider during evaluation. So a data source becomes a lookup
-//! only if that saves an expression from being replaced by its value.
+//! A *lookup* reads a data source while the forma is evaluated; a *reference* is resolved only during the apply.
+//! A reference is better where it is enough, since it needs no provider during evaluation. So a data source becomes a
+//! lookup only if that saves an expression from being replaced by its value.
 
 use crate::declarations::{Declaration, Repeat};
 use crate::mentions::Mentions;
@@ -70,7 +71,7 @@ impl Declaration<'_> {
 }
 
 impl Translator<'_> {
-    /// Notes that an expression with these mentions has no translation.
+    /// Records the data sources whose lookup might give a translation to the expression at `span`, which has none.
     pub(crate) fn record_wanted_lookups(&mut self, span: Option<&Range<usize>>, mentions: Mentions) {
         let sources = self
             .dependencies(mentions)
@@ -103,12 +104,14 @@ impl Translator<'_> {
         Some(addresses)
     }
 
-    /// Notes that an argument keeps a data source from being declared. Unlike a resource, it has no value to keep.
+    /// Records that a data source cannot be declared, because its argument `key` has no translation. Unlike a
+    /// resource, a data source has no stored value that it could keep.
     pub(crate) fn mark_unusable(&mut self, position: usize, key: &str, gap: &Gap) {
         let reason = format!("its `{key}` has no translation: {}", gap.reason);
         self.findings.unusable.entry(self.declarations[position].address.clone()).or_insert(reason);
     }
 
+    /// Imports the Pkl module with the lookup functions, and returns its symbol.
     pub(crate) fn lookup_module(&mut self) -> String {
         self.import("@formae/lookup.pkl", &["lookup", "lookup_functions"])
     }

@@ -61,6 +61,7 @@ pub(crate) fn key_of(instance: &Instance) -> &Json {
 }
 
 impl Declaration<'_> {
+    /// The type of an expression that names this block, which is at `position` among the declarations.
     pub(crate) fn ty(&self, position: usize) -> Ty {
         match self.repeat {
             Repeat::Once => Ty::Declared(position),
@@ -78,7 +79,8 @@ fn reference_text(expression: &Expression) -> String {
     mentions.into_iter().next().or_else(plain).unwrap_or_default()
 }
 
-/// The name that a state has for a provider configuration such as `amazon.west`, in which a local name is the provider's own.
+/// The state's name for a provider configuration. The local name is replaced by the provider's own, so that
+/// `amazon.west` becomes `aws.west` if `amazon` is the local name of `hashicorp/aws`.
 pub fn configuration_name(configuration: &Configuration, reference: &str) -> String {
     let (local, alias) = reference.split_at(reference.find('.').unwrap_or(reference.len()));
     let required =
@@ -115,6 +117,7 @@ pub fn providers_of_call(configuration: &Configuration, call: &TopLevelBlock) ->
     named.collect()
 }
 
+/// The Terraform address of a `resource`, `data` or `module` block; `None` for other blocks.
 fn address_of(declared: &TopLevelBlock) -> Option<String> {
     let first = declared.label(0)?;
     let second = declared.label(1);
@@ -134,14 +137,15 @@ fn block_of(instance: &Instance) -> String {
     )
 }
 
+/// How a block is repeated, given its instances in the state.
 fn repeat_of(declared: &TopLevelBlock, instances: &[&Instance]) -> Repeat {
-    let is_whole = || {
+    let has_consecutive_indices = || {
         instances
             .iter()
             .all(|instance| key_of(instance).as_u64().is_some_and(|at| at < instances.len() as u64))
     };
     match (declared.attribute("count"), declared.attribute("for_each")) {
-        (Some(_), _) if declared.kind() != "resource" || is_whole() => Repeat::Count,
+        (Some(_), _) if declared.kind() != "resource" || has_consecutive_indices() => Repeat::Count,
         (Some(_), _) => Repeat::SomeOfCount,
         (_, Some(_)) => Repeat::ForEach,
         _ => Repeat::Once,
@@ -164,6 +168,7 @@ fn unfinished_moves(source: &Source<'_>) -> Vec<String> {
         let address = |name: &str| declared.attribute(name).and_then(path_text);
         let from = address("from")?;
         let to = address("to");
+        // An instance is still at the old address. If `to` lies within `from`, one that `to` selects has moved.
         let is_left = |instance: &&Instance| match &to {
             Some(to) => {
                 selects(&from, &instance.address) && (selects(to, &from) || !selects(to, &instance.address))
@@ -264,6 +269,7 @@ impl<'a> Translator<'a> {
             this.declare(declared, address, own);
         }
         this.order_as_written();
+        // Every managed object in the state needs a block, with the same kind of instance key.
         let is_declared = |instance: &Instance| {
             let position = this.blocks.get(&block_of(instance)).and_then(|(_, position)| *position);
             position.is_some_and(|position| has_matching_key(instance, this.declarations[position].repeat))
@@ -344,8 +350,10 @@ impl<'a> Translator<'a> {
         });
     }
 
-    /// Sorts the declarations by their places, and finds the dependencies of the objects. Those of a call are added as its
-    /// inputs are translated, because Terraform allows cycles through a module and Formwork does not.
+    /// Sorts the declarations by file and line, and finds the dependencies of resources and data sources.
+    ///
+    /// Those of a module call are added as its inputs are translated, because Terraform allows cycles through a module
+    /// and Formwork does not.
     fn order_as_written(&mut self) {
         self.declarations
             .sort_by_key(|declaration| (declaration.declared.file.clone(), declaration.declared.line));

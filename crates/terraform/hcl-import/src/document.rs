@@ -102,6 +102,7 @@ impl<'a> Translator<'a> {
         };
         let repetition = self.repetition(position);
         self.own_loop = repetition.as_ref().map(|repetition| repetition.own.clone());
+        // The body is translated with `each` or `count` in scope.
         let bound = repetition.iter().map(|repetition| repetition.bound.clone()).collect();
         let mut written = self.binding(bound, |this| match kind {
             DeclarationKind::Call(module) => {
@@ -169,12 +170,13 @@ impl<'a> Translator<'a> {
         let mut values = Vec::new();
         for instance in instances {
             let sensitive_pointers = sensitive_pointers(instance);
-            let is_open = |key: &&String| {
+            // Ignored and sensitive arguments are not compared with the state.
+            let is_comparable = |key: &&String| {
                 !is_ignored(key) && !sensitive_pointers.iter().any(|mark| is_within(mark, &format!("/{key}")))
             };
             let stored = &instance.json.expose()["attributes"];
             let open =
-                written.calculated.iter().filter(is_open).filter(|key| !stored[key.as_str()].is_null());
+                written.calculated.iter().filter(is_comparable).filter(|key| !stored[key.as_str()].is_null());
             values.extend(open.map(|key| (instance.address.clone(), key.clone(), stored[key].clone())));
         }
         let may_have_more = matches!(kind, DeclarationKind::Call(_));
@@ -206,6 +208,7 @@ impl<'a> Translator<'a> {
             _ if term.ty.is_value() => Ok(term),
             _ => Err(Gap::new("it uses a whole resource or module as a value")),
         });
+        // An output without a translation falls back on the state's value, unless that may be secret.
         let stored = if is_secret { None } else { self.source.state.outputs.get(name) };
         let term = match (value, stored) {
             (Ok(term), _) => term,
@@ -245,7 +248,7 @@ fn take_sites(text: &mut String) -> Vec<String> {
     sites
 }
 
-/// An import without an alias that equals the name of its file.
+/// Removes the alias from an `import` line, if the alias equals the name of the imported file.
 fn without_needless_alias(line: &str) -> &str {
     let needless = line.rsplit_once(" as ").filter(|(import, alias)| {
         import.starts_with("import \"@") && import.ends_with(&format!("/{alias}.pkl\""))

@@ -20,6 +20,7 @@ pub(crate) enum Failure {
 }
 
 impl Failure {
+    /// The reason that the next draft gives for leaving the site untranslated.
     pub(crate) fn gap(self) -> Gap {
         match self {
             Self::Evaluation => Gap::because(Cause::EvaluationFailed, "its translation does not evaluate"),
@@ -111,7 +112,7 @@ impl Draft {
         self.sites_of(lines).find_map(|site| site.strip_prefix(LOOKUP_SITE))
     }
 
-    /// Learns from errors at these lines. Returns whether the next draft will differ.
+    /// Marks the sites of these lines, at which evaluation failed, as failed. Returns whether the next draft will differ.
     pub fn learn_from_errors(&self, lines: &[(String, usize)], lessons: &mut Lessons) -> bool {
         let before = lessons.failed.len();
         for site in self.sites_of(lines) {
@@ -141,6 +142,7 @@ impl Draft {
     pub fn learn_from_values(&self, evaluated: &BTreeMap<String, Json>, lessons: &mut Lessons) -> bool {
         let before = lessons.failed.len();
         for ExpectedInstances { address, labels, may_have_more, values } in &self.expected {
+            // The labels of a block's instances begin with its address, so they are adjacent in the map.
             let near = evaluated.range(address.clone()..).map(|(label, _)| label);
             let own =
                 near.take_while(|label| label.starts_with(address)).filter(|label| selects(address, label));
@@ -164,7 +166,9 @@ pub(crate) fn is_digest(text: &str) -> bool {
     matches!(text.len(), 40 | 64) && text.bytes().all(|digit| digit.is_ascii_hexdigit())
 }
 
-/// Whether an output has the state's value, as far as it is known. No provider has rewritten that.
+/// Whether an evaluated output equals the state's. Null stands for an unknown part, and matches anything.
+///
+/// This is stricter than [`could_be_stored_as`], since no provider rewrites an output.
 fn is_same_output(own: &Json, stored: &Json) -> bool {
     match (own, stored) {
         (Json::Null, _) => true,
@@ -189,10 +193,12 @@ fn could_be_stored_as(declared: &Json, stored: &Json) -> bool {
         (Json::Object(members), Json::Null) => members.is_empty(),
         (Json::String(text), Json::Null) => text.is_empty(),
         (Json::Array(items), Json::Array(others)) => {
+            // The list may be a set, which is stored in another order and without duplicates.
             items.len() >= others.len()
                 && items.iter().all(|item| others.iter().any(|other| could_be_stored_as(item, other)))
         }
         (Json::Object(_), Json::Array(others)) => {
+            // A single nested block is stored as a list of one.
             matches!(&others[..], [only] if could_be_stored_as(declared, only))
         }
         // A dynamic value is stored with its type.

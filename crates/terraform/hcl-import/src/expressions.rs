@@ -131,6 +131,7 @@ impl Translator<'_> {
         Ok(self.unary_helper(helper, &term, ty.clone()))
     }
 
+    /// Translates an expression by its kind of syntax, without the checks of [`Self::term`].
     fn term_by_kind(&mut self, expression: &Expression) -> Translated {
         match expression {
             Expression::Null(_) | Expression::Bool(_) | Expression::Number(_) => {
@@ -161,6 +162,7 @@ impl Translator<'_> {
         }
     }
 
+    /// Translates `condition ? a : b` into Pkl's `if`.
     fn conditional(&mut self, choice: &Conditional) -> Translated {
         let condition = self.typed(&choice.cond_expr, &Ty::Bool)?.code;
         let yes = self.term(&choice.true_expr)?;
@@ -171,7 +173,7 @@ impl Translator<'_> {
         Ok(Term::compound(code, yes.ty.or(&no.ty)).framed(frame_of([&yes, &no])))
     }
 
-    /// One result of a condition, after Terraform has given it and the other result one type.
+    /// Converts one branch of a conditional to the type that Terraform gives both. `other` is the other branch's type.
     fn unified(&mut self, term: Term, other: &Ty) -> Translated {
         let is_converted = |own: &Ty, other: &Ty| matches!(own, Ty::Number | Ty::Bool) && *other == Ty::Text;
         if is_converted(&term.ty, other) {
@@ -192,6 +194,7 @@ impl Translator<'_> {
         })
     }
 
+    /// Translates an object constructor: into an object if all keys are written out, otherwise into a map.
     fn object(&mut self, object: &Object) -> Translated {
         if let Some(keys) = object.iter().map(|(key, _)| static_key(key)).collect::<Option<Vec<_>>>() {
             let values =
@@ -222,6 +225,7 @@ impl Translator<'_> {
         }
     }
 
+    /// Translates a binary operation, after converting its operands to the type that the operator needs.
     fn binary(&mut self, operation: &BinaryOp) -> Translated {
         use BinaryOperator as Op;
         let operator = *operation.operator.value();
@@ -247,7 +251,8 @@ impl Translator<'_> {
         Ok(Term::compound(code, ty))
     }
 
-    /// `==` or `!=`. Terraform tells a list from a tuple with the same elements, so two collections are not compared.
+    /// Translates `==` or `!=`. Two collections have no translation in general, because Terraform distinguishes a list
+    /// from a tuple with the same elements.
     fn comparison(&mut self, operation: &BinaryOp) -> Translated {
         let left = self.term(&operation.lhs_expr)?;
         let right = self.term(&operation.rhs_expr)?;
@@ -314,7 +319,7 @@ impl Translator<'_> {
         })
     }
 
-    /// Translates something with names bound to terms.
+    /// Runs `translate` with these HCL names in scope, each standing for its term.
     pub(crate) fn binding<T>(
         &mut self,
         names: Vec<(String, Term)>,
@@ -332,6 +337,7 @@ impl Translator<'_> {
         let over = self.term(&source.intro.collection_expr)?;
         let key = source.intro.key_var.as_ref().map(|variable| variable.as_str());
         let value = source.intro.value_var.as_str();
+        // The order matters only where the results are collected in lists.
         let is_ordered = source.key_expr.is_none() || source.grouping;
         let generator = self.generator(&over, key.unwrap_or("item_key"), value, is_ordered)?;
         let (member, result) =

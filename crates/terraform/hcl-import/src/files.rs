@@ -58,11 +58,12 @@ impl Translator<'_> {
             }
             _ => return Err(no_counterpart(name)),
         };
-        // The code has nothing of the file, so a secret attribute can take it.
+        // The code reveals none of the file's text (its frame is one hole), so a secret attribute can take it.
         Ok(term.framed(HOLE))
     }
 
-    /// The digest of a file that an `archive_file` writes. The evaluation would find the archive of an earlier plan, or none.
+    /// Translates the hash of a file that an `archive_file` writes into that data source's digest attribute; `None` for
+    /// any other call. Reading the file during evaluation would find the archive of an earlier plan, or none.
     fn archive_digest(&mut self, name: &str, path: &Expression) -> Option<Translated> {
         let (_, digest) = ARCHIVE_DIGESTS.iter().find(|(function, _)| *function == name)?;
         let archive = match named_archive(path) {
@@ -88,6 +89,7 @@ impl Translator<'_> {
                 return Some(self.declared(&address));
             }
         }
+        // No path is spelled the same. A zip file in a block that uses an archive may still be that archive.
         let mut mentions = Mentions::default();
         mentions.visit_body(&self.current?.block.body);
         let uses_archive =
@@ -98,6 +100,7 @@ impl Translator<'_> {
         })
     }
 
+    /// The Pkl `read` of the file at a path.
     fn read(&mut self, path: &Expression) -> Translated {
         Ok(Term::new(format!("read({})", self.location(path)?), Ty::Plain))
     }
@@ -117,6 +120,7 @@ impl Translator<'_> {
         })
     }
 
+    /// Translates a call of `fileset`.
     fn file_set(&mut self, directory: &Expression, pattern: &Expression) -> Translated {
         let directory = self.location(directory)?;
         let pattern = self.typed(pattern, &Ty::Text)?;
@@ -124,6 +128,7 @@ impl Translator<'_> {
         Ok(Term::new(code, Ty::Set(Ty::Text.into())))
     }
 
+    /// Translates a call of `templatefile`.
     fn template_file(&mut self, path: &Expression, variables: &Expression) -> Translated {
         let file = self.read(path)?.framed(HOLE);
         let variables = self.term(variables)?;

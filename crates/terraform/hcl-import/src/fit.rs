@@ -1,4 +1,6 @@
 //! Writes a term as the value of a property. Terraform converts values to the type that it needs, and Pkl does not.
+//!
+//! A [`Term`] is translated Pkl code with its type. To *fit* it is to convert it to the [`Shape`] that the property has.
 
 use crate::expressions::needs_value;
 use crate::names::string;
@@ -22,11 +24,12 @@ pub(crate) enum Fitted {
 }
 
 impl Fitted {
+    /// A body with each member on its own line.
     fn lines(members: &[String]) -> Self {
         Self::Body(if members.is_empty() { String::new() } else { format!("\n{}\n", members.join("\n")) })
     }
 
-    /// As the property or entry `name`.
+    /// The code that sets the property or entry `name` to this value.
     pub(crate) fn member(&self, name: &str) -> String {
         match self {
             Self::Value(code) => format!("{name} = {code}"),
@@ -37,6 +40,7 @@ impl Fitted {
         }
     }
 
+    /// The code of this value as an element of a listing.
     fn element(self) -> String {
         match self {
             Self::Value(code) => code,
@@ -101,11 +105,12 @@ fn leaf_of(shape: &Shape) -> Option<&Shape> {
 }
 
 impl Translator<'_> {
-    /// The value of a secret that the code does not contain.
+    /// The code that stands for a secret. It tells Formwork to keep the imported value.
     pub(crate) fn placeholder(&mut self) -> String {
         format!("{}.value(\"\").opaque.hashed", self.formae())
     }
 
+    /// The code that converts a term to a string, number or boolean. A literal is converted at once.
     fn fit_scalar(&mut self, term: &Term, shape: &Shape) -> Translated<String> {
         let parsed = |text: &str| serde_json::from_str::<Json>(text).unwrap_or_default();
         let literal = if term.is_named { None } else { term.literal() };
@@ -143,6 +148,7 @@ impl Translator<'_> {
     /// Like [`Self::fit`], without a guard for a value that turns out to be null.
     fn fit_present(&mut self, term: &Term, shape: &Shape, slot: Slot) -> Translated<Fitted> {
         let has_parts = matches!(term.form, Form::Items(_) | Form::Entries(_));
+        // A secret must not be written. A literal collection is checked part by part instead, further down.
         if slot.must_hide_value()
             && term.ty != Ty::Null
             && !term.shows_no_secret()
@@ -175,6 +181,7 @@ impl Translator<'_> {
                 _ => Fitted::Value(term.value()),
             });
         }
+        // The term cannot be passed as a whole, so its parts are converted one by one.
         let inner = slot.within(shape);
         match (shape, &term.form) {
             (Shape::List(element) | Shape::Set(element), Form::Items(items)) => {
@@ -220,6 +227,7 @@ impl Translator<'_> {
         Ok(Fitted::lines(&[format!("{} {{\n{member}\n}}", generator.head(&member))]))
     }
 
+    /// Converts a term to an object with these fields, attribute by attribute.
     fn fit_object(&mut self, term: &Term, fields: &Fields, slot: Slot) -> Translated<Fitted> {
         let parts: Vec<(String, Term)> = match (&term.form, &term.ty) {
             (Form::Entries(entries), _) => {

@@ -21,7 +21,8 @@ pub(crate) struct Frozen<'f> {
 }
 
 impl Translator<'_> {
-    /// Accounts for a replacement. Everything that writes a value in place of an expression calls this.
+    /// Warns of a replacement, keeps the expression's dependencies, and pins its variables to their current values.
+    /// Everything that writes a value in place of an expression calls this.
     pub(crate) fn freeze(&mut self, frozen: Frozen<'_>) {
         let Frozen { span, mentions, outcome, gap } = frozen;
         self.warn(gap.cause, span.clone(), &format!("{outcome}: {}", gap.reason));
@@ -34,7 +35,7 @@ impl Translator<'_> {
 
     /// Marks the variables behind some mentions as pinned: the forma must reject another value for them.
     fn pin(&mut self, mut mentions: Mentions, place: &str) {
-        // The index may choose an element of something that the loop counts.
+        // `count.index` may select from the collection that `count` measures, so the variables of `count` are pinned too.
         if mentions.0.iter().any(|address| address == "count.index")
             && mentions.0.iter().any(|address| address != "count.index")
         {
@@ -51,8 +52,8 @@ impl Translator<'_> {
         }
     }
 
-    /// Adds the loops of the repeated resources behind some mentions. A value made from all their instances would not gain
-    /// or lose one with them.
+    /// Adds the mentions in `count` and `for_each` of the resources behind some mentions. A fixed value that was made
+    /// from all their instances would not change when an instance is added or removed.
     fn add_loops(&self, mentions: &mut Mentions) {
         let mut seen = BTreeSet::new();
         while let Some(&next) = self.dependencies(mentions.clone()).difference(&seen).next() {

@@ -9,6 +9,7 @@ use formwork_hcl::hcl::edit::expr::{Expression, FuncCall};
 use std::collections::BTreeSet;
 
 impl Translator<'_> {
+    /// Translates a function call: into plain Pkl where possible, otherwise into a call of a helper in `hcl.pkl`.
     pub(crate) fn call(&mut self, call: &FuncCall) -> Translated {
         if let Some(term) = self.checkout_dependent_call(call) {
             return term;
@@ -16,6 +17,7 @@ impl Translator<'_> {
         let name = call.name.name.as_str();
         let expands = call.args.expand_final();
         let written: Vec<&Expression> = call.args.iter().collect();
+        // These functions are handled before their arguments are translated.
         match (name, &written[..]) {
             _ if !call.name.namespace.is_empty() => return Err(no_counterpart(name)),
             ("sensitive" | "ephemeralasnull", _) => return Err(Gap::secret()),
@@ -44,6 +46,7 @@ impl Translator<'_> {
             .or_else(|| self.map_function(name, &arguments))
             .or_else(|| list_function(name, &arguments));
         self.reads.null |= name == "one";
+        // A term's frame is the literal text that its code reveals, which the checks for secrets use.
         match (found, name, &arguments[..]) {
             (None, "lookup", [map, key]) => self.select(map, key),
             (None, "tolist", [set]) if set.ty == Ty::Ref(Shape::Set(Shape::Text.into())) => {
@@ -58,7 +61,8 @@ impl Translator<'_> {
         }
     }
 
-    /// A calculation whose errors are caught. A secret variable that has no value must not count as such an error.
+    /// Translates an argument of `try` or `can`, whose errors are caught. One that reads a secret variable is rejected,
+    /// since a missing value of that variable would be caught too.
     fn guarded(&mut self, calculation: &Expression) -> Translated {
         let (term, reads) = self.tracking_reads(|this| {
             // The author expects something to be absent.
@@ -76,7 +80,7 @@ impl Translator<'_> {
             && (term.code.contains(".at(") || term.code.contains(&helpers))
     }
 
-    /// `try`. The last choice is evaluated only if all others fail.
+    /// Translates `try`. The last choice is evaluated only if all others fail.
     fn try_call(&mut self, choices: &[&Expression], last: &Expression) -> Translated {
         let mut result = self.term(last)?;
         for choice in choices.iter().rev() {
@@ -88,7 +92,7 @@ impl Translator<'_> {
         Ok(result)
     }
 
-    /// `can`.
+    /// Translates `can`, unless the result would be known only during the apply.
     fn can_call(&mut self, calculation: &Expression) -> Translated {
         let term = self.guarded(calculation)?;
         if self.may_fail_later(&term) {
@@ -204,6 +208,7 @@ impl Translator<'_> {
     }
 }
 
+/// The code of some terms, separated by commas.
 fn codes(terms: &[Term]) -> String {
     terms.iter().map(|term| term.code.as_str()).collect::<Vec<_>>().join(", ")
 }
@@ -234,6 +239,7 @@ fn formatted(pattern: &str, values: &[Term]) -> Option<Vec<Piece>> {
     values.next().is_none().then_some(pieces)
 }
 
+/// Translates `merge` of two maps or objects into an amendment of `base`; `None` if either is of another type.
 fn merged(base: &Term, over: &Term) -> Option<Term> {
     let ty = match (&base.ty, &over.ty) {
         (Ty::Object(_), Ty::Object(_)) => base.ty.or(&over.ty),

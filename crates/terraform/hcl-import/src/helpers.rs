@@ -46,6 +46,7 @@ struct Signature {
     result_type: ResultType,
 }
 
+/// The signature of the helper for a Terraform function; `None` if there is no helper.
 fn signature(name: &str) -> Option<Signature> {
     use Parameter::{Collection, Deferred, Known};
     let fixed = |parameters: &'static [Parameter], result_type| Signature {
@@ -133,6 +134,7 @@ impl Translator<'_> {
     pub(crate) fn helper(&mut self, name: &str, arguments: &[Term], expands: bool) -> Translated {
         let Signature { parameters, is_variadic, result_type } =
             signature(name).ok_or_else(|| no_counterpart(name))?;
+        // The number of parameters that take exactly one argument.
         let single = parameters.len() - usize::from(is_variadic);
         let has_count = if is_variadic {
             arguments.len() >= single + usize::from(expands)
@@ -190,6 +192,7 @@ fn packed(arguments: &[Term], expands: bool) -> String {
     }
 }
 
+/// Fails unless a parameter accepts an argument of this type.
 fn check_argument(parameter: Parameter, ty: &Ty) -> Translated<()> {
     let is_taken = match (parameter, ty) {
         (_, Ty::Unusable | Ty::Declared(_)) => {
@@ -277,6 +280,7 @@ fn may_be_list(ty: &Ty) -> bool {
     matches!(ty, Ty::Mixed | Ty::Ref(Shape::Any | Shape::List(_) | Shape::Set(_)))
 }
 
+/// The result type of `flatten`. It is a reference if an innermost element may be a reference to a list.
 fn flattened(whole: &Ty) -> Ty {
     let mut leaf = whole.clone();
     while let Some(inner) = leaf.list_element() {

@@ -63,6 +63,7 @@ struct Layout {
 }
 
 impl Layout {
+    /// The texts of the definitions in one section of a file.
     fn texts(&self, file: &str, section: Section) -> Vec<&str> {
         let own =
             self.placed.iter().filter(|(own, home)| own.section == section && home.as_deref() == Some(file));
@@ -75,13 +76,14 @@ impl Layout {
         symbols_in(text).filter(is_foreign).map(str::to_owned).collect()
     }
 
-    /// A file's text in which the definitions of other files are qualified, and those that they use are visible.
+    /// Qualifies the symbols in a file's text that other files define, and removes `local` from the file's own
+    /// definitions that are `shared` with other files.
     fn linked(&self, file: &str, text: &str, shared: &BTreeSet<String>) -> String {
         let mut linked = text.to_owned();
         for symbol in self.foreign(file, text) {
             linked = linked.replace(&symbol, &format!("{}.{symbol}", self.handles[&self.homes[&symbol]]));
         }
-        // The forma's other properties are rendered.
+        // A property of the forma that is not `hidden` would be rendered in its output.
         let modifier = if file == MAIN { "hidden " } else { "" };
         for symbol in shared.iter().filter(|symbol| self.homes[*symbol] == file) {
             linked = linked
@@ -91,6 +93,7 @@ impl Layout {
         linked
     }
 
+    /// The `import` lines for the modules that a text uses.
     fn imports(&self, text: &str) -> String {
         let used: BTreeSet<&str> = symbols_in(text).collect();
         let imports = self.placed.iter().map(|(definition, _)| definition).filter(|definition| {
@@ -117,7 +120,8 @@ impl Translator<'_> {
         members: &BTreeMap<String, FileMembers>,
     ) -> Result<Vec<Part>, Vec<String>> {
         let formae = self.formae();
-        // A resource does not name its target if there is only one.
+        // Only definitions that are used are written. Targets always count as used, since a resource does not name its
+        // target if there is only one.
         let always = self
             .definitions
             .iter()
@@ -156,7 +160,7 @@ impl Translator<'_> {
         Ok(parts)
     }
 
-    /// The symbols in some texts, and in the definitions of those that pass a test.
+    /// The symbols that the `open` texts use, directly or through the definitions for which `follows` is true.
     pub(crate) fn used_by<'t>(
         &'t self,
         mut open: Vec<&'t str>,
@@ -185,6 +189,7 @@ impl Translator<'_> {
         if unset.is_empty() { Ok(()) } else { Err(unset) }
     }
 
+    /// Puts the comments of each `variable` block above its definition.
     fn comment_variables(&mut self) {
         let source = self.source;
         for declared in source.configuration.of_kind("variable") {
@@ -198,7 +203,8 @@ impl Translator<'_> {
         }
     }
 
-    /// Gives each used definition a file. One that no block has goes to the only file that uses it, or else to the forma.
+    /// Assigns a file to each used definition. One that comes from no block goes to the only file that uses it, or
+    /// else to the forma.
     fn layout(
         &mut self,
         used: &BTreeSet<String>,
@@ -222,6 +228,7 @@ impl Translator<'_> {
                 texts.entry(file).or_default().extend([definition.symbol.as_str(), definition.text.as_str()]);
             }
         }
+        // Find the files that use each symbol, following the definitions that have no file yet.
         let mut users: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
         for (file, texts) in texts {
             for symbol in self.used_by(texts, |definition| given_home(definition).is_none()) {

@@ -26,6 +26,7 @@ pub(crate) fn strings(value: &Json) -> Vec<&str> {
     }
 }
 
+/// The items of an array, or the values of an object. Any other value has none.
 pub(crate) fn elements(value: &Json) -> Vec<&Json> {
     match value {
         Json::Array(items) => items.iter().collect(),
@@ -44,6 +45,7 @@ fn key_of(step: &TraversalOperator) -> Option<Json> {
     }
 }
 
+/// The member or item of a value that a key or index selects.
 fn child<'v>(value: &'v Json, key: &Json) -> Option<&'v Json> {
     match key {
         Json::String(name) => value.get(name),
@@ -86,6 +88,7 @@ impl<'a> Literals<'a> {
         inner
     }
 
+    /// The expression of the local with this name.
     fn local(&self, name: &str) -> Option<&'a Expression> {
         self.configuration.of_kind("locals").find_map(|declared| declared.attribute(name))
     }
@@ -95,6 +98,7 @@ impl<'a> Literals<'a> {
         self.exact_at(expression, 0)
     }
 
+    /// [`Self::exact`], after following `depth` locals.
     fn exact_at(&self, expression: &Expression, depth: usize) -> Option<Json> {
         let Some((root, name, steps)) = start_of(expression) else { return literal(expression) };
         let whole = match root {
@@ -110,6 +114,7 @@ impl<'a> Literals<'a> {
         self.possible_at(expression, 0)
     }
 
+    /// [`Self::possible`], at a nesting of `depth`.
     fn possible_at(&self, expression: &Expression, depth: usize) -> Vec<Json> {
         let inner = |part: &Expression| self.possible_at(part, depth + 1);
         let any = |part: &Expression| inner(part).pop().unwrap_or_default();
@@ -139,6 +144,7 @@ impl<'a> Literals<'a> {
                 };
                 let mut values: Vec<&Json> = wholes.iter().collect();
                 for step in steps {
+                    // A calculated key or a splat may select any element.
                     values = match key_of(step.value()) {
                         Some(key) => values.into_iter().filter_map(|value| child(value, &key)).collect(),
                         None => values.into_iter().flat_map(elements).collect(),

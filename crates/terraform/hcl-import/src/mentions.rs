@@ -37,7 +37,7 @@ impl Mentions {
 }
 
 impl Translator<'_> {
-    /// Some mentions and those behind them. Locals, the loop's value and blocks that are not declared are looked through.
+    /// These addresses and all that they lead to, through locals, `each.value` and blocks that the forma does not declare.
     pub(crate) fn reached(&self, mut open: Mentions) -> BTreeSet<String> {
         let mut seen = BTreeSet::new();
         while let Some(address) = open.0.pop() {
@@ -61,7 +61,7 @@ impl Translator<'_> {
         seen
     }
 
-    /// The declarations behind some mentions.
+    /// The positions of the declarations that some mentions lead to.
     pub(crate) fn dependencies(&self, mentions: Mentions) -> BTreeSet<usize> {
         self.reached(mentions).iter().filter_map(|address| self.blocks.get(address)?.1).collect()
     }

@@ -59,7 +59,7 @@ impl Names {
         self.symbol(key, &[])
     }
 
-    /// The name of a property as it is written, which no symbol can then have.
+    /// Reserves a property's name, so that no symbol gets it, and returns it as Pkl source spells it.
     pub(crate) fn property(&mut self, name: &str) -> String {
         self.properties.insert(name.to_owned());
         in_source(name).into_owned()
@@ -84,6 +84,7 @@ impl Names {
             taken.insert(name.clone());
             chosen.insert(number.to_string(), name);
         }
+        // Every second piece is the number of a symbol.
         let pieces = text.split([OPEN, CLOSE]).enumerate();
         pieces
             .map(|(at, piece)| if at % 2 == 0 { piece } else { chosen.get(piece).map_or("", String::as_str) })

@@ -44,7 +44,7 @@ pub(crate) fn path_text(expression: &Expression) -> Option<String> {
 }
 
 impl Translator<'_> {
-    /// The loop of a declaration, if it has one.
+    /// Translates the `count` or `for_each` of a declaration, if it has one.
     pub(crate) fn repetition(&mut self, position: usize) -> Option<Repetition> {
         let declaration = &self.declarations[position];
         let declared = declaration.declared;
@@ -70,6 +70,7 @@ impl Translator<'_> {
         let dependencies = self.dependencies(Mentions::of(expression));
         self.waits.extend(dependencies);
         let subject = format!("`{argument}` of `{address}`");
+        // Without a translation, a module call asks Terraform for the value, and a resource uses the state's keys.
         let (generator, has_value, note) = match translated {
             Ok(generator) => (generator, true, None),
             Err(gap) if is_call => {
@@ -108,6 +109,7 @@ impl Translator<'_> {
         if has_value && !is_count {
             entries.push(("value".to_owned(), generator.value.clone()));
         }
+        // The start of an HCL expression that binds `count` or `each`, for questions about values inside the loop.
         let (name, in_hcl) = if is_count {
             (
                 "count",
@@ -174,6 +176,7 @@ impl Translator<'_> {
     /// The line of `dependsOn`: the declared dependencies, and those of the block that `body` does not refer to.
     pub(crate) fn depends_on(&mut self, position: usize, body: &str) -> Option<String> {
         let mut all = std::mem::take(&mut self.waits);
+        // A reference in the body implies a dependency, unless the argument was read directly from the declaration.
         let read = &self.direct_reads.from;
         all.retain(|on| read.contains(on) || !body.contains(&self.declarations[*on].symbol));
         let reached = self.used_by(vec![body], |definition| definition.section == Section::Local);
@@ -204,7 +207,7 @@ impl Translator<'_> {
             }
         }
         all.extend(named);
-        // A lookup is made before any step.
+        // Drop cycles, and data sources that are looked up: those are read before the apply begins.
         all.retain(|on| !self.reaches(*on, position) && self.declarations[*on].lookup.is_none());
         self.declarations[position].dependencies.extend(&all);
         let symbols: Vec<&str> = all.iter().map(|on| self.declarations[*on].symbol.as_str()).collect();
@@ -250,7 +253,7 @@ impl Translator<'_> {
                 });
             }
             match (key, expression) {
-                // A guard that is calculated may be on.
+                // A calculated value may be true, so only a literal `false` leaves the resource unprotected.
                 ("prevent_destroy", _) => protects = !is(false),
                 ("destroy", _) => retains |= !is(true),
                 ("create_before_destroy", _) => creates_first |= is(true),

@@ -1,4 +1,7 @@
 //! Translates the outputs of other states into lookups of the stack that has them, or else into variables.
+//!
+//! A *lookup* reads another stack's outputs while the forma is evaluated. *Steps* are the attributes and indices that
+//! follow a name, and a *holder* is the attribute of the data source that holds the outputs.
 
 use crate::data_sources::LOOKUP_SITE;
 use crate::declarations::key_of;
@@ -65,6 +68,7 @@ impl VariableNames {
     }
 }
 
+/// A name in lower case and without separators, for comparison with others.
 fn folded(name: &str) -> String {
     name.replace(['_', '-'], "").to_lowercase()
 }
@@ -104,6 +108,7 @@ fn outputs_in<'i>(instance: &'i Instance, holder: &str) -> Option<&'i Map<String
     instance.json.expose()["attributes"][holder]["value"].as_object()
 }
 
+/// The outputs in all holders of an instance, by name.
 fn all_outputs(instance: &Instance) -> Map<String, Json> {
     OUTPUT_ATTRIBUTES
         .iter()
@@ -148,8 +153,10 @@ fn is_sensitive(instance: &Instance, name: &str, value: &Json) -> bool {
     is_marked(instance, name) || instance.provider_type != "tfe_outputs" && looks_secret(name, value)
 }
 
-/// The stack that has taken over a state. The outputs that both have are equal, and it is either named like the block or its
-/// workspace, or the only one that has all of the state's public outputs.
+/// The stack into which a remote state has been imported, if there is one.
+///
+/// The outputs that both have must be equal. Among such stacks, the only one that has all of the state's public outputs
+/// is chosen, or else the one that is named like the block or its workspace.
 fn stack_of<'s>(source: &Source<'s>, declared: &TopLevelBlock, instance: &Instance) -> Option<&'s str> {
     if source.excluded.iter().any(|pattern| selects(pattern, &instance.address)) {
         return None;
@@ -233,7 +240,8 @@ struct RemoteState<'a> {
 }
 
 impl<'a> Translator<'a> {
-    /// The part of such a data source that some steps select, as far as they are written out, and the other steps.
+    /// Translates a reference to the remote state at `address`. Consumes the steps whose keys are written out, and
+    /// returns the others.
     pub(crate) fn remote_state<'s>(
         &mut self,
         address: &str,
@@ -254,6 +262,7 @@ impl<'a> Translator<'a> {
             return self.within_remote(*remote, rest);
         }
         let mut entries = Vec::new();
+        // The instance is chosen by a calculation, or not at all, so the term has every instance in the state.
         for remote in remotes {
             let key = key_of(remote.instance).as_str().unwrap_or_default().to_owned();
             entries.push((key, self.within_remote(remote, &[])?.0));
@@ -267,6 +276,7 @@ impl<'a> Translator<'a> {
         Ok((all, steps))
     }
 
+    /// Translates the output that `steps` name in one instance, or else all its outputs. Returns the unused steps.
     fn within_remote<'s>(
         &mut self,
         remote: RemoteState<'a>,
@@ -291,6 +301,7 @@ impl<'a> Translator<'a> {
         Ok((self.remote_outputs(remote, holder)?, rest))
     }
 
+    /// An object with the outputs in `holder` that the configuration names, or that a stack publishes.
     fn remote_outputs(&mut self, remote: RemoteState<'a>, holder: &str) -> Translated {
         let outputs = outputs_in(remote.instance, holder).ok_or_else(|| {
             let reason = format!("`{holder}` of `{}` has no outputs", remote.instance.address);
@@ -363,7 +374,8 @@ impl<'a> Translator<'a> {
         })
     }
 
-    /// Accounts for the variables and other values with which a block chooses its state, if it has any.
+    /// Warns if a block calculates which state to read, since the translation fixes that choice, and pins the variables
+    /// behind the calculation.
     fn note_fixed_choice(&mut self, declared: &'a TopLevelBlock, outcome: String) {
         let mut mentions = Mentions::default();
         mentions.visit_body(&declared.block.body);
@@ -376,6 +388,7 @@ impl<'a> Translator<'a> {
         self.current = outer;
     }
 
+    /// Defines the lookup of a stack's outputs, and returns the term for the output `name`, whose value is `value`.
     fn stack_lookup(&mut self, remote: RemoteState<'a>, stack: &str, name: &str, value: &Json) -> Term {
         let address = &remote.instance.address;
         let label = remote.declared.label(1).unwrap_or_default();

@@ -1,4 +1,6 @@
 //! Translates names, and the attributes, elements and splats that follow them.
+//!
+//! The result is a [`Term`], which is Pkl code with its type, or a [`Gap`], which is the reason why there is none.
 
 use crate::data_sources::looked_up;
 use crate::declarations::DeclarationKind;
@@ -13,6 +15,7 @@ use formwork_hcl::hcl::edit::Decorated;
 use formwork_hcl::hcl::edit::expr::{Expression, TraversalOperator};
 use serde_json::Value as Json;
 
+/// The attributes, indices and splats that follow the start of a traversal.
 pub(crate) type Steps<'s> = &'s [Decorated<TraversalOperator>];
 
 /// The name in the first step, if that is an attribute, and the other steps.
@@ -24,12 +27,14 @@ pub(crate) fn attribute(steps: Steps<'_>) -> Option<(&str, Steps<'_>)> {
     }
 }
 
+/// The gap for a reference to something that the forma does not declare.
 fn unknown(name: &str) -> Gap {
     let cause = if name.starts_with("data.") { Cause::DataSource } else { Cause::NotImported };
     Gap::because(cause, format!("it refers to `{name}`, which the forma does not have"))
 }
 
 impl Translator<'_> {
+    /// Translates an expression such as `aws_vpc.main.tags["Name"]`, given as its start and its steps.
     pub(crate) fn traversal(&mut self, start: &Expression, steps: Steps<'_>) -> Translated {
         let (term, rest) = match start {
             Expression::Variable(name) => self.root(name.as_str(), steps)?,
@@ -46,6 +51,7 @@ impl Translator<'_> {
 
     /// Translates the start of a traversal, such as `var.name` or `aws_vpc.main`, and returns the remaining steps.
     fn root<'s>(&mut self, name: &str, steps: Steps<'s>) -> Translated<(Term, Steps<'s>)> {
+        // A name that an enclosing loop binds hides all others.
         if let Some((_, bound)) = self.scope.iter().rev().find(|(own, _)| own == name) {
             if name == "each"
                 && let Some(own_loop) = &self.own_loop
@@ -83,6 +89,7 @@ impl Translator<'_> {
         Ok((term, rest))
     }
 
+    /// The term for the resource, data source or module call at an address.
     pub(crate) fn declared(&self, address: &str) -> Translated {
         let position =
             self.blocks.get(address).and_then(|(_, position)| *position).ok_or_else(|| unknown(address))?;
@@ -90,6 +97,7 @@ impl Translator<'_> {
         Ok(Term::new(declaration.lookup.as_ref().unwrap_or(&declaration.symbol), declaration.ty(position)))
     }
 
+    /// Defines the Pkl counterpart of a local on its first use, and returns the term that names it.
     fn local(&mut self, name: &str) -> Translated {
         let key = format!("local.{name}");
         let (declared, expression) = *self.locals.get(name).ok_or_else(|| unknown(&key))?;
@@ -109,6 +117,7 @@ impl Translator<'_> {
         })
     }
 
+    /// Applies each step to a term in turn.
     fn follow(&mut self, mut term: Term, mut steps: Steps<'_>) -> Translated {
         while let Some((first, rest)) = steps.split_first() {
             steps = rest;
@@ -122,6 +131,7 @@ impl Translator<'_> {
                     self.select(&term, &key)?
                 }
                 splat => {
+                    // `[*]` applies all later steps to each element, and `.*` only the attributes that follow it.
                     let is_inside = |step: &&Decorated<TraversalOperator>| {
                         matches!(splat, TraversalOperator::FullSplat(_))
                             || matches!(
@@ -138,6 +148,7 @@ impl Translator<'_> {
         Ok(term)
     }
 
+    /// Translates a splat into a listing, which applies `steps` to each element of `list`.
     fn splat(&mut self, list: &Term, steps: Steps<'_>) -> Translated {
         let list = match &list.ty {
             Ty::List(_) | Ty::Set(_) if self.reads.null => self.unary_helper("splat", list, list.ty.clone()),
@@ -161,6 +172,7 @@ impl Translator<'_> {
     /// An attribute or an element of a term.
     pub(crate) fn select(&mut self, from: &Term, key: &Term) -> Translated {
         let name = key.literal_text();
+        // In a literal collection, a literal key selects a part whose own term is known.
         let part = match &from.form {
             Form::Entries(entries) => {
                 entries.iter().find(|(own, _)| Some(own.as_str()) == name).map(|(_, entry)| entry)
@@ -225,9 +237,10 @@ impl Translator<'_> {
     }
 }
 
-/// A reference to a part of another reference.
+/// Translates the selection of `key` from a reference, whose value has this shape.
 fn inside_reference(from: &Term, shape: &Shape, key: &Term) -> Translated {
     let shape = match (shape, key.literal()) {
+        // Terraform's list of one block is that block itself in Pkl, so `[0]` needs no code.
         (Shape::One(fields), Some(index)) if *index == 0 => {
             return Ok(Term { ty: Ty::Ref(Shape::Object(fields.clone())), ..from.clone() });
         }

@@ -67,6 +67,7 @@ impl WithheldSecrets {
         !self.is_revealed_by(text) && (secrecy != Secrecy::Doubtful || self.written.contains(text))
     }
 
+    /// Whether every string in a value can be written.
     pub(crate) fn allows_all(&self, value: &Json, secrecy: Secrecy) -> bool {
         strings(value).into_iter().all(|text| self.allows(text, secrecy))
     }
@@ -80,7 +81,7 @@ impl WithheldSecrets {
         }
     }
 
-    /// Fails if a string with interpolations gives a secret, and its own text may be a part of that.
+    /// Fails if a string with interpolations could evaluate to a secret, of which its literal text would reveal a part.
     pub(crate) fn check_template(&self, template: &Term) -> Translated<()> {
         let parts: Vec<String> = template.frame.split([HOLE, WORD]).map(str::to_owned).collect();
         let is_telling = parts.iter().map(String::len).sum::<usize>() >= MIN_DISTINCTIVE_BYTES
@@ -130,11 +131,13 @@ struct SensitiveArguments {
 }
 
 impl SensitiveArguments {
+    /// Records the values that a sensitive argument may have, and the variable if its expression is just a variable.
     fn add(&mut self, expression: &Expression, literals: &Literals<'_>) {
         self.values.extend(literals.possible(expression));
         self.variables.extend(variable_of(expression).map(str::to_owned));
     }
 
+    /// Records the sensitive arguments of a body and of its nested blocks.
     fn add_body(&mut self, body: &Body, fields: &Fields, literals: &Literals<'_>) {
         for member in members(&[body]) {
             let Some(field) = fields.get(member.key) else { continue };
@@ -173,6 +176,7 @@ impl<'a> Translator<'a> {
             !value.is_empty()
                 && !public.iter().any(|(text, names)| (is_short || *names) && text.contains(value))
         });
+        // A short secret is recognised in code only as a whole string, with its quotes.
         let withheld = &mut self.withheld;
         for value in values {
             let is_short = value.len() < MIN_DISTINCTIVE_BYTES;

@@ -78,6 +78,7 @@ pub(crate) fn fields(block: &Block, level: Level) -> Fields {
 }
 
 impl Shape {
+    /// The shape of a nested block or attribute of a provider's schema.
     fn of_nested(nested: &NestedBlock, level: Level) -> Self {
         let members = Rc::new(fields(&nested.block, level));
         match nested.nesting {
@@ -89,6 +90,7 @@ impl Shape {
         }
     }
 
+    /// The shape of a plain attribute of a provider's schema.
     fn of_type(value_type: &Type) -> Self {
         match value_type {
             Type::String => Self::Text,
@@ -110,6 +112,7 @@ impl Shape {
         }
     }
 
+    /// The shape of a module's input. A set is written as a list.
     pub(crate) fn of_variable(kind: &formwork_hcl::Type) -> Self {
         use formwork_hcl::Type as HclType;
         match kind {
@@ -164,7 +167,7 @@ impl Shape {
         }
     }
 
-    /// Whether a value has another form in Pkl than in Terraform.
+    /// Whether it has a [`Shape::One`] at any depth, so that a value has another form in Pkl than in Terraform.
     pub(crate) fn has_single_block(&self) -> bool {
         self.any(|shape| matches!(shape, Self::One(_)), |_| false)
     }

@@ -38,6 +38,7 @@ pub(crate) fn sensitive_pointers(instance: &Instance) -> Vec<String> {
     instance.json.expose()["sensitive_attributes"].as_array().into_iter().flatten().map(pointer).collect()
 }
 
+/// The step of a JSON pointer that selects a key (RFC 6901).
 fn step_to(key: &str) -> String {
     format!("/{}", key.replace('~', "~0").replace('/', "~1"))
 }
@@ -75,7 +76,9 @@ struct ValuePart<'p> {
 }
 
 impl StoredValueReader<'_> {
+    /// Converts a part of the stored value to a term. Fails for a secret that no placeholder can stand for.
     fn term(&self, value: &Json, shape: &Shape, part: &ValuePart<'_>) -> Translated {
+        // A mark inside a set or a dynamic value makes that whole value secret.
         let is_marked = |mark: &String| {
             is_within(&part.pointer, mark)
                 || matches!(shape, Shape::Set(_) | Shape::Any) && is_within(mark, &part.pointer)
@@ -93,6 +96,7 @@ impl StoredValueReader<'_> {
             (Json::String(text), _) => self.text(text, is_secret, part.is_in_set),
             (_, Shape::Any) if !self.withheld.allows_all(value, self.secrecy) => Err(Gap::secret()),
             (_, Shape::Any) if !is_secret => {
+                // A dynamic value is stored with its type.
                 let is_typed = value
                     .as_object()
                     .is_some_and(|members| members.len() == 2 && members.contains_key("type"));
@@ -141,6 +145,7 @@ impl StoredValueReader<'_> {
         }
     }
 
+    /// Converts a stored string to a reference, a secret's placeholder, or text with references interpolated.
     fn text(&self, text: &str, is_secret: bool, is_in_set: bool) -> Translated {
         if let Some(link) = self.links.iter().find(|link| link.value == text) {
             return Ok(link.reference.clone());
@@ -180,7 +185,7 @@ impl StoredValueReader<'_> {
 }
 
 impl<'a> Translator<'a> {
-    /// The generated values of some declarations, longest first.
+    /// The values that providers generated for some declarations, such as ids, each with its reference. Longest first.
     fn links(&self, dependencies: &BTreeSet<usize>) -> Vec<GeneratedValue<'a>> {
         let mut links = Vec::new();
         for (position, declaration) in
@@ -258,6 +263,7 @@ impl<'a> Translator<'a> {
         let secrecy = self.secrecy(member.mentions(), gap);
         let formae = self.formae();
         let placeholder = self.placeholder();
+        // The member's line for each instance, made from the value that the instance has in the state.
         let mut variants = Vec::new();
         for instance in &instances {
             let sensitive_pointers = sensitive_pointers(instance);
@@ -293,7 +299,8 @@ impl<'a> Translator<'a> {
         let missing =
             format!("{name} = throw({})", string(&format!("Translate `{}` from {place}.", member.key)));
         let Some(first) = variants.first().cloned() else { return Some(vec![missing]) };
-        // A placeholder is the value of its own instance.
+        // One line serves all instances if their values are equal and do not depend on the loop. A placeholder can be
+        // shared in any case, since it keeps each instance's own value.
         let is_shared = variants.iter().all(|line| *line == first)
             && (!member.mentions().vary() || first.contains(&placeholder));
         let own_loop = match &self.own_loop {

@@ -129,6 +129,7 @@ fn dedent(tokens: &mut [Token<'_>]) {
 }
 
 impl Translator<'_> {
+    /// Translates a quoted string with interpolations or directives.
     pub(crate) fn quoted(&mut self, template: &Template) -> Translated {
         // A lone interpolation keeps its type.
         if let [Element::Interpolation(only)] = template.iter().collect::<Vec<_>>()[..] {
@@ -144,7 +145,8 @@ impl Translator<'_> {
         Ok(self.block(&mut heredoc_tokens(heredoc).iter())?.0)
     }
 
-    /// The string up to the end of a directive or of all tokens, and whether an `else` has ended it.
+    /// Translates tokens into one string, up to the end of the current directive or of all tokens. Also returns whether
+    /// an `else` ended it.
     fn block(&mut self, tokens: &mut Iter<'_, Token<'_>>) -> Translated<(Term, bool)> {
         let mut pieces = Vec::new();
         let has_else = loop {
@@ -180,6 +182,7 @@ impl Translator<'_> {
         Ok(if may_be_null { term.then("!!", term.ty.clone()).framed(&term.frame) } else { term })
     }
 
+    /// Translates `%{ if }`, and consumes the tokens up to its `endif`.
     fn if_directive(&mut self, condition: &Expression, tokens: &mut Iter<'_, Token<'_>>) -> Translated {
         let condition = self.typed(condition, &Ty::Bool)?;
         let (yes, has_else) = self.block(tokens)?;
@@ -188,6 +191,7 @@ impl Translator<'_> {
         Ok(Term::compound(code, yes.ty.or(&no.ty)).framed(frame_of([&yes, &no])))
     }
 
+    /// Translates `%{ for }` into a joined listing, and consumes the tokens up to its `endfor`.
     fn for_directive(&mut self, head: &ForTemplateExpr, tokens: &mut Iter<'_, Token<'_>>) -> Translated {
         let over = self.term(&head.collection_expr)?;
         let key = head.key_var.as_ref().map(|name| name.as_str());

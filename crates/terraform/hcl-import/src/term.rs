@@ -30,6 +30,7 @@ pub(crate) struct Gap {
 pub(crate) type Translated<T = Term> = Result<T, Gap>;
 
 impl Gap {
+    /// A gap with the general cause [`Cause::Expression`].
     pub(crate) fn new(reason: impl Into<String>) -> Self {
         Self::because(Cause::Expression, reason)
     }
@@ -38,6 +39,7 @@ impl Gap {
         Self { reason: reason.into(), cause, is_secret: false, was_asked: false }
     }
 
+    /// The gap of an expression whose translation would reveal a secret.
     pub(crate) fn secret() -> Self {
         Self { is_secret: true, ..Self::because(Cause::Secret, "it is made from a secret") }
     }
@@ -123,6 +125,7 @@ impl Ty {
         matches!(self, Self::Null | Self::Plain | Self::Mixed)
     }
 
+    /// The type of a value that has any one of these types.
     pub(crate) fn common<'t>(all: impl Iterator<Item = &'t Self>) -> Self {
         all.fold(Self::Null, |common, next| common.or(next))
     }
@@ -213,6 +216,7 @@ impl Term {
         }
     }
 
+    /// The term with another frame.
     pub(crate) fn framed(self, frame: impl Into<String>) -> Self {
         Self { frame: frame.into(), ..self }
     }
@@ -230,6 +234,7 @@ impl Term {
         self.frame.is_empty() || self.frame.contains(HOLE) && is_harmless(&self.frame, |_| true)
     }
 
+    /// A term whose code needs parentheses as an operand.
     pub(crate) fn compound(code: String, ty: Ty) -> Self {
         Self { is_compound: true, ..Self::new(code, ty) }
     }
@@ -239,6 +244,7 @@ impl Term {
         Self { code, is_compound: false, is_named: true, in_lines: None, ..self }
     }
 
+    /// A string literal.
     pub(crate) fn text(text: &str) -> Self {
         let in_lines = text.trim().contains('\n').then(|| format!("\"\"\"\n{}\n\"\"\"", escaped_lines(text)));
         Self {
@@ -279,6 +285,7 @@ impl Term {
         Self { form: Form::Body(members), ..Self::compound(code, ty) }
     }
 
+    /// A `Listing` whose items are known.
     pub(crate) fn list(items: Vec<Self>) -> Self {
         let ty = Ty::List(Ty::common(items.iter().map(|item| &item.ty)).into());
         let members = items.iter().map(|item| item.code.as_str()).collect::<Vec<_>>().join("; ");
@@ -286,6 +293,7 @@ impl Term {
         Self { form: Form::Items(items.into()), frame, ..Self::collection(members, ty) }
     }
 
+    /// A `Mapping` whose keys and values are known.
     pub(crate) fn object(entries: Vec<(String, Self)>) -> Self {
         let ty =
             Ty::Object(Rc::new(entries.iter().map(|(key, entry)| (key.clone(), entry.ty.clone())).collect()));
@@ -310,6 +318,7 @@ impl Term {
 
     /// A string of several parts. `formae` is the symbol of that module.
     pub(crate) fn template(pieces: &[Piece], formae: &str) -> Translated {
+        // The string is built in four forms: single-line code, multi-line code, its literal text, and its frame.
         let mut line = String::new();
         let mut lines = String::new();
         let mut text = String::new();
@@ -396,6 +405,7 @@ pub(crate) fn frame_of<'t>(terms: impl IntoIterator<Item = &'t Term>) -> String 
     frames.join("\n")
 }
 
+/// The code of a mapping's entries, on one line.
 pub(crate) fn entries_code(entries: &[(String, Term)]) -> String {
     entries
         .iter()

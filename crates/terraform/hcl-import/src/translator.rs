@@ -134,10 +134,12 @@ pub(crate) fn site(name: &str) -> String {
 }
 
 impl Translator<'_> {
+    /// The file and line of a part of the current block.
     pub(crate) fn place(&self, span: Option<Range<usize>>) -> String {
         self.current.map(|declared| place(declared, span)).unwrap_or_default()
     }
 
+    /// Adds a warning about a part of the current block.
     pub(crate) fn warn(&mut self, cause: Cause, span: Option<Range<usize>>, message: &str) {
         self.warnings.extend(self.current.map(|declared| warning(cause, declared, span, message)));
     }
@@ -167,7 +169,7 @@ impl Translator<'_> {
         }
     }
 
-    /// The symbol of a Pkl module.
+    /// Imports a Pkl module, and returns its symbol. `wishes` are the names for it, in order of preference.
     pub(crate) fn import(&mut self, uri: &str, wishes: &[&str]) -> String {
         let symbol = self.names.symbol(uri, wishes);
         self.define(&symbol, Section::Import, format!("import {} as {symbol}", string(uri)));
@@ -197,9 +199,10 @@ impl Translator<'_> {
         }
     }
 
-    /// Translates a named value once, outside of all loops.
+    /// Translates a named value outside of all loops, and caches the result under `key`.
     pub(crate) fn once(&mut self, key: &str, translate: impl FnOnce(&mut Self) -> Translated) -> Translated {
         if !self.known.contains_key(key) {
+            // A value that refers to itself finds this entry, which ends the recursion.
             self.known.insert(key.to_owned(), (Err(Gap::new("it refers to itself")), Reads::default()));
             let scope = std::mem::take(&mut self.scope);
             let was_sensitive = std::mem::take(&mut self.is_in_sensitive_argument);

@@ -17,6 +17,7 @@ use std::collections::BTreeSet;
 /// The site of all validations. The error of a default does not say which one has failed.
 pub(crate) const VALIDATION_SITE: &str = "validations";
 
+/// The gap of a validation that needs something which the class of the variables cannot refer to.
 fn out_of_reach() -> Gap {
     Gap::new("it uses something other than variables and literal locals")
 }
@@ -41,6 +42,7 @@ impl Translator<'_> {
         if constraints.is_empty() { String::new() } else { format!("(\n{}\n)", constraints.join(",\n")) }
     }
 
+    /// Translates one `validation` block into `condition || throw(message)`, after a `let` for each variable in it.
     fn constraint(&mut self, variable: &Variable, validation: &Block, is_secret: bool) -> Translated<String> {
         self.check_not_failed_before(VALIDATION_SITE)?;
         let argument = |name: &str| validation.body.get_attribute(name).map(|attribute| &attribute.value);
@@ -89,6 +91,7 @@ impl Translator<'_> {
                 let condition = this.typed(condition, &Ty::Bool)?;
                 let message =
                     argument("error_message").and_then(|message| this.typed(message, &Ty::Text).ok());
+                // A calculated message could quote the secret.
                 let message = message.filter(|message| !is_secret || message.literal().is_some());
                 let message =
                     message.map_or_else(|| string("its validation has failed"), |message| message.code);

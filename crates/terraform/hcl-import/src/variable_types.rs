@@ -123,6 +123,7 @@ impl Translator<'_> {
         }
     }
 
+    /// The name of an element's or attribute's type, with `?` if one of its `values` is null.
     fn part_name(&mut self, kind: &Type, path: &str, values: &[&Json]) -> String {
         let mut name = self.type_name(kind, path, values);
         if name != "Any" && values.iter().any(|value| value.is_null()) {

@@ -82,11 +82,12 @@ pub(crate) fn input_property(call: &str, input: &str) -> String {
     format!("{call}_{input}")
 }
 
+/// The error message for a variable without a value.
 pub(crate) fn no_value(name: &str) -> String {
     format!("the variable `{name}` has no value; pass `--var-file`, or set `TF_VAR_{name}`")
 }
 
-/// A value as Terraform converts it for a type.
+/// Converts a value to a type as Terraform does: converts scalars, sorts sets, and fills in the defaults of attributes.
 pub(crate) fn conformed(value: Json, kind: &Type) -> Json {
     let is_scalar = |item: &Json| !item.is_array() && !item.is_object();
     let items = elements(&value);
@@ -155,6 +156,7 @@ fn has_null(value: &Json) -> bool {
 }
 
 impl Translator<'_> {
+    /// Translates `var.NAME`, and declares the variable's property on its first use.
     pub(crate) fn variable(&mut self, name: &str) -> Translated {
         let variable = self.variables.iter().find(|variable| variable.name == name).cloned();
         let variable = variable.ok_or_else(|| Gap::new(format!("there is no variable `{name}`")))?;
@@ -170,6 +172,7 @@ impl Translator<'_> {
     pub(crate) fn property(&mut self, variable: &Variable, value: Option<&Json>, is_secret: bool) -> Term {
         let is_nullable = is_nullable(variable, value);
         let has_optional = |kind: &Type| matches!(kind, Type::Object(members) if members.iter().any(|member| member.is_optional));
+        // Tell the enclosing expression which kinds of value it has read.
         self.reads.null |=
             is_nullable || value.is_some_and(has_null) || any_part(&variable.kind, has_optional);
         self.reads.secret |= is_secret;

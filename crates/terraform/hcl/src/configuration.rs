@@ -87,6 +87,7 @@ impl TopLevelBlock {
         HclError { file: self.file.clone(), line, reason: reason.into() }
     }
 
+    /// Whether `other` has the same keyword, labels and provider alias. A block without labels matches none.
     fn is_overridden_by(&self, other: &Self) -> bool {
         let identity = |block: &Self| {
             let alias = if block.kind() == "provider" {
@@ -183,6 +184,7 @@ impl Configuration {
             merge(&mut base.block.body, &over.block.body);
             return;
         }
+        // Locals are overridden one by one, whichever block declares them.
         if over.kind() == "locals" {
             for base in self.blocks.iter_mut().filter(|base| base.kind() == "locals") {
                 for local in over.block.body.attributes() {
@@ -202,7 +204,8 @@ fn split(name: &str) -> Option<(&str, Option<&'static str>)> {
     ENDINGS.iter().find_map(|(ending, preferred)| Some((name.strip_suffix(ending)?, *preferred)))
 }
 
-/// Arguments replace those of the same name, and blocks all of the same kind. Only `lifecycle` is merged in turn.
+/// Merges an overriding body into `base`. Arguments replace those of the same name, and blocks replace all of the same
+/// kind. Only `lifecycle` is merged recursively.
 fn merge(base: &mut Body, over: &Body) {
     for attribute in over.attributes() {
         base.remove_attribute(attribute.key.as_str());

@@ -39,6 +39,7 @@ struct Evaluation<'a> {
 }
 
 impl Evaluation<'_> {
+    /// Evaluates the argument `name` of a block.
     fn argument(&mut self, block: &TopLevelBlock, name: &str) -> Option<Value> {
         let expression = Expression::from(block.attribute(name)?.clone());
         let outer = std::mem::replace(&mut self.is_json, block.is_json());
@@ -47,6 +48,7 @@ impl Evaluation<'_> {
         value
     }
 
+    /// Evaluates an expression, within the limits on depth and budget.
     fn value(&mut self, expression: &Expression) -> Option<Value> {
         self.budget = self.budget.checked_sub(STEP_COST)?;
         if self.depth == MAX_DEPTH {
@@ -59,6 +61,7 @@ impl Evaluation<'_> {
         value
     }
 
+    /// Evaluates an expression by its kind of syntax. Its parts go through [`Self::value`].
     fn evaluate(&mut self, expression: &Expression) -> Option<Value> {
         match expression {
             Expression::String(text) if self.is_json => {
@@ -96,6 +99,7 @@ impl Evaluation<'_> {
         }
     }
 
+    /// Evaluates a string with interpolations, but no directives. A lone interpolation keeps its type.
     fn template(&mut self, template: &Template) -> Option<Value> {
         if let [Element::Interpolation(only)] = template.elements() {
             return self.value(&only.expr);
@@ -113,6 +117,7 @@ impl Evaluation<'_> {
         Some(joined.into())
     }
 
+    /// Evaluates an expression with attributes and indices, such as `local.sources["vpc"]`.
     fn traversal(&mut self, traversal: &Traversal) -> Option<Value> {
         let mut operators = traversal.operators.iter();
         let mut value = match &traversal.expr {
@@ -133,6 +138,7 @@ impl Evaluation<'_> {
         Some(value)
     }
 
+    /// The attribute name or index that one step of a traversal selects.
     fn key(&mut self, operator: &TraversalOperator) -> Option<String> {
         match operator {
             TraversalOperator::GetAttr(name) => Some(name.to_string()),
@@ -142,6 +148,7 @@ impl Evaluation<'_> {
         }
     }
 
+    /// The value of `local.NAME` or `var.NAME`. A variable that is not passed has its default.
     fn named(&mut self, scope: &str, name: &str) -> Option<Value> {
         let configuration = self.configuration;
         match scope {
@@ -160,6 +167,7 @@ impl Evaluation<'_> {
         }
     }
 
+    /// Evaluates `!`, `==`, `!=`, `&&` or `||`.
     fn condition(&mut self, operation: &Operation) -> Option<bool> {
         match operation {
             Operation::Unary(unary) if unary.operator == UnaryOperator::Not => {
@@ -180,6 +188,7 @@ impl Evaluation<'_> {
         }
     }
 
+    /// Evaluates a call of `lower`, `upper`, `join` or `format`.
     fn function(&mut self, call: &FuncCall) -> Option<Value> {
         if call.expand_final || !call.name.namespace.is_empty() {
             return None;

@@ -131,6 +131,7 @@ impl Configuration {
         self.evaluated_calls(Some(inputs))
     }
 
+    /// Reads the `module` blocks, and evaluates their constant arguments. Without `given`, no variable is known.
     fn evaluated_calls(&self, given: Option<&Inputs>) -> Result<Vec<Call>, HclError> {
         self.read_named_blocks("module", |name, block| {
             let mut inputs = Inputs::new();
@@ -171,6 +172,7 @@ impl Configuration {
                 found.insert(name, requirement(name, &entry.value).ok_or_else(invalid)?);
             }
         }
+        // Add the providers that blocks use without declaring them, and note which ones the module configures.
         for block in &self.blocks {
             let name = match block.kind() {
                 "provider" => block.label(0),
@@ -218,6 +220,7 @@ impl Configuration {
     }
 }
 
+/// The value of an argument, if it is a literal string.
 fn text(block: &TopLevelBlock, key: &str) -> Option<String> {
     literal(block.attribute(key)?)?.as_str().map(|text| text.replace("\r\n", "\n"))
 }
@@ -230,10 +233,12 @@ fn flag(block: &TopLevelBlock, key: &str) -> Result<Option<bool>, HclError> {
     value.map(Some).ok_or_else(|| block.error(format!("`{key}` must be `true` or `false`")))
 }
 
+/// The requirement of a provider that `required_providers` does not list.
 fn implied(name: &str) -> Requirement {
     Requirement { name: name.to_owned(), source: format!("hashicorp/{name}"), ..Requirement::default() }
 }
 
+/// Parses an entry of `required_providers`, which is an object or just a version constraint; `None` if it is malformed.
 fn requirement(name: &str, expression: &Expression) -> Option<Requirement> {
     let mut found = implied(name);
     if let Some(version) = expression.as_str() {

@@ -19,6 +19,7 @@ pub fn to_json(expression: Written) -> Result<Value, &'static str> {
     convert(&expression.into())
 }
 
+/// Like [`to_json`], for the expression type of the `hcl` crate that has no layout.
 pub(crate) fn convert(expression: &Expression) -> Result<Value, &'static str> {
     Ok(match expression {
         Expression::Null => Value::Null,
@@ -77,6 +78,7 @@ fn calculated(operation: &BinaryOp) -> Option<Value> {
     is_exact.then(|| result.to_string().parse().ok()).flatten()
 }
 
+/// Converts a number to JSON, as an integer if it is one.
 fn numeral(number: &Number) -> Result<Value, &'static str> {
     let whole = number.as_i64().map(Value::from).or_else(|| number.as_u64().map(Value::from));
     let float = || number.as_f64().and_then(serde_json::Number::from_f64).map(Value::Number);

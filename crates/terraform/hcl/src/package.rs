@@ -91,6 +91,7 @@ impl Package {
                     this.files
                         .insert(name, File { content, is_program: found.permissions().mode() & 0o100 != 0 });
                 } else if found.is_dir() && !chain.iter().any(|above| above.starts_with(&path)) {
+                    // The condition above skips a link back to an enclosing directory, which would loop.
                     open.push((name + "/", chain.iter().cloned().chain([path]).collect()));
                 }
             }
@@ -145,6 +146,7 @@ fn is_leftover(name: &str) -> bool {
         || name.strip_suffix("backup").is_some_and(|start| start.contains(".tfstate."))
 }
 
+/// An error about a path.
 fn failed(path: &Path, reason: &(impl ToString + ?Sized)) -> HclError {
     HclError { file: path.display().to_string(), line: None, reason: reason.to_string() }
 }

@@ -15,6 +15,7 @@ use std::ops::Range;
 /// It is not well formed. The error's line and column may be wrong.
 pub fn parse_file(source: &str) -> Result<Body, Error> {
     let text = &source.replace("\r\n", "\n");
+    // The text is rewritten only if the parser rejects it as it is.
     let mut body = parse_body(text).or_else(|_| parse_body(&without_repeated_keys(&respelled(text))))?;
     if text.contains("<<") {
         let returns = source.match_indices("\r\n").enumerate().map(|(before, (offset, _))| offset - before);
@@ -85,7 +86,7 @@ struct Items {
 }
 
 impl Items {
-    /// Notes a token that stands directly between the braces.
+    /// Records where the current item and its `=` or `:` begin, given a token directly between the braces.
     fn note(&mut self, token: &Token<'_>) {
         if matches!(token.step, Step::Gap) || token.text.trim().is_empty() {
             return;
@@ -140,6 +141,7 @@ fn without_repeated_keys(text: &str) -> String {
             _ if is_direct && matches!(token.text, "\n" | ",") => repeated = items.end(text, after),
             _ => {}
         }
+        // Blank out the overridden item, but keep its line ends.
         for byte in &mut bytes[repeated.unwrap_or_default()] {
             if *byte != b'\n' {
                 *byte = b' ';

@@ -148,6 +148,7 @@ fn begins_loop(mut text: &str) -> bool {
     })
 }
 
+/// The first line of a text.
 fn line(text: &str) -> &str {
     text.split('\n').next().unwrap_or_default()
 }

@@ -49,6 +49,7 @@ impl Type {
         }
     }
 
+    /// Reads a type expression in the native syntax; `None` if it is not a valid type.
     fn read(expression: &Expression) -> Option<Self> {
         match expression {
             Expression::Parenthesis(inner) => Self::read(inner.inner()),
@@ -66,6 +67,7 @@ impl Type {
         }
     }
 
+    /// Reads a type constructor, such as `list(string)` or `object({..})`.
     fn constructed(call: &FuncCall) -> Option<Self> {
         if call.args.len() != 1 {
             return None;
@@ -86,6 +88,7 @@ impl Type {
     }
 }
 
+/// Reads one attribute of an object type, which may be wrapped in `optional(..)`.
 fn member(key: &ObjectKey, expression: &Expression) -> Option<Member> {
     let optional = expression.as_func_call().filter(|call| call.name.name.as_str() == "optional");
     Some(Member {

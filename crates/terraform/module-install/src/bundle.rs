@@ -99,6 +99,7 @@ pub fn module_constraint(text: &str) -> Result<Constraint, InstallError> {
     terraform_constraint(&text.split(',').map(widened).collect::<Vec<_>>().join(","))
 }
 
+/// The key of a source among the pins and checksums: `SOURCE` or `SOURCE@VERSION`.
 fn pin_key(source: &str, version: Option<&str>) -> String {
     version.map_or_else(|| source.to_owned(), |version| format!("{source}@{version}"))
 }
@@ -125,6 +126,7 @@ impl Bundle {
         Ok(())
     }
 
+    /// The variables and the storable outputs of the root module, as OpenTofu or Terraform reads it.
     fn interface(&self, dialect: Dialect) -> Result<(Vec<Variable>, Vec<Output>), ModuleError> {
         let source = &self.manifest.source;
         let configuration = self.configuration(&self.manifest.directory, source, dialect)?;
@@ -140,6 +142,8 @@ impl Bundle {
         names.any(|name| Dialect::OpenTofu.knows(name) && !Dialect::Terraform.knows(name))
     }
 
+    /// Parses the configuration in a directory of the bundle. `shown` names the module in errors. If the directory has
+    /// no configuration, the error lists the subdirectories that do.
     fn configuration(
         &self,
         directory: &str,
@@ -170,7 +174,8 @@ impl Bundle {
                 .passed
                 .contains(&alias.as_ref().map_or_else(|| name.clone(), |alias| format!("{name}.{alias}")))
         };
-        // Formwork passes the root's. Any other would use the machine's credentials instead of the target's.
+        // Formwork fills the root module's empty `provider` blocks. Any other provider block that no call overrides
+        // would use the machine's credentials instead of the target's.
         if required.is_configured || !is_root && !required.placeholders.iter().all(is_passed) {
             return Err(ModuleError::OwnProvider {
                 module: visit.shown.clone(),
@@ -195,6 +200,7 @@ impl Bundle {
             }
             return Ok(());
         }
+        // Two providers may have the same local name in different modules.
         let mut name = required.name.clone();
         while providers.iter().any(|provider| provider.name == name) {
             name.push('2');
@@ -311,6 +317,7 @@ impl Fetcher {
         root: PendingModule,
         mut remote: RemoteModules,
     ) -> Result<InTerraform, ModuleError> {
+        // Work on a copy, so that a failure leaves the bundle usable with OpenTofu.
         let mut other = Bundle { constraints: BTreeMap::new(), ..bundle.clone() };
         other.manifest.calls.clear();
         other.manifest.providers.clear();
@@ -347,6 +354,7 @@ impl Fetcher {
         Ok(InTerraform::Usable(Box::new(other.manifest)))
     }
 
+    /// Whether a bundle has the checksum that the lock file records for the module.
     fn is_locked(&self, bundle: &Bundle) -> bool {
         self.locked.as_ref().is_some_and(|locked| *locked == bundle.checksum())
     }
@@ -383,6 +391,7 @@ impl Fetcher {
                 bundle.add_provider(required, &visit)?;
             }
             for call in calls {
+                // A relative source stays in its caller's package. Each remote package is fetched only once.
                 let called = if is_relative(&call.source) {
                     let outside = || invalid_call(&visit, &call, "is outside its package");
                     let directory = join(&visit.directory, &call.source).ok_or_else(outside)?;
@@ -429,6 +438,7 @@ impl Fetcher {
         let source: Source = call.source.parse().map_err(|error: ModuleError| {
             ModuleError::unusable(&visit.shown, format!("in its call `{}`, {error}", call.name))
         })?;
+        // An absolute path is never allowed, and a repository on this machine only for a caller from this machine.
         if matches!(source.origin, Origin::Local(_))
             || source.is_on_this_machine() && !visit.is_on_this_machine
         {
@@ -439,6 +449,7 @@ impl Fetcher {
     }
 }
 
+/// Converts outputs to their entries in a manifest.
 fn in_manifest(outputs: &[Output]) -> Vec<manifest::Output> {
     let listed =
         |output: &Output| manifest::Output { name: output.name.clone(), sensitive: output.sensitive };
@@ -485,6 +496,7 @@ fn protected(configuration: &Configuration) -> Vec<String> {
     resources.filter_map(|resource| Some(format!("{}.{}", resource.label(0)?, resource.label(1)?))).collect()
 }
 
+/// The error for a call whose source cannot be used. `why` continues a sentence about that source.
 fn invalid_call(visit: &PendingModule, call: &Call, why: &str) -> ModuleError {
     ModuleError::unusable(
         &visit.shown,

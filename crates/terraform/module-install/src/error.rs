@@ -57,11 +57,13 @@ impl ModuleError {
         )
     }
 
+    /// A function for `map_err` that reports a failed file operation.
     pub(crate) fn io(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self + use<> {
         let path = path.to_owned();
         move |source| Self::Io { action, path, source }
     }
 
+    /// A function for `map_err` that reports a module whose configuration cannot be read.
     pub(crate) fn invalid(module: &str) -> impl Fn(HclError) -> Self {
         move |error| Self::Invalid { module: module.to_owned(), error }
     }

@@ -158,6 +158,8 @@ impl Fetcher {
         Ok(Fetched { package, directory, version: None, pin: commit, checksum: None, is_on_this_machine })
     }
 
+    /// Downloads and unpacks an archive, or returns the pointer that its server sends. Status 401 or 403 becomes
+    /// [`ModuleError::Denied`].
     async fn unpack(&self, download: &Download, directory: &Path) -> Result<Downloaded, ModuleError> {
         download.unpack(&self.web, directory).await.map_err(|error| {
             let is_denied = error.status().is_some_and(|status| matches!(status.as_u16(), 401 | 403));
@@ -173,7 +175,7 @@ impl Fetched {
     }
 }
 
-/// A subdirectory that begins with `*` stands for an archive's only directory.
+/// Replaces a leading `*` in a subdirectory by the package's only top-level directory, if it has exactly one.
 fn expanded(package: &Package, subdirectory: &str) -> String {
     let tops: BTreeSet<&str> =
         package.files.keys().filter_map(|path| Some(path.split_once('/')?.0)).collect();

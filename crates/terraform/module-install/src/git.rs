@@ -65,7 +65,7 @@ pub(crate) async fn check_out(
     if directory.join(".gitmodules").exists() {
         git.run(&["submodule", "--quiet", "update", "--init", "--recursive"]).await?;
     }
-    // A link could lead into it, and it has the address with any login.
+    // Remove `.git`: a symbolic link could lead into it, and its configuration has the URL with any login.
     let repository = directory.join(".git");
     std::fs::remove_dir_all(&repository).map_err(ModuleError::io("remove", &repository))?;
     Ok(commit)
@@ -83,7 +83,7 @@ impl Checkout<'_> {
         self.run(&["fetch", "--quiet", "--depth=1", "origin", reference]).await.map(drop)
     }
 
-    /// Plain HTTP and files are allowed only for a repository on this machine.
+    /// The value of `GIT_ALLOW_PROTOCOL`. Plain HTTP and files are allowed only for a repository on this machine.
     fn protocols(&self) -> &'static str {
         let is_loopback = |host: &str| matches!(host, "localhost" | "127.0.0.1" | "[::1]");
         if self.url.starts_with("file:") || self.url.starts_with('/') {
@@ -95,6 +95,7 @@ impl Checkout<'_> {
         }
     }
 
+    /// Runs `git` in the checkout, and returns its output. An error has the start of its messages, without logins.
     async fn run(&self, arguments: &[&str]) -> Result<String, ModuleError> {
         let mut command = Command::new("git");
         for name in REPOSITORY_VARIABLES {

@@ -43,6 +43,7 @@ pub(crate) fn read(
         passed.extend(other.passed);
     }
     reached.insert(top.clone());
+    // A directory is read with all that is below it, so only the outermost ones are needed.
     let is_outermost =
         |directory: &&PathBuf| !directory.ancestors().skip(1).any(|above| reached.contains(above));
     let directories: Vec<&PathBuf> = reached.iter().filter(is_outermost).collect();
@@ -113,6 +114,7 @@ fn needed_directories(
     Ok(NeededDirectories { reached: configurations.into_keys().collect(), passed })
 }
 
+/// The canonical form of a path, with links resolved.
 fn real(path: &Path) -> Result<PathBuf, ModuleError> {
     path.canonicalize().map_err(ModuleError::io("read", path))
 }

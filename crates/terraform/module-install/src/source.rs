@@ -55,6 +55,7 @@ pub fn split_version(text: &str) -> (&str, Option<&str>) {
     }
 }
 
+/// Whether a source is a relative path, which must begin with `.` or `..`.
 pub(crate) fn is_relative(text: &str) -> bool {
     text.starts_with("./") || text.starts_with("../") || text == "." || text == ".."
 }
@@ -193,6 +194,7 @@ impl Source {
         if parameter("sshkey").is_some() {
             return Err(invalid("`sshkey=` is not supported; use an SSH agent"));
         }
+        // `//` separates the package from the subdirectory, except for the one after the scheme.
         let start = address.find("://").map_or(0, |at| at + 3);
         let (package, subdirectory) = match address[start..].find("//") {
             Some(at) => (&address[..start + at], address[start + at + 2..].trim_matches('/')),
@@ -204,6 +206,7 @@ impl Source {
                 parameter("ref").map(|escaped| percent_decode_str(escaped).decode_utf8_lossy().into_owned());
             Origin::Git { url: url.to_owned(), reference }
         };
+        // Git's short form of an SSH address: `git@host:path`.
         let is_scp = start == 0 && package.split_once(':').is_some_and(|(user, _)| user.contains('@'));
         let origin = if text.contains(char::is_control) {
             return Err(invalid("it has a control character"));
@@ -244,6 +247,7 @@ impl Source {
             found
                 .ok_or_else(|| invalid("a path begins with `./`, and a registry's address has three parts"))?
         };
+        // `join` fails if `..` climbs above its first argument, whose name does not matter.
         if join("top", &subdirectory).is_none() {
             return Err(invalid("the part after `//` leads out of the package"));
         }

@@ -33,6 +33,7 @@ impl Store {
         all
     }
 
+    /// Reads the manifest of an installed module; `None` if the name is not a checksum, or there is no valid manifest.
     fn manifest(&self, checksum: &str) -> Option<Manifest> {
         let is_checksum = checksum.len() == 64 && checksum.bytes().all(|digit| digit.is_ascii_hexdigit());
         let text = is_checksum.then(|| fs::read(self.directory.join(checksum).join(MANIFEST_FILE)))?.ok()?;
@@ -75,18 +76,20 @@ impl Store {
             .map_err(ModuleError::io("remove", &path))
     }
 
+    /// Creates a temporary directory inside the store, from which a module can be renamed into place.
     fn draft(&self) -> io::Result<tempfile::TempDir> {
         fs::create_dir_all(&self.directory)?;
         tempfile::Builder::new().prefix(".draft").tempdir_in(&self.directory)
     }
 
-    /// Moves a directory away first, so that no part of it is ever taken for the module.
+    /// Deletes a module's directory. It is moved away first, so that a half-deleted one is never taken for the module.
     fn discard(&self, path: &Path) -> io::Result<()> {
         let bin = self.draft()?;
         fs::rename(path, bin.path().join("old"))?;
         bin.close()
     }
 
+    /// Writes a module to a temporary directory, flushes it, and renames it to `path`. A damaged copy there is removed.
     fn write(&self, bundle: &Bundle, checksum: &str, path: &Path) -> io::Result<()> {
         let draft = self.draft()?;
         let new = draft.path().join("new");

@@ -90,6 +90,7 @@ fn link_or_copy(from: &Path, to: &Path) -> io::Result<()> {
     let found = fs::metadata(&from)?;
     let mode = found.permissions().mode();
     fs::create_dir_all(to.parent().unwrap_or(to))?;
+    // Link only a file that its owner may run, and that is not writable by everyone.
     if found.is_file() && mode & 0o102 == 0o100 && fs::hard_link(&from, to).is_ok() {
         return Ok(());
     }
@@ -108,6 +109,7 @@ pub(crate) fn copy_file(from: &Path, to: &Path, is_program: bool) -> io::Result<
     io::copy(&mut File::open(from)?, &mut create(to, is_program)?).map(drop)
 }
 
+/// Creates a file and its directories. Fails if the file exists.
 pub(crate) fn create(path: &Path, is_program: bool) -> io::Result<File> {
     fs::create_dir_all(path.parent().unwrap_or(path))?;
     OpenOptions::new().write(true).create_new(true).mode(if is_program { 0o755 } else { 0o644 }).open(path)
@@ -133,10 +135,12 @@ pub(crate) fn checked(name: &str) -> io::Result<String> {
     Ok(parts.join("/"))
 }
 
+/// The error for an entry that cannot be unpacked. `why` continues a sentence about the entry.
 pub(crate) fn refused(name: &str, why: &str) -> io::Error {
     io::Error::other(format!("its entry `{}` {why}", name.escape_debug()))
 }
 
+/// The error for a package with more than `most` entries.
 pub(crate) fn too_many(most: usize) -> io::Error {
     io::Error::other(format!("it has more than {most} files and directories"))
 }

@@ -18,12 +18,14 @@ pub(crate) const CURVES: [ECCCurve; 2] = [ECCCurve::BrainpoolP256r1, ECCCurve::B
 #[derive(Debug)]
 pub(crate) struct WithBrainpool<'k, K>(pub(crate) &'k K);
 
-/// `None` unless the signature is valid on one of the curves. As in RFC 9580, a digest is at least as long as the curve's order.
+/// Verifies a signature with a key on one of the [`CURVES`]; `None` unless it is valid. As in RFC 9580, the digest must
+/// be at least as long as the curve's order.
 fn check(key: &PublicParams, digest: &[u8], signature: &SignatureBytes) -> Option<()> {
     let PublicParams::ECDSA(EcdsaPublicParams::Unsupported { curve, opaque }) = key else { return None };
     let SignatureBytes::Mpis(numbers) = signature else { return None };
     // The point follows its length.
     let point = opaque.get(2..)?;
+    // Joins `r` and `s`, each padded with leading zeros to the size of the curve.
     let padded = |size: usize| {
         let mut both = Vec::new();
         for number in numbers {

@@ -63,8 +63,10 @@ impl CliConfig {
         }
     }
 
+    /// Parses the file's text. Blocks other than credentials and `provider_installation` are ignored.
     fn parse(text: &str) -> Result<Self, String> {
         let text = text.lines().map(without_override).collect::<Vec<_>>().join("\n") + "\n";
+        // Check the nesting first, since the parser recurses without a limit.
         let mut depth = 0_usize;
         for byte in text.bytes() {
             depth = (depth + usize::from(b"{[(".contains(&byte)))
@@ -123,6 +125,7 @@ fn without_override(line: &str) -> &str {
     if is_entry || code.starts_with("dev_overrides") && code.ends_with('}') { "" } else { line }
 }
 
+/// The expression of a block's argument.
 fn value<'a>(block: &'a Block, key: &str) -> Option<&'a Expression> {
     block.body().attributes().find(|attribute| attribute.key() == key).map(hcl::Attribute::expr)
 }
@@ -134,6 +137,7 @@ fn template(expression: &Expression) -> Option<&str> {
     Some(text)
 }
 
+/// Parses one block inside `provider_installation`.
 fn rule(block: &Block) -> Result<InstallationRule, String> {
     let kind = block.identifier();
     let text =

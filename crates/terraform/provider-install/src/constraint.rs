@@ -109,6 +109,7 @@ fn conditions(text: &str) -> Option<Vec<(Operator, Version)>> {
     Some(vec![(operator, version)])
 }
 
+/// The conditions for the versions from `start` up to, but not including, `end`.
 fn range(end: Version, start: Version) -> Vec<(Operator, Version)> {
     vec![(Operator::AtLeast, start), (Operator::Below, end)]
 }

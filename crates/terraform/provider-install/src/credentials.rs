@@ -21,14 +21,17 @@ pub(crate) struct Endpoint {
 }
 
 impl Endpoint {
+    /// A URL with these credentials. `scheme` is that of `Authorization`, such as `Bearer`.
     pub(crate) fn with(url: Url, scheme: &'static str, token: Option<Secret<String>>) -> Self {
         Self { url, token, scheme, accept: None, is_probe: false }
     }
 
+    /// The same endpoint, asking for this media type.
     pub(crate) fn accepting(self, media_type: &'static str) -> Self {
         Self { accept: Some(media_type), ..self }
     }
 
+    /// The same endpoint, for a request that finds out how to log in: status 401 is not an error.
     pub(crate) fn probing(self) -> Self {
         Self { is_probe: true, ..self }
     }
@@ -53,14 +56,16 @@ impl Endpoint {
         Self { token: web.netrc.login(&self.url).cloned(), scheme: "Basic", ..self }
     }
 
-    /// Another URL of the same API.
+    /// Another URL of the same API. It keeps the token only if it has the same origin.
     pub(crate) fn at(&self, url: Url) -> Self {
         let token = self.token_for(&url).cloned();
         Self::with(url, self.scheme, token)
     }
 
-    /// The service or the archive for which a document asks for the registry's token. It gets that only if the registry
-    /// itself served the document, and not a host that it redirected to.
+    /// The endpoint of a service or archive at `url`, which the registry's `document` names.
+    ///
+    /// It inherits the registry's token only if the registry itself served the document, and not a host that it
+    /// redirected to. Otherwise it gets the user's token for its own host.
     pub(crate) fn service(&self, web: &Web, document: &Url, url: Url) -> Self {
         match self.token_for(document) {
             Some(token) if web::may_lead(document, &url) => Self::with(url, self.scheme, Some(token.clone())),
@@ -84,6 +89,7 @@ impl Endpoint {
         Some(value)
     }
 
+    /// The token, if `url` has the same scheme, host and port as this endpoint.
     fn token_for(&self, url: &Url) -> Option<&Secret<String>> {
         if url.origin() == self.url.origin() { self.token.as_ref() } else { None }
     }

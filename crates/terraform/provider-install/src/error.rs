@@ -143,6 +143,7 @@ impl InstallError {
         }
     }
 
+    /// A function for `map_err` that reports a failed file operation.
     pub(crate) fn io(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self + use<> {
         let path = path.to_owned();
         move |source| Self::Io { action, path, source }

@@ -31,13 +31,14 @@ impl Links {
         Ok(())
     }
 
-    /// Creates them in the directory that has the archive's files.
+    /// Checks all links, and then creates them in the directory that has the archive's files.
     pub(crate) fn create(&self, directory: &Path) -> io::Result<()> {
         for name in self.0.keys() {
             self.check(name)?;
             fs::create_dir_all(directory.join(name.rsplit_once('/').map_or("", |(parent, _)| parent)))?;
         }
-        // An entry below a link has made a directory of that name, even where the file system ignores case.
+        // If another entry lies below a link, a directory of that name exists already and `symlink` fails. This also
+        // holds where the file system ignores case.
         for (name, target) in &self.0 {
             symlink(target, directory.join(name)).map_err(|error| match error.kind() {
                 io::ErrorKind::AlreadyExists => {
@@ -52,6 +53,7 @@ impl Links {
     /// Follows a link as the system would, and checks that it never leaves the package. Its target need not exist.
     fn check(&self, name: &str) -> io::Result<()> {
         let outside = || refused(name, "is a link that leads out of the package");
+        // `reached` is the path resolved so far, and `ahead` has the remaining names, with the next one last.
         let mut reached: Vec<&str> = Vec::new();
         let mut ahead: Vec<&str> = name.rsplit('/').collect();
         for _ in 0..MAX_STEPS {

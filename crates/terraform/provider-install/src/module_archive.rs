@@ -67,6 +67,7 @@ impl Read for GzipMembers<'_> {
     }
 }
 
+/// Unpacks a tar stream, within the limits on size and entries. Symbolic links are only added to `links`.
 fn untar(stream: &mut dyn Read, directory: &Path, links: &mut Links) -> io::Result<()> {
     let too_large = || io::Error::other("it unpacks to more than 512 MiB");
     let mut archive = tar::Archive::new(stream.take(MAX_BYTES));
@@ -85,6 +86,7 @@ fn untar(stream: &mut dyn Read, directory: &Path, links: &mut Links) -> io::Resu
     if rest.limit() == 0 { Err(too_large()) } else { Ok(()) }
 }
 
+/// Writes one file or hard link of a tar archive, or adds a symbolic link to `links`. Directories are skipped.
 fn write_entry(entry: &mut tar::Entry<'_, impl Read>, directory: &Path, links: &mut Links) -> io::Result<()> {
     let kind = entry.header().entry_type();
     let written = String::from_utf8_lossy(&entry.path_bytes()).into_owned();

@@ -21,16 +21,16 @@ struct Services {
 
 #[derive(Default, Deserialize)]
 struct Listing {
-    modules: Option<Vec<Listed>>,
+    modules: Option<Vec<ModuleVersions>>,
 }
 
 #[derive(Deserialize)]
-struct Listed {
-    versions: Option<Vec<Numbered>>,
+struct ModuleVersions {
+    versions: Option<Vec<VersionEntry>>,
 }
 
 #[derive(Deserialize)]
-struct Numbered {
+struct VersionEntry {
     version: String,
 }
 
@@ -84,7 +84,7 @@ pub fn releases<'a>(
         let base = web::as_directory(web::join(&document, &modules)?);
         let listing = discovery.service(web, &document, web::join(&base, &format!("{module}/versions"))?);
         let Listing { modules } = web.json(&listing).await?.map(|(body, _)| body).unwrap_or_default();
-        let release = |Numbered { version: text }: Numbered| {
+        let release = |VersionEntry { version: text }: VersionEntry| {
             let version = Version::parse(text.trim_start_matches('v')).ok()?;
             Some(Release {
                 version,
@@ -128,7 +128,7 @@ impl Release {
     }
 }
 
-/// The source that a response names. A path is one on its server, and never one on this machine.
+/// Resolves the source that a response names. A path is relative to the response's URL, and never a local file.
 fn resolved(response: &Url, source: String) -> Result<String, InstallError> {
     if ["/", "./", "../"].iter().any(|start| source.starts_with(start)) {
         return Ok(web::join(response, &source)?.to_string());
@@ -146,6 +146,7 @@ fn check_as_secure(response: &Url, source: &str) -> Result<(), InstallError> {
     Ok(())
 }
 
+/// Whether the server answered with a 4xx status.
 fn is_refusal(error: &InstallError) -> bool {
     error.status().is_some_and(|status| status.is_client_error())
 }
@@ -179,6 +180,7 @@ impl Download {
             if ARCHIVE_ENDINGS.iter().any(|ending| url.path().ends_with(*ending)) {
                 return Err(failure);
             }
+            // As Terraform does, ask for a page that names the real source.
             let mut page = url.clone();
             page.query_pairs_mut().append_pair("terraform-get", "1");
             match self.request_once(web, page, directory).await {
@@ -208,6 +210,7 @@ impl Download {
         source.map(|source| resolved(&response, source).map(Downloaded::Pointer)).transpose()
     }
 
+    /// The error for a download that cannot be unpacked.
     fn unusable(&self, reason: &str) -> InstallError {
         InstallError::Package { package: web::shown(&self.0.url), reason: reason.to_owned() }
     }

@@ -59,6 +59,7 @@ impl Netrc {
     }
 }
 
+/// Splits a file into its `machine` and `default` entries, skipping comments and macros.
 fn entries(text: &str) -> Vec<Entry<'_>> {
     let mut entries: Vec<Entry<'_>> = Vec::new();
     // The keyword whose value comes next, which may be on the next line.

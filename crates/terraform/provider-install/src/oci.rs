@@ -97,6 +97,7 @@ pub(crate) async fn versions(
     address: &Address,
 ) -> Result<Vec<ProviderRelease>, InstallError> {
     let Some((repository, base)) = mirror.repository(address) else { return Ok(Vec::new()) };
+    // A missing repository has no versions, and a denied one needs a login.
     let refused = |error: InstallError| match error.status() {
         Some(StatusCode::NOT_FOUND) => Ok(Vec::new()),
         Some(StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) => {
@@ -174,6 +175,7 @@ pub(crate) async fn download(web: &Web, api: &Endpoint, version: &Version) -> Re
     if index.artifact_type != PROVIDER {
         return Err(web::invalid(&tag.url, format!("it is not an index of the type `{PROVIDER}`")));
     }
+    // The index leads to this platform's manifest, and the manifest to the zip archive.
     let is_this = |listed: &Platform| format!("{}_{}", listed.os, listed.architecture) == platform();
     let fits = |descriptor: &Descriptor| {
         descriptor.artifact_type == TARGET && descriptor.platform.as_ref().is_some_and(is_this)
@@ -196,7 +198,7 @@ pub(crate) async fn download(web: &Web, api: &Endpoint, version: &Version) -> Re
     })
 }
 
-/// The SHA-256 of the one descriptor that fits.
+/// The SHA-256 digest of the one descriptor that `fits`. Fails if there is none, or more than one.
 fn only<'d>(
     all: &'d [Descriptor],
     fits: impl Fn(&Descriptor) -> bool,
@@ -212,10 +214,12 @@ fn only<'d>(
         .ok_or_else(|| web::invalid(url, format!("it does not have exactly one package for {}", platform())))
 }
 
+/// Parses the JSON body of the response from `url`.
 fn parsed<T: DeserializeOwned>(body: &[u8], url: &Url) -> Result<T, InstallError> {
     serde_json::from_slice(body).map_err(|error| web::invalid(url, error.to_string()))
 }
 
+/// A header's value, or an empty string.
 fn header<'h>(headers: &'h HeaderMap, name: &HeaderName) -> &'h str {
     headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
 }

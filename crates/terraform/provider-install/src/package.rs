@@ -161,6 +161,7 @@ impl ProviderRelease {
                     package.is_key_expired = signer.is_expired;
                 }
             }
+            // The lock file may have the checksum of the files (`h1:`) or that of the archive (`zh:`). Either suffices.
             if let Some((lock, hashes)) = &trust.locked
                 && !hashes.iter().any(|locked| *locked == package.hash || Some(locked) == of_archive.as_ref())
             {
@@ -175,6 +176,7 @@ impl ProviderRelease {
         })
     }
 
+    /// Copies a program that the user named into the directory, under a name that marks it as the provider's program.
     fn copy_program(&self, path: &Path, directory: &Path) -> Result<archive::Files, InstallError> {
         // With its own name, the file has the same checksum as in a mirror.
         let own = path.file_name().and_then(|name| name.to_str());
@@ -242,6 +244,7 @@ impl ProviderRelease {
         })
     }
 
+    /// The error for a package that cannot be unpacked, or has no program.
     fn unusable(&self, reason: String) -> InstallError {
         InstallError::Package { package: self.place(), reason }
     }
@@ -253,12 +256,14 @@ impl fmt::Display for ProviderRelease {
     }
 }
 
+/// Whether a path is that of the provider's program: a top-level file named `prefix`, with any suffix after `_` or `.`.
 fn is_program(name: &str, prefix: &str) -> bool {
     let rest = name.strip_prefix(prefix).filter(|rest| !rest.contains(['/', '\n']));
     rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(['_', '.']))
 }
 
-/// Archives that were made on Windows have no modes. A file that is shared with a mirror is executable already.
+/// Makes a file executable, since archives made on Windows have no modes. A file that is executable already, such as
+/// one shared with a mirror, is left alone.
 fn make_executable(path: &Path) -> Result<(), InstallError> {
     if fs::metadata(path).map_err(InstallError::io("read", path))?.permissions().mode() & 0o100 != 0 {
         return Ok(());

@@ -24,11 +24,11 @@ struct Services {
 #[derive(Default, Deserialize)]
 struct Versions {
     warnings: Option<Vec<String>>,
-    versions: Option<Vec<Listed>>,
+    versions: Option<Vec<VersionEntry>>,
 }
 
 #[derive(Deserialize)]
-struct Listed {
+struct VersionEntry {
     version: String,
     protocols: Option<Vec<String>>,
     platforms: Option<Vec<Platform>>,
@@ -60,7 +60,7 @@ struct Key {
     ascii_armor: String,
 }
 
-impl Listed {
+impl VersionEntry {
     /// Whether it runs here. A registry need not list protocols or platforms.
     fn is_usable(&self) -> bool {
         let is_known = |protocol: &String| matches!(protocol.split('.').next(), Some("5" | "6"));
@@ -88,7 +88,7 @@ pub(crate) async fn versions(
         let text: String = warning.chars().take(MAX_WARNING_CHARS).collect();
         web.notify(Notice::Warning { provider: address, text: &text });
     }
-    let found = |listed: &Listed| {
+    let found = |listed: &VersionEntry| {
         let version = Version::parse(listed.version.trim_start_matches('v')).ok()?;
         let release =
             listing.url.join(&format!("{version}/download/{}", platform().replace('_', "/"))).ok()?;
@@ -116,6 +116,7 @@ pub(crate) async fn download(
     }
     let sums_url = web::join(&base, &release.shasums_url)?;
     let sums = web.document(&sums_url).await?;
+    // A wrong signature always fails. One that cannot be checked is treated like a missing key.
     let signer = if keys.is_empty() {
         None
     } else {

@@ -58,6 +58,8 @@ impl Patience {
     }
 }
 
+/// Whether another attempt may succeed: after a timeout, a rate limit, a server error or a connection failure other
+/// than one of TLS.
 fn is_transient(failure: &DownloadFailure) -> bool {
     match failure {
         DownloadFailure::Status(StatusCode::NOT_IMPLEMENTED) => false,

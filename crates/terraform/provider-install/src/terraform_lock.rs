@@ -57,13 +57,14 @@ impl TerraformLock {
     }
 }
 
-/// The parser recurses without a limit. A lock file has no expressions but strings and lists of them.
+/// Fails unless the text has only strings and shallow lists, as a lock file does. The parser recurses without a limit.
 fn check_flat(text: &str) -> Result<(), String> {
     let mut depth = 0_usize;
     for (index, line) in text.lines().enumerate() {
         if line.trim_start().starts_with('#') || line.trim_start().starts_with("//") {
             continue;
         }
+        // The parts of the line that are outside quotes.
         let code = line.split('"').step_by(2).collect::<String>();
         depth += code.matches(['{', '[']).count();
         let has_expression =
@@ -77,6 +78,7 @@ fn check_flat(text: &str) -> Result<(), String> {
     Ok(())
 }
 
+/// Parses one `provider` block.
 fn pin(block: &Block) -> Result<TerraformPin, String> {
     let label = block.labels().first().map_or("", |label| label.as_str());
     let address: Address = label.parse().map_err(|error: InstallError| error.to_string())?;
@@ -93,6 +95,7 @@ fn pin(block: &Block) -> Result<TerraformPin, String> {
     Ok(TerraformPin { address, version, constraint: constraint.unwrap_or_default(), hashes })
 }
 
+/// The text of an expression, if it is a plain string.
 pub(crate) fn string(expression: &Expression) -> Option<&str> {
     match expression {
         Expression::String(text) => Some(text),

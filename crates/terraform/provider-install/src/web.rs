@@ -150,6 +150,7 @@ impl Web {
         Ok(self.get(&Endpoint::public(url), ARCHIVE).await?.0)
     }
 
+    /// Passes a notice to the listener, if there is one.
     pub(crate) fn notify(&self, notice: Notice<'_>) {
         if let Some(listener) = self.listener {
             listener(notice);
@@ -168,8 +169,8 @@ impl Web {
         }
     }
 
-    /// A body, and the attempt that got it. Each attempt starts at the first URL, since the target of a redirect may
-    /// expire.
+    /// Downloads a body, retrying transient failures, and returns it with the attempt that got it. Each attempt starts
+    /// at the first URL, since the target of a redirect may expire.
     async fn get(&self, at: &Endpoint, allowed: DownloadLimits) -> Result<(Vec<u8>, Attempt), InstallError> {
         let url = &at.url;
         if !is_secure(url) {
@@ -220,6 +221,7 @@ impl Web {
             if at.is_probe && head.status == StatusCode::UNAUTHORIZED {
                 return Ok(Vec::new());
             }
+            // Status 204 is a success only with an `X-Terraform-Get` header.
             if head.status != StatusCode::OK
                 && (head.status != StatusCode::NO_CONTENT || attempt.pointer.is_none())
             {
@@ -290,10 +292,12 @@ pub(crate) fn shown(url: &Url) -> String {
     }
 }
 
+/// The error for a response from `url` that does not follow the protocol.
 pub(crate) fn invalid(url: &Url, reason: String) -> InstallError {
     InstallError::Response { url: shown(url), reason }
 }
 
+/// The error for a failed request to `url`.
 fn failed(url: &Url, failure: DownloadFailure) -> InstallError {
     DownloadError { url: shown(url), failure }.into()
 }
