@@ -83,6 +83,7 @@ fn secret_name(secret: &str) -> &str {
     in_arn.map_or(secret, |(name, _)| name)
 }
 
+/// The bucket's name at the start of the `id` of a bucket's setting; `None` for an S3 object.
 fn bucket_in_id<'a>(provider_type: &str, id: &'a str) -> Option<&'a str> {
     // Before version 6, an object's `id` is only its key.
     if provider_type.split('_').any(|word| word == "object") { None } else { id.split([',', ':']).next() }

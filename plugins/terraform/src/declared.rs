@@ -30,6 +30,8 @@ pub(crate) struct CheckedDeclaration {
 }
 
 impl CheckedDeclaration {
+    /// Checks properties against a type's schema, and converts them to the provider's configuration. The values at
+    /// `unknown` are not known yet.
     pub(crate) fn new(
         kind: &LoadedType,
         properties: &Json,
@@ -40,6 +42,7 @@ impl CheckedDeclaration {
         let ours = |key: &str| key == DEPENDS_ON_KEY || key == LIFECYCLE_KEY;
         let config = from_declaration(block, properties, unknown, &ours).map_err(Failure::Rejected)?;
         let encoded = msgpack::encode(&config, &kind.value_type);
+        // Only the names of the missing write-only values are needed here, not the completed configuration.
         let mut missing = Vec::new();
         with_stand_ins(block, &config, &mut missing);
         Ok(Self {
@@ -58,7 +61,8 @@ impl CheckedDeclaration {
         notes.config.as_ref() == Some(&self.digest)
     }
 
-    /// The notes of an object that has this declaration and this state.
+    /// Formwork's notes for an object with this declaration and state: its secret paths, including copies of declared
+    /// secrets, and the digest of the validated configuration.
     pub(crate) fn notes(&self, state: &Value) -> Notes {
         let mut hidden = self.hidden.clone();
         hidden.add_copies(state, &self.traced.texts().collect::<Vec<_>>());

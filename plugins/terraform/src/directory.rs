@@ -26,6 +26,8 @@ pub(crate) struct Directory {
 }
 
 impl Directory {
+    /// Describes a directory. Its root is the checkout that the path names, or else the nearest enclosing project or
+    /// repository.
     pub(crate) fn of(path: &Path) -> Self {
         let real = |path: &Path| fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
         let project = path.to_str().and_then(|text| text.split_once(END_OF_CHECKOUT));
@@ -45,7 +47,8 @@ impl Directory {
         }
     }
 
-    /// The place of an earlier directory in this clone, or its own if this is not a clone of its project.
+    /// The path that corresponds to the `before` directory in this clone. If this is not a clone of the same project,
+    /// that is the path of `before` itself.
     fn counterpart(&self, before: &Self) -> PathBuf {
         let path = Path::new(&before.path);
         let roots =
@@ -58,8 +61,8 @@ impl Directory {
         here.as_deref().unwrap_or(path).components().collect()
     }
 
-    /// Rejects this directory if a file of these objects is still where the `before` one has it, and the path now leads
-    /// elsewhere.
+    /// Fails if a relative path of these objects leads to an existing file from the `before` directory, and somewhere
+    /// else from this one.
     pub(crate) fn check_since(&self, before: &Self, objects: &BTreeMap<String, Json>) -> Result<(), Failure> {
         let old = self.counterpart(before);
         let new = Path::new(&self.path);

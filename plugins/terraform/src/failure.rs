@@ -45,6 +45,7 @@ impl From<Failure> for PluginError {
     }
 }
 
+/// Joins problems into one message, each with its path. Beyond [`MAX_SHOWN`] they are only counted.
 fn listed(problems: &[PropertyProblem]) -> String {
     let shown = problems.iter().take(MAX_SHOWN).map(|PropertyProblem { path, message }| {
         if path.is_root() { message.clone() } else { format!("`{path}`: {message}") }

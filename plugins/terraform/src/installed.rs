@@ -207,6 +207,7 @@ impl Installed {
         self.read_span(self.index.provider)
     }
 
+    /// Reads and parses one line of the schemas file.
     fn read_span<T: DeserializeOwned>(&self, Span(offset, length): Span) -> Result<T, InstalledError> {
         let path = self.directory.join(SCHEMAS_FILE);
         let mut line = vec![0; length.min(LARGEST_SCHEMA)];
@@ -216,6 +217,7 @@ impl Installed {
     }
 }
 
+/// Appends a value as a line of JSON, and returns its place.
 fn append(lines: &mut Vec<u8>, value: &impl Serialize) -> Result<Span, serde_json::Error> {
     let start = lines.len();
     serde_json::to_writer(&mut *lines, value)?;

@@ -24,6 +24,7 @@ pub(crate) struct LoadedType {
 pub(crate) struct LoadedTypes(Mutex<HashMap<TypeName, Arc<LoadedType>>>);
 
 impl LoadedTypes {
+    /// The type with this name, which is read from the installed provider on its first use.
     pub(crate) fn get(
         &self,
         installed: &Installed,

@@ -74,8 +74,10 @@ pub fn type_names(namespace: &str, schema: &ProviderSchema) -> Vec<TypeNames> {
     all
 }
 
+/// The names of one type. `number` is appended to tell it from another with the same name.
 fn names_of(namespace: &str, kind: TypeKind, provider_type: &str, number: Option<u32>) -> TypeNames {
     let mut rest = words(provider_type);
+    // Drop the provider's prefix, unless it is the only word.
     match rest.len() {
         0 => rest.push("unnamed".to_owned()),
         1 => {}

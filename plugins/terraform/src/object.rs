@@ -16,7 +16,7 @@ use formwork_rules::{ID_SUFFIX_DIGITS, without_id_suffix};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 
-/// The version of the layout of [`Stored`].
+/// The version of the layout of [`StoredObject`].
 const FORMAT: u32 = 1;
 /// The key under which an instance that comes from a module's call lists the places of its secrets.
 pub(crate) const HIDDEN_KEY: &str = "hidden_in_call";
@@ -61,7 +61,7 @@ pub(crate) struct Notes {
 /// The content of private bytes.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Stored {
+pub(crate) struct StoredObject {
     pub(crate) format: u32,
     pub(crate) address: String,
     pub(crate) version: String,
@@ -78,7 +78,9 @@ pub(crate) struct Stored {
     pub(crate) directory: Option<Directory>,
 }
 
-impl Stored {
+impl StoredObject {
+    /// The stored form of an object, with the build of the provider that wrote it. `directory` is where the provider
+    /// runs.
     pub(crate) fn new(
         settings: &crate::installed::Settings,
         kind: &crate::kinds::LoadedType,
@@ -114,6 +116,7 @@ impl Stored {
         Directory::of(directory).check_since(before, &files)
     }
 
+    /// Parses private bytes. Fails if they have another format.
     pub(crate) fn parse(private: &Private) -> Result<Self, Failure> {
         // The parser's message could quote the state.
         let stored: Option<Self> = serde_json::from_slice(private.expose()).ok();
@@ -143,6 +146,7 @@ impl Stored {
         })
     }
 
+    /// The provider's own private bytes, decoded.
     pub(crate) fn provider_private(&self) -> Result<Vec<u8>, Failure> {
         BASE64_STANDARD
             .decode(&self.private)
@@ -154,6 +158,7 @@ impl Stored {
     }
 }
 
+/// An identity in the JSON form of a state; null if the type has none.
 fn identity_json(schema: &TypeSchema, identity: &Value) -> Json {
     let identity_type = schema.identity.as_ref().map(IdentitySchema::value_type);
     identity_type.map_or(Json::Null, |identity_type| state_json::encode(identity, &identity_type))
@@ -193,6 +198,7 @@ pub(crate) enum ImportKey {
 }
 
 impl ImportKey {
+    /// An identity if the type has one and the id is a JSON object; otherwise the id without Formwork's unique suffix.
     pub(crate) fn of(schema: &TypeSchema, native_id: &str) -> Self {
         if let (Some(_), Ok(identity @ Json::Object(_))) = (&schema.identity, serde_json::from_str(native_id))
         {

@@ -75,6 +75,7 @@ impl Default for Limits {
 }
 
 impl Limits {
+    /// The time limit of a call other than an apply.
     pub(crate) fn call(&self) -> Duration {
         duration(self.call_timeout_seconds).min(LONGEST_CALL)
     }
@@ -84,6 +85,7 @@ impl Limits {
         self.call().max(DEFAULT_CALL_TIMEOUT)
     }
 
+    /// The time limit of a create, update or delete.
     pub(crate) fn change(&self) -> Duration {
         self.apply_timeout_seconds.map_or(LONGEST_CHANGE, duration).min(LONGEST_CHANGE)
     }

@@ -26,6 +26,7 @@ pub fn serve() -> ExitCode {
     }
 }
 
+/// Opens the bridge in the current directory, with the settings that the host has passed.
 fn prepare() -> Result<(About, ServeOptions, Bridge), Box<dyn std::error::Error>> {
     let options = Options::of_this_process(formwork_plugin::settings()?.unwrap_or_default());
     // After the host's death, running applies get their full time, and then a minute to react to being stopped.

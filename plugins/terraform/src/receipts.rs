@@ -114,6 +114,7 @@ impl Receipts {
         })
     }
 
+    /// Decrypts one line of a receipt; `None` if it is damaged, or has another key or token.
     fn decrypt(&self, token: ClientToken, line: &[u8]) -> Option<Entry> {
         let sealed = Sealed::parse(std::str::from_utf8(line).ok()?).ok()?;
         serde_json::from_slice(self.key.open(token.to_string().as_bytes(), &sealed).ok()?.expose()).ok()
@@ -185,6 +186,7 @@ impl Receipt {
         self.file.sync_data()
     }
 
+    /// Encrypts an entry, and appends it as a line.
     fn append(&self, entry: &Entry) -> io::Result<()> {
         let sealed = self.key.seal(self.token.to_string().as_bytes(), &serde_json::to_vec(entry)?);
         (&self.file).write_all(format!("{}\n", sealed.as_str()).as_bytes())

@@ -42,6 +42,7 @@ impl Secrets {
         value.children().for_each(|child| self.add_credentials(child));
     }
 
+    /// Adds all strings in a value, at any depth.
     pub(crate) fn add_value(&mut self, value: &Value) {
         match value.as_str() {
             Some(text) => self.add(text),
@@ -73,6 +74,7 @@ impl Secrets {
     }
 }
 
+/// Whether the name of a variable or a setting suggests a credential.
 pub(crate) fn names_a_secret(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     name.ends_with("_pass")

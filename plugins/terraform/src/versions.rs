@@ -3,7 +3,7 @@
 use crate::failure::Failure;
 use crate::installed::Settings;
 use crate::module::{self, short};
-use crate::object::Stored;
+use crate::object::StoredObject;
 use formwork_plugin::Private;
 use semver::Version;
 
@@ -11,7 +11,7 @@ use semver::Version;
 /// if they have no state of that provider, and empty for a call that an earlier release stored.
 pub fn written_by(private: &[u8], address: &str) -> Option<String> {
     let private = Private::new(private.to_vec());
-    match Stored::parse(&private) {
+    match StoredObject::parse(&private) {
         Ok(stored) if !stored.address.is_empty() => {
             (short(&stored.address) == short(address)).then_some(stored.version)
         }

@@ -112,7 +112,8 @@ impl Draft {
         self.sites_of(lines).find_map(|site| site.strip_prefix(LOOKUP_SITE))
     }
 
-    /// Marks the sites of these lines, at which evaluation failed, as failed. Returns whether the next draft will differ.
+    /// Marks the sites of these lines, at which evaluation failed, as failed. Returns whether the next draft will
+    /// differ.
     pub fn learn_from_errors(&self, lines: &[(String, usize)], lessons: &mut Lessons) -> bool {
         let before = lessons.failed.len();
         for site in self.sites_of(lines) {

@@ -35,7 +35,8 @@ impl Translator<'_> {
 
     /// Marks the variables behind some mentions as pinned: the forma must reject another value for them.
     fn pin(&mut self, mut mentions: Mentions, place: &str) {
-        // `count.index` may select from the collection that `count` measures, so the variables of `count` are pinned too.
+        // `count.index` may select from the collection that `count` measures, so the variables of `count` are pinned
+        // too.
         if mentions.0.iter().any(|address| address == "count.index")
             && mentions.0.iter().any(|address| address != "count.index")
         {

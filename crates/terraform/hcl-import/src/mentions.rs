@@ -37,7 +37,8 @@ impl Mentions {
 }
 
 impl Translator<'_> {
-    /// These addresses and all that they lead to, through locals, `each.value` and blocks that the forma does not declare.
+    /// These addresses and all that they lead to, through locals, `each.value` and blocks that the forma does not
+    /// declare.
     pub(crate) fn reached(&self, mut open: Mentions) -> BTreeSet<String> {
         let mut seen = BTreeSet::new();
         while let Some(address) = open.0.pop() {

@@ -2,6 +2,8 @@
 //! provider's response.
 //!
 //! A *tainted* object was left by a failed create. It is reported with its id, so that it stays in the state.
+//! An object's *notes* are Formwork's own data beside the provider's state. A create *takes over* an object that
+//! existed.
 
 use super::Bridge;
 use super::existing::{ExistenceProbe, with_takeover};
@@ -57,12 +59,13 @@ impl Bridge {
         }
     }
 
+    /// Plans and applies a create. If it fails without returning an object, looks for one that it may have left.
     async fn create_object(&self, job: &Job, request: &CreateRequest) -> Result<ChangeOutcome, Failure> {
         let kind = self.kind(&request.resource_type)?;
         let declared =
             CheckedDeclaration::new(&kind, request.properties.expose(), &[], &request.secret_paths)?;
         let mut session = self.session_for(kind, &request.target_config, request.properties.expose()).await?;
-        session.conceal(request.properties.expose(), &request.secret_paths);
+        session.remember_secrets(request.properties.expose(), &request.secret_paths);
         // A create is planned and applied against a null prior state.
         let nothing = Object::default();
         let planned = match self.0.recent_plans.take(&session, &declared) {
@@ -116,6 +119,7 @@ impl Bridge {
         {
             leftover = claim_leftover(&mut again, &start, &unique, &message).await;
         }
+        // `InternalFailure` reports an unknown outcome, and `InvalidRequest` a definite failure.
         Ok(match leftover {
             Some(Some(outcome)) => outcome,
             _ if !is_answered => failed(Operation::Create, Code::InternalFailure, message),
@@ -128,6 +132,7 @@ impl Bridge {
         })
     }
 
+    /// Plans and applies an update. Fails without sending it if the provider's plan has become a replacement.
     async fn update_object(
         &self,
         job: &Job,
@@ -138,7 +143,7 @@ impl Bridge {
         let properties = request.desired_properties.expose();
         let declared = CheckedDeclaration::new(&kind, properties, &[], &request.secret_paths)?;
         let mut session = self.session_for(kind, &request.target_config, properties).await?;
-        session.conceal(properties, &request.secret_paths);
+        session.remember_secrets(properties, &request.secret_paths);
         let native_id = request.native_id.clone();
         let Some(mut prior) = session.find(&native_id, private).await? else {
             return Ok(failed(Operation::Update, Code::NotFound, "the object no longer exists".to_owned()));
@@ -191,6 +196,7 @@ impl Bridge {
         Ok(outcome)
     }
 
+    /// Applies a delete. A rollback keeps an object that its create took over, or may have taken over.
     async fn delete_object(
         &self,
         job: &Job,
@@ -260,10 +266,12 @@ pub(super) async fn claim_leftover(
     }))
 }
 
+/// An object's properties as the host gets them: without secrets, and with the output that reports a takeover.
 fn reported_properties(session: &ProviderSession, object: &Object) -> Json {
     with_takeover(omitted::redacted(&session.kind.schema.block, &object.state, &object.notes.hidden), object)
 }
 
+/// The outcome of a successful change, with the provider's warnings as its message.
 fn succeeded(
     session: &ProviderSession,
     operation: Operation,
@@ -288,6 +296,7 @@ fn tainted(
     ChangeOutcome { result, stored: Some(session.stored(object)) }
 }
 
+/// The outcome of a failed change that has no state to store.
 pub(super) fn failed(operation: Operation, code: Code, message: String) -> ChangeOutcome {
     ChangeOutcome { result: ProgressResult::failure(operation, code, message), stored: None }
 }

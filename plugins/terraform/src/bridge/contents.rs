@@ -30,6 +30,7 @@ fn contents(objects: &[(&str, &ManagedObject)]) -> Vec<Contents> {
     };
     let mut all = Vec::new();
     for container in CONTAINER_KINDS {
+        // The remaining objects with the names of their containers, computed once and only if a container is deleted.
         let mut inside = None;
         for (index, (_, deleted)) in with_fate(Fate::Deleted, container.types) {
             let Some(name) = in_native_id(deleted, container.name, |id| Some(id)) else { continue };
@@ -58,6 +59,7 @@ impl ContainerKind {
     }
 }
 
+/// Whether a type is in a list, in which an entry that ends with `_` is a prefix.
 fn is_one_of(kind: &str, types: &[&str]) -> bool {
     types
         .iter()

@@ -2,7 +2,7 @@
 //!
 //! A state does not say which of its values were declared, and declaring all of them is usually invalid. So the search
 //! proposes a configuration, has the provider validate and plan it, and repairs the attributes that the provider
-//! names.
+//! names. A *trim* is a rule that may shorten a configuration which already plans no change.
 
 use crate::calls::ProviderSession;
 use crate::failure::Failure;
@@ -47,6 +47,7 @@ pub(super) async fn search(
     let kind = session.kind.clone();
     let block = &kind.schema.block;
     let mut choice = MemberChoice::first(block, &object.state, earlier, delegated);
+    // A repair can make the result worse, so the best choice so far is kept.
     let mut best: Option<(MemberChoice, TrialResult)> = None;
     for _ in 0..MAX_REPAIRS {
         let result = try_choice(session, object, &choice).await?;
@@ -64,6 +65,7 @@ pub(super) async fn search(
         let trims = choice.trims(block, &object.state, &[target, &defaults]);
         choice = trimmed(session, object, choice, trims).await?;
         let config = choice.config(block, &object.state);
+        // A second pass drops the blocks that have nothing but zero values left.
         let blank = block.blocks.keys().filter(|name| is_blank(config.get(name)));
         let trims = blank.map(|name| (vec![name.clone()], MemberRule::Drop)).collect();
         choice = trimmed(session, object, choice, trims).await?;
@@ -72,7 +74,7 @@ pub(super) async fn search(
     Ok(Declaration { config: choice.config(block, &object.state), ignored, warning })
 }
 
-/// A choice with each of the trims after which it still plans no change.
+/// Tries each trim in turn, and keeps those after which the provider still plans no change.
 async fn trimmed(
     session: &mut ProviderSession,
     object: &Object,
@@ -131,6 +133,7 @@ impl TrialResult {
         }
     }
 
+    /// The warning for the user; `None` if the configuration plans no change.
     fn warning(self) -> Option<String> {
         match self {
             Self::Rejected(problems) => {
@@ -216,6 +219,7 @@ enum MemberRule {
 }
 
 impl MemberRule {
+    /// Whether a member with this rule is part of the declaration.
     fn declares(self) -> bool {
         matches!(self, Self::Keep | Self::Thin)
     }
@@ -244,20 +248,25 @@ impl MemberChoice {
         Self(dropped.into_iter().map(|at| (at, MemberRule::Drop)).collect())
     }
 
+    /// The names of the attributes whose changes are ignored.
     fn ignored(&self) -> impl Iterator<Item = &String> {
         self.0.iter().filter(|(_, rule)| **rule == MemberRule::Ignore).filter_map(|(at, _)| at.first())
     }
 
+    /// A copy with this rule for the member at `pattern`.
     fn with(&self, pattern: Pattern, rule: MemberRule) -> Self {
         let mut next = self.clone();
         next.0.insert(pattern, rule);
         next
     }
 
+    /// The configuration that declares the chosen members of a state.
     fn config(&self, block: &Block, state: &Value) -> Value {
         self.object(block, state, &[])
     }
 
+    /// The configuration of the object at `at`. Required members are always declared, and optional ones without a rule
+    /// are declared unless they are deprecated or are attributes with a zero value.
     fn object(&self, block: &Block, state: &Value, at: &[String]) -> Value {
         let members = state.members().map(|(name, value)| {
             let here = [at, std::slice::from_ref(name)].concat();
@@ -302,6 +311,7 @@ impl MemberChoice {
                 {
                     next.0.insert(at.clone(), MemberRule::Drop);
                 } else {
+                    // Nothing that the errors name can be dropped, so declare a named member that was left out.
                     let missing = known
                         .keys()
                         .find(|at| named(at) && !declared.contains_key(*at) && !self.0.contains_key(*at));
@@ -313,6 +323,7 @@ impl MemberChoice {
             }
             TrialResult::Differs(paths) => {
                 for path in paths {
+                    // In order of preference: declare what was left out there, drop the member, or drop its block.
                     let at = member_at(block, path);
                     let below =
                         known.iter().filter(|(inner, member)| inner.starts_with(&at) && !member.is_required);
@@ -411,6 +422,7 @@ fn declared_members(block: &Block, value: &Value) -> BTreeMap<Pattern, MemberFac
     found
 }
 
+/// Adds the members of the object at `at` to the result of [`declared_members`], recursively.
 fn collect_members(block: &Block, object: &Value, at: &[String], found: &mut BTreeMap<Pattern, MemberFacts>) {
     for (name, value) in object.members().filter(|(_, value)| !value.is_null()) {
         let attribute = block.attributes.get(name);

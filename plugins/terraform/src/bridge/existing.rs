@@ -113,6 +113,7 @@ impl Bridge {
         }
     }
 
+    /// Whether anything exists at the planned `filename`; `None` if that cannot be found out.
     fn is_file(&self, planned: &Planned, target_config: &Secret<Json>) -> Option<bool> {
         let filename = planned.config.get(FILENAME).as_str()?;
         let target = self.target(target_config).ok()?;
@@ -125,7 +126,8 @@ impl Bridge {
         }
     }
 
-    /// Whether a data source finds the object of a planned create. Its error for a missing object is like any other.
+    /// Whether a data source finds the object of a planned create. Any error counts as not found, since the error for a
+    /// missing object cannot be told from others.
     async fn is_found_by_data_source(
         &self,
         provider_type: &str,
@@ -147,7 +149,8 @@ impl Bridge {
     }
 }
 
-/// The object of a planned create, as a read takes it. A read repeats the attribute `without` unless it finds another value.
+/// The state with which to read the object of a planned create. The attribute `without` is set to null, because a read
+/// would return the planned value if it found no other.
 fn declared_object(planned: &Planned, without: Option<&str>) -> Object {
     let mut state = planned.object.state.clone().without_unknowns();
     if let Value::Map(members) = &mut state {

@@ -27,8 +27,11 @@ pub(super) fn expired_attribute(block: &Block, state: &Value, now: Timestamp) ->
     })
 }
 
-/// The path that forces the replacement of an object which has ended.
-pub(super) async fn ended(session: &ProviderSession, object: &Object) -> Result<Option<Path>, Failure> {
+/// The path of the attribute that forces a replacement, if the object has expired and its provider reports it as gone.
+pub(super) async fn expiry_replace_path(
+    session: &ProviderSession,
+    object: &Object,
+) -> Result<Option<Path>, Failure> {
     let Some(name) = expired_attribute(&session.kind.schema.block, &object.state, Timestamp::now()) else {
         return Ok(None);
     };

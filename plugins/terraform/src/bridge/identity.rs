@@ -16,7 +16,8 @@ impl Bridge {
             let entry = self.0.installed.entry(resource.resource_type.as_str());
             let Some(entry) = entry.filter(|entry| entry.names.kind == TypeKind::Resource) else { continue };
             let provider_type = &entry.names.provider_type;
-            // Its `id` may repeat a declared value, as that of `time_static` does, and yet it shares nothing.
+            // An object that exists only in the state is never shared, even if its `id` repeats a declared value, as
+            // that of `time_static` does.
             if is_state_only(provider_type) {
                 let mut identity = ObjectIdentity::new(index, provider.to_owned(), provider_type.clone());
                 identity.has_generated_name = true;

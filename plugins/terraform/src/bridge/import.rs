@@ -4,7 +4,7 @@ use super::Bridge;
 use super::declaration::search;
 use crate::failure::Failure;
 use crate::naming::LIFECYCLE_KEY;
-use crate::object::{ImportKey, Stored};
+use crate::object::{ImportKey, StoredObject};
 use crate::state_file::{DELEGATED_KEY, PUBLIC_WORDS_KEY};
 use crate::value::Value;
 use crate::value::properties::{View, render};
@@ -17,14 +17,17 @@ impl Bridge {
     pub(super) async fn import_object(&self, request: &ImportRequest) -> Result<Option<Imported>, Failure> {
         let mut session = self.session(self.kind(&request.resource_type)?, &request.target_config).await?;
         let schema = &session.kind.schema;
+        // Without a stored state the provider imports the object. With one, that state is upgraded and read.
         let (key, stored) = match &request.source {
             ImportSource::Id(id) => (Some(ImportKey::of(schema, id)), None),
             ImportSource::Identity(identity) => (Some(ImportKey::Identity(identity.clone())), None),
             ImportSource::Known { native_id, private: None } => {
                 (Some(ImportKey::of(schema, native_id.as_str())), None)
             }
-            ImportSource::Known { private: Some(private), .. } => (None, Some(Stored::parse(private)?)),
-            ImportSource::TerraformState(instance) => (None, Some(Stored::from_instance(instance.expose())?)),
+            ImportSource::Known { private: Some(private), .. } => (None, Some(StoredObject::parse(private)?)),
+            ImportSource::TerraformState(instance) => {
+                (None, Some(StoredObject::from_instance(instance.expose())?))
+            }
             _ => return Err(Failure::rejected("this kind of import is not supported")),
         };
         let (earlier, found) = match (key, stored) {
@@ -45,6 +48,7 @@ impl Bridge {
         imported.warnings = std::mem::take(&mut session.warnings);
         if request.wants_declaration {
             let target = self.target(&request.target_config)?;
+            // The members that other resources of Terraform's state manage, which the declaration leaves out.
             let delegated: Vec<&str> = match &request.source {
                 ImportSource::TerraformState(instance) => {
                     let listed = instance.expose()[DELEGATED_KEY].as_array();

@@ -87,6 +87,7 @@ impl Jobs {
         Some(turn.lock_owned().await)
     }
 
+    /// Signals a cancel to the change with this token, if it runs in this process.
     pub(super) fn cancel(&self, token: ClientToken) {
         if let Some(handle) = lock(&self.running).get(&token) {
             handle.canceled.send_replace(true);
@@ -114,7 +115,8 @@ impl Job {
         planned: &Planned,
         mut start: ChangeStart,
     ) -> Result<(ChangeStart, Result<Applied, Failure>), Failure> {
-        let wanted = self.register_with_process(session).await?;
+        // While this registration is held, the cancel of another change does not stop the provider.
+        let registration = self.register_with_process(session).await?;
         let process = Arc::clone(&session.process);
         let mut canceled = self.canceled.subscribe();
         let mut closing = self.bridge.0.jobs.closing.subscribe();
@@ -142,7 +144,7 @@ impl Job {
         // A cancel or the time limit stops the provider. The call is still awaited, since it may return a state.
         let interrupt = async {
             let _ = tokio::time::timeout(limit, canceled.wait_for(|canceled| *canceled)).await;
-            drop(wanted);
+            drop(registration);
             process.stop_when_all_canceled(STOP_GRACE).await;
             std::future::pending().await
         };
@@ -166,15 +168,16 @@ impl Job {
             let other = self.bridge.session(Arc::clone(&session.kind), &self.target_config).await?;
             found = pool.register_change(key, &other.process, self.operation.as_ref());
         }
-        let (process, wanted) = found.ok_or_else(|| {
+        let (process, registration) = found.ok_or_else(|| {
             Failure::Unavailable(
                 "the provider was stopped before this change was sent; apply again".to_owned(),
             )
         })?;
         session.process = process;
-        Ok(wanted)
+        Ok(registration)
     }
 
+    /// Writes the start of the change to its receipt. If that fails the receipt is cleared, since nothing will be sent.
     async fn record_start(&self, start: ChangeStart) -> io::Result<()> {
         let written = async {
             self.receipt.write_start(start)?;
@@ -194,7 +197,7 @@ impl Job {
     async fn run(self, change: Change) {
         let made = self.bridge.apply_change(&self, &change).await;
         let is_dropped = made.is_err() && *self.bridge.0.jobs.closing.borrow();
-        // Nothing was sent, so no code may suggest an effect.
+        // An `Err` means that nothing was sent, so the error code must be one that implies no change.
         let outcome = made
             .unwrap_or_else(|failure| failed(change.operation(), Code::InvalidRequest, failure.to_string()));
         // The receipt of a dropped change stays empty, so that the next bridge makes it.
@@ -227,6 +230,7 @@ impl Bridge {
             Ok(receipts) => receipts,
             Err(error) => return unsent(format!("cannot create a directory for receipts: {error}")),
         };
+        // Get an empty receipt for this token, or answer from the receipt that an earlier call left.
         let receipt = loop {
             match receipts.find(token, true) {
                 Ok(ReceiptState::Unsent(receipt)) => break receipt,
@@ -243,6 +247,7 @@ impl Bridge {
                 Ok(ReceiptState::Abandoned(_))
                     if operation == Operation::Delete && Instant::now() < latest =>
                 {
+                    // The bridge that sent this delete has died. A delete is safe to send again.
                     receipts.remove(token);
                     sleep(POLL_INTERVAL).await;
                 }
@@ -274,6 +279,7 @@ impl Bridge {
         outcome_by(progress, soon).await.unwrap_or_else(|| in_progress(operation, token))
     }
 
+    /// Starts the task of a change, and returns a receiver of its progress.
     fn spawn(
         &self,
         token: ClientToken,
@@ -316,6 +322,7 @@ impl Bridge {
             return outcome;
         }
         loop {
+            // The change belongs to another process, has ended, or is still running: its receipt says which.
             return match receipts.find(token, false) {
                 Ok(ReceiptState::Over(outcome, _)) => *outcome,
                 Ok(ReceiptState::Unsent(_)) => failed(
@@ -338,7 +345,8 @@ impl Bridge {
         }
     }
 
-    /// The outcome of a change whose bridge died. It is never applied again.
+    /// The outcome of a change whose bridge died: a tainted object if a create left one, or else an unknown outcome.
+    /// The change is not sent again.
     async fn recover(
         &self,
         operation: Operation,
@@ -369,15 +377,18 @@ async fn outcome_by(mut progress: watch::Receiver<Progress>, deadline: Instant) 
     }
 }
 
+/// Whether a change definitely failed and returned no object, so that it may be tried again.
 fn left_nothing(outcome: &ChangeOutcome) -> bool {
     let result = &outcome.result;
     result.operation_status == OperationStatus::Failure && result.error_code == Some(Code::InvalidRequest)
 }
 
+/// The answer for a change that is still running. Its token is the request id with which the host polls.
 fn in_progress(operation: Operation, token: ClientToken) -> ChangeOutcome {
     ChangeOutcome { result: ProgressResult::in_progress(operation, token.to_string(), None), stored: None }
 }
 
+/// The failure for a receipt that cannot be read or written.
 fn unwritable(receipts: &Receipts, error: &io::Error) -> Failure {
     Failure::Unavailable(format!("cannot use the receipts in `{}`: {error}", receipts.directory().display()))
 }

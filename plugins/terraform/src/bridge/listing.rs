@@ -24,11 +24,13 @@ pub(super) struct Listings(Mutex<HashMap<(Key, TypeName), Listing>>);
 type Listing = BTreeMap<NativeId, Option<NativeId>>;
 
 impl Bridge {
-    /// The page token is the last listed id of the page before, so paging survives a restart.
+    /// One page of a type's native ids. The page token is the last listed id of the previous page, so paging survives a
+    /// restart.
     pub(super) async fn list_page(&self, request: &ListRequest) -> Result<ListResult, Failure> {
         let mut session = self.session(self.kind(&request.resource_type)?, &request.target_config).await?;
         let key = (self.target(&request.target_config)?.key, request.resource_type.clone());
         let listings = &self.0.listings.0;
+        // Ask the provider for the first page, or after a restart. Spellings that are known already are kept.
         if request.page_token.is_none() || !lock(listings).contains_key(&key) {
             let identities = session.list().await?;
             let ids = identities.iter().filter_map(|identity| identity_id(&session.kind.schema, identity));
@@ -41,6 +43,7 @@ impl Bridge {
             size => size.min(MAX_PAGE_SIZE),
         };
         let is_later = |id: &NativeId| request.page_token.as_deref().is_none_or(|last| id.as_str() > last);
+        // One entry more than the page's size shows whether there is a next page.
         let mut page: Vec<(NativeId, Option<NativeId>)> = {
             let listings = lock(listings);
             let later = listings.get(&key).into_iter().flatten().filter(|(id, _)| is_later(id));

@@ -78,10 +78,12 @@ impl Bridge {
         &self.0.installed.settings
     }
 
+    /// The schema of one of the provider's types, which is loaded on its first use.
     fn kind(&self, type_name: &TypeName) -> Result<Arc<LoadedType>, Failure> {
         self.0.kinds.get(&self.0.installed, type_name)
     }
 
+    /// The schema of the provider's own configuration, which is read once.
     fn provider_block(&self) -> Result<Arc<Block>, Failure> {
         let read = || {
             self.0
@@ -173,6 +175,7 @@ impl Bridge {
     }
 }
 
+/// The directory that records the running provider processes, so that a later bridge can end those left behind.
 fn process_records(receipts: &Receipts) -> PathBuf {
     receipts.directory().join("processes")
 }

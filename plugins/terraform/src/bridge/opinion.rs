@@ -18,13 +18,14 @@ const WRITE_ONLY_IGNORED: &str =
     "does not send the new write-only value; to send it, also change the attribute that holds its version";
 
 impl Bridge {
+    /// Plans a create or an update with the provider, and changes nothing. A data source is only validated.
     pub(super) async fn opinion(&self, request: &PlanChangeRequest) -> Result<Opinion, Failure> {
         let kind = self.kind(&request.resource_type)?;
         let properties = request.properties.expose();
         let declared =
             CheckedDeclaration::new(&kind, properties, &request.unknown_paths, &request.secret_paths)?;
         let mut session = self.session_for(kind, &request.target_config, properties).await?;
-        session.conceal(properties, &request.secret_paths);
+        session.remember_secrets(properties, &request.secret_paths);
         let mut opinion = Opinion::default();
         if session.kind.is_data_source {
             session.validate(&declared.config).await?;
@@ -43,6 +44,7 @@ impl Bridge {
         opinion.changes = shown_changes(&session, &prior, &planned, &hidden, &opinion.replace_paths);
         drop_default_tags(&mut opinion.changes, request.prior_properties.as_ref());
         let has_new_write_only = planned.has_new_write_only;
+        // The apply can reuse the plan of a create whose values are all known and that waits for nothing.
         let waits = request.pending_dependencies
             || properties[DEPENDS_ON_KEY].as_array().is_some_and(|all| !all.is_empty());
         if request.native_id.is_none() && !waits && declared.config.is_known() {
@@ -56,8 +58,9 @@ impl Bridge {
     }
 }
 
-/// Terraform knows the type of each unknown value, and some providers rely on that inside dynamic attributes. A reference
-/// comes here without one. Most are strings, so that is tried first.
+/// Like [`plan_or_replace`], but first guesses that unknown values inside dynamic attributes are strings.
+///
+/// Terraform knows the type of each unknown value, and some providers rely on that. Formwork's references have no type.
 async fn plan_with_guesses(
     session: &mut ProviderSession,
     prior: &Object,
@@ -72,8 +75,8 @@ async fn plan_with_guesses(
     plan_or_replace(session, prior, declared, None).await
 }
 
-/// While a dynamic input is partly unknown, so are the dynamic outputs. A provider may plan their old values, which the
-/// plan with final values would then contradict.
+/// Marks the dynamic outputs as unknown while a dynamic input is partly unknown. A provider may plan their old values,
+/// which the plan with final values would then contradict.
 fn mark_dynamic_outputs_unknown(block: &Block, planned: &mut Planned) {
     let dynamic =
         || block.attributes.iter().filter(|(_, found)| found.kind == AttributeKind::Plain(Type::Dynamic));
@@ -109,6 +112,7 @@ pub(super) async fn plan(
     guess: Option<&Type>,
 ) -> Result<Planned, Failure> {
     let config = guess.map_or_else(|| declared.config.clone(), |guess| declared.config.guessing(guess));
+    // An existing object may lack its write-only values, as after an import, as long as nothing changes.
     let mut missing = Vec::new();
     if !prior.state.is_null() && declared.lacks_write_only {
         missing = session.validate_existing(&config).await?;
@@ -123,12 +127,14 @@ pub(super) async fn plan(
             "the object cannot be changed without the write-only value `{name}`, which no state holds; declare it"
         )));
     }
-    let end = expiry::ended(session, prior).await?.filter(|end| !planned.replace_paths.contains(end));
+    let end =
+        expiry::expiry_replace_path(session, prior).await?.filter(|end| !planned.replace_paths.contains(end));
     planned.replace_paths.extend(end);
     Ok(planned)
 }
 
-/// The older SDK names `id` with every replacement, although it is the effect and not the cause.
+/// Removes an undeclared `id` from several paths that force a replacement. The older SDK names it with every
+/// replacement, although it is the effect and not the cause.
 fn without_id(mut paths: Vec<Path>, config: &Value) -> Vec<Path> {
     if paths.len() > 1 && config.get("id").is_null() {
         paths.retain(|path| *path != Path::of(["id"]));
@@ -160,8 +166,10 @@ fn shown_changes(
     found.into_iter().map(|found| found.change).chain(rotated).collect()
 }
 
-/// Once a default tag has changed, the provider reads the old one into `tags`, and plans to remove it there. The properties
-/// that were `seen` never had it, and the change of `tags_all` says all that happens.
+/// Removes the changes of `tags` that only a changed default tag causes.
+///
+/// The provider reads the old default tag into `tags`, and plans to remove it there. The properties that Formwork has
+/// `seen` never had it, and the change of `tags_all` already shows all that happens.
 fn drop_default_tags(changes: &mut Vec<PropertyChange>, seen: Option<&Json>) {
     let own = Path::of(["tags"]);
     let all = Path::of(["tags_all"]);

@@ -1,4 +1,7 @@
 //! Implements [`ResourcePlugin`] for the [`Bridge`], by passing each call to the module that handles it.
+//!
+//! *Private* bytes are the provider's state of an object, which the host stores unread. A *receipt* is a local record
+//! of a change, from which its outcome is recovered after a crash.
 
 use super::change::Change;
 use super::{Bridge, process_records};
@@ -23,6 +26,7 @@ const HOST_MARGIN_MILLIS: u64 = 45_000;
 
 type PluginResult<T> = Result<T, PluginError>;
 
+/// The host's timeout for a call on which the bridge spends at most `time`.
 fn host_timeout_millis(time: Duration) -> u64 {
     time.as_secs() * 1000 + HOST_MARGIN_MILLIS
 }
@@ -39,7 +43,7 @@ impl ResourcePlugin for Bridge {
         &self.settings().namespace
     }
 
-    /// A native id is often JSON, which makes a poor label.
+    /// Labels discovered objects by `name`, `id` or `arn`. A native id is often JSON, which makes a poor label.
     fn label_config(&self) -> formwork_plugin::LabelConfig {
         formwork_plugin::LabelConfig {
             default_query: "$['name','id','arn']".to_owned(),
@@ -47,12 +51,14 @@ impl ResourcePlugin for Bridge {
         }
     }
 
-    /// No type has the capability `validate`: that call starts the provider, which a plain `formwork validate` must not,
-    /// and `plan_change` validates anyway.
     fn reviews_changes(&self) -> bool {
         false
     }
 
+    /// The provider's resource types and data sources.
+    ///
+    /// No type has the capability `validate`: that call starts the provider, which a plain `formwork validate` must
+    /// not, and `plan_change` validates anyway.
     fn types(&self) -> Vec<PluginType> {
         let common = TypeCapabilities {
             // Providers retry by themselves, and their errors have no codes.
@@ -72,6 +78,7 @@ impl ResourcePlugin for Bridge {
         types.collect()
     }
 
+    /// Resource types can be planned and imported, and have receipts. Data sources can only be read.
     fn abilities(&self, resource_type: &TypeName) -> TypeAbilities {
         let none = TypeAbilities::default();
         match self.0.installed.entry(resource_type.as_str()).map(|entry| entry.names.kind) {
@@ -92,14 +99,17 @@ impl ResourcePlugin for Bridge {
         CallLimits::default().with_poll_limit_millis(poll_limit).with_orphan_millis(0)
     }
 
+    /// Identifies the account or cluster behind a target.
     async fn scope(&self, _: &CallContext, request: ScopeRequest) -> PluginResult<Scope> {
         Ok(self.scope_of(&request.target_config).await?)
     }
 
+    /// Lists the managed objects inside each deleted container, such as a bucket.
     async fn list_contents(&self, _: &CallContext, request: ContentsRequest) -> PluginResult<Vec<Contents>> {
         Ok(self.contents_of(&request.objects))
     }
 
+    /// Reports the attributes that name each resource's object, so that two declarations of one object are noticed.
     async fn identify_objects(
         &self,
         _: &CallContext,
@@ -150,7 +160,8 @@ impl ResourcePlugin for Bridge {
             }
             Ok(None) => ReadResult::absent(resource_type, native_id).into(),
             Err(failure) => {
-                // The host can then tell it from another file that has the same path.
+                // `AlreadyExists` marks a file whose relative path starts in another directory, so that the host can
+                // tell it from another file that has the same path.
                 let is_elsewhere = self.is_elsewhere(&target_config, private.as_ref());
                 let code = if is_elsewhere { OperationErrorCode::AlreadyExists } else { failure.code() };
                 ReadResult::failure(resource_type, native_id, code, failure.to_string()).into()
@@ -189,6 +200,7 @@ impl ResourcePlugin for Bridge {
         Ok(page.unwrap_or_else(|failure| ListResult::failure(failure.code(), failure.to_string())))
     }
 
+    /// Has the provider plan a declaration. Its rejections are part of the result, and not an error.
     async fn plan_change(&self, _: &CallContext, request: PlanChangeRequest) -> PluginResult<Opinion> {
         match self.opinion(&request).await {
             Err(Failure::Rejected(problems)) => Ok(problems
@@ -217,6 +229,7 @@ impl ResourcePlugin for Bridge {
         }
     }
 
+    /// Opens the host's directory of receipts, ends the provider processes that an earlier bridge left, and prunes it.
     async fn attach_receipts(&self, given: Receipts) -> PluginResult<()> {
         let opened = receipts::Receipts::open(given.directory.clone(), given.key).map_err(|error| {
             Failure::Unavailable(format!("cannot open `{}`: {error}", given.directory.display()))
@@ -227,6 +240,7 @@ impl ResourcePlugin for Bridge {
         Ok(())
     }
 
+    /// Deletes the receipts of changes whose outcomes the host has stored.
     async fn release_receipts(&self, tokens: &[ClientToken]) {
         if let Some(receipts) = self.0.receipts.get() {
             for token in tokens {
@@ -241,6 +255,7 @@ impl ResourcePlugin for Bridge {
         }
     }
 
+    /// Waits for the changes that have started, and then stops all provider processes.
     async fn shut_down(&self) {
         self.0.jobs.finish().await;
         self.0.pool.shut_down().await;

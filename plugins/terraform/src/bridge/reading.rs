@@ -7,8 +7,8 @@ use super::existing::with_takeover;
 use super::expiry::expired_attribute;
 use crate::declared::CheckedDeclaration;
 use crate::failure::Failure;
-use crate::object::{Object, Stored};
-use crate::value::changes::{respelled_as, tagged_as};
+use crate::object::{Object, StoredObject};
+use crate::value::changes::{with_earlier_spelling, with_earlier_tags};
 use crate::value::omitted;
 use crate::value::properties::{View, render};
 use formwork_model::{Json, OMITTED_SECRETS, Secret};
@@ -23,7 +23,7 @@ impl Bridge {
     ) -> Result<Option<(Json, Private)>, Failure> {
         let mut session = self.session(self.kind(&request.resource_type)?, &request.target_config).await?;
         let (earlier, fresh) = if let Some(private) = private {
-            let earlier = session.load(Stored::parse(private)?).await?;
+            let earlier = session.load(StoredObject::parse(private)?).await?;
             // A host that was killed after storing the outcome never released its receipt.
             if let Some((receipts, token)) = self.0.receipts.get().zip(earlier.notes.token) {
                 receipts.remove(token);
@@ -38,7 +38,8 @@ impl Bridge {
             (Object::default(), session.find(&request.native_id, None).await?)
         };
         let Some(fresh) = fresh else { return Ok(None) };
-        let shown = tagged_as(&earlier.state, respelled_as(&earlier.state, &fresh.state));
+        // Keep the stored spelling of equivalent values and tags, so that they are not reported as drift.
+        let shown = with_earlier_tags(&earlier.state, with_earlier_spelling(&earlier.state, &fresh.state));
         let block = &session.kind.schema.block;
         let hidden = &fresh.notes.hidden;
         let properties = if !request.redact_sensitive {
@@ -58,16 +59,17 @@ impl Bridge {
     /// Whether an object is a file whose relative path starts in another directory than that of the target.
     pub(super) fn is_elsewhere(&self, target_config: &Secret<Json>, private: Option<&Private>) -> bool {
         let Ok(target) = self.target(target_config) else { return false };
-        let Some(Ok(stored)) = private.map(Stored::parse) else { return false };
+        let Some(Ok(stored)) = private.map(StoredObject::parse) else { return false };
         stored.check_directory(&self.directory(&target)).is_err()
     }
 
+    /// Validates and reads a data source. The result includes its secrets, with their paths.
     pub(super) async fn read_data_source(&self, request: &DataRequest) -> Result<DataResult, Failure> {
         let kind = self.kind(&request.resource_type)?;
         let declared =
             CheckedDeclaration::new(&kind, request.properties.expose(), &[], &request.secret_paths)?;
         let mut session = self.session_for(kind, &request.target_config, request.properties.expose()).await?;
-        session.conceal(request.properties.expose(), &request.secret_paths);
+        session.remember_secrets(request.properties.expose(), &request.secret_paths);
         session.validate(&declared.config).await?;
         let state = session.read_data(&declared.config).await?;
         let rendered =

@@ -29,6 +29,7 @@ struct PlanCache {
 }
 
 impl RecentPlans {
+    /// Caches the plan of a create, unless the cache is full. The first plan starts a timer that empties the cache.
     pub(super) fn keep(&self, session: &ProviderSession, declared: &CheckedDeclaration, planned: Planned) {
         let mut kept = lock(&self.0);
         if kept.bytes == 0 {
@@ -45,6 +46,7 @@ impl RecentPlans {
         }
     }
 
+    /// Removes the cached plan of a declaration, and returns it if the session's process made it.
     pub(super) fn take(&self, session: &ProviderSession, declared: &CheckedDeclaration) -> Option<Planned> {
         let (process, planned) = lock(&self.0).plans.remove(&key(session, declared))?;
         (process.as_ptr() == Arc::as_ptr(&session.process)).then_some(planned)

@@ -64,6 +64,7 @@ impl Bridge {
     }
 }
 
+/// Collects the paths of the placeholders that stand for values which are not known yet.
 fn find_unknown(value: &Json, at: &Path, found: &mut Vec<Path>) {
     match value {
         Json::String(text) if text == ValidateRequest::UNKNOWN => found.push(at.clone()),

@@ -28,17 +28,19 @@ pub(super) struct ResponseReader<'a> {
 }
 
 impl ResponseReader<'_> {
+    /// The failure for a call that got no usable response, with secrets redacted from its message.
     pub(super) fn broken(&self, error: &ProviderError) -> Failure {
         Failure::Broken(self.shown(&error.to_string()))
     }
 
+    /// A provider's text, made fit for a message: redacted, shortened and printable.
     fn shown(&self, text: &str) -> String {
         // Bounds the redactor's work. The shown text ends long before the cut.
         let end = text.char_indices().nth(64 * 1024).map_or(text.len(), |(end, _)| end);
         printable(&self.secrets.redact(&text[..end]))
     }
 
-    /// A missing value is null.
+    /// Decodes a value in the response to `method`, from MessagePack or JSON. A missing value is null.
     pub(super) fn decode(
         &self,
         method: Method,
@@ -76,6 +78,7 @@ impl ResponseReader<'_> {
         errors
     }
 
+    /// Keeps the warnings, and fails if there is any error.
     pub(super) fn check(&mut self, diagnostics: &[Diagnostic]) -> Result<(), Failure> {
         let errors = self.errors(diagnostics);
         if errors.is_empty() { Ok(()) } else { Err(Failure::Rejected(errors)) }

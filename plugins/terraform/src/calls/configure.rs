@@ -38,7 +38,7 @@ pub(crate) struct Target {
 }
 
 impl Target {
-    /// `secrets` are those of the provider's environment.
+    /// Parses a target's configuration. `secrets` are those of the provider's environment.
     pub(crate) fn new(block: Arc<Block>, declared: &Json, secrets: Secrets) -> Result<Self, Failure> {
         Self::partly_known(block, declared, &[], secrets).map_err(|failure| {
             Failure::Unavailable(format!("the target's configuration is invalid: {failure}"))
@@ -116,6 +116,7 @@ impl Target {
     ) -> Result<Process, Failure> {
         let process =
             Process::start(launch).await.map_err(|error| Failure::Unavailable(error.to_string()))?;
+        // Some providers need this call before any other. Its response is not used.
         if !capabilities.get_provider_schema_optional
             && let Err(error) = process.call::<_, Empty>(Method::GetSchema, Empty {}, Some(limit)).await
         {
@@ -126,6 +127,7 @@ impl Target {
         Ok(process)
     }
 
+    /// A reader for the responses to calls about this configuration.
     fn answers<'a>(&'a self, process: &'a Process, warnings: &'a mut Vec<String>) -> ResponseReader<'a> {
         ResponseReader { process, block: &self.block, secrets: &self.secrets, warnings }
     }
@@ -135,6 +137,7 @@ impl Target {
         self.check(&mut self.answers(process, &mut Vec::new()), limit).await
     }
 
+    /// Sends the configuration to the provider's validation call.
     async fn check(&self, answers: &mut ResponseReader<'_>, limit: Duration) -> Result<(), Failure> {
         let request = ValidateProviderRequest { config: Some(self.encoded.clone()) };
         let call = answers.process.call::<_, ValidateProviderResponse>(
@@ -146,6 +149,7 @@ impl Target {
         answers.check(&validated.diagnostics)
     }
 
+    /// Has the provider validate the configuration, and then configure itself with it.
     async fn configure(&self, mut answers: ResponseReader<'_>, limit: Duration) -> Result<(), Failure> {
         let process = answers.process;
         self.check(&mut answers, limit).await?;

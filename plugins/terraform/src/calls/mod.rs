@@ -11,7 +11,7 @@ pub(crate) use planning::{Applied, Planned};
 use crate::failure::Failure;
 use crate::installed::Installed;
 use crate::kinds::LoadedType;
-use crate::object::{Object, Stored};
+use crate::object::{Object, StoredObject};
 use crate::provider::Process;
 use crate::secrets::Secrets;
 use crate::value::Value;
@@ -42,6 +42,7 @@ pub(crate) struct ProviderSession {
 }
 
 impl ProviderSession {
+    /// A reader for responses, which redacts this session's secrets and adds to its warnings.
     fn answers(&mut self) -> ResponseReader<'_> {
         ResponseReader {
             process: &self.process,
@@ -51,6 +52,7 @@ impl ProviderSession {
         }
     }
 
+    /// Calls the provider. Every call but an apply has the session's time limit.
     async fn call<Q, A>(&mut self, method: Method, request: Q) -> Result<A, Failure>
     where
         Q: Message + 'static,
@@ -75,6 +77,7 @@ impl ProviderSession {
         Ok(value)
     }
 
+    /// Encodes an identity; `None` if it is null, or the type has none.
     fn send_identity(&self, identity: &Value) -> Option<Identity> {
         if identity.is_null() {
             return None;
@@ -102,17 +105,19 @@ impl ProviderSession {
         render(&self.kind.schema.block, &object.state, &object.notes.hidden, view)
     }
 
-    /// An object's private bytes, as text.
+    /// Serialises an object for the host to store: the provider's state, with Formwork's notes.
     pub(crate) fn stored(&self, object: &Object) -> String {
-        Stored::new(&self.installed.settings, &self.kind, object, &self.directory).to_text()
+        StoredObject::new(&self.installed.settings, &self.kind, object, &self.directory).to_text()
     }
 
+    /// [`Self::stored`], as the opaque private bytes of the plugin protocol.
     pub(crate) fn private(&self, object: &Object) -> Private {
         Private::new(self.stored(object).into_bytes())
     }
 
     /// The native id of a new object; see [`Object::native_id`].
     pub(crate) fn native_id(&self, object: &Object, unique: &str) -> NativeId {
+        // A native id is public, so it must contain none of the object's secrets.
         let mut secrets = Secrets::default();
         secrets.add_sensitive(&self.kind.schema.block, &object.state);
         object.notes.hidden.for_each(&object.state, &mut |value| secrets.add_value(value));
@@ -128,8 +133,8 @@ impl ProviderSession {
         object.native_id(&self.kind.schema, unique, &is_secret)
     }
 
-    /// Remembers the secrets of a declaration.
-    pub(crate) fn conceal(&mut self, declared: &Json, secret_paths: &[Path]) {
+    /// Remembers the secrets of a declaration, so that they are redacted from the provider's messages.
+    pub(crate) fn remember_secrets(&mut self, declared: &Json, secret_paths: &[Path]) {
         self.secrets.add_declared(declared, secret_paths);
     }
 }

@@ -3,7 +3,7 @@
 use super::answers::encode;
 use super::{CAPABILITIES, ProviderSession};
 use crate::failure::Failure;
-use crate::object::{ImportKey, Object, Stored};
+use crate::object::{ImportKey, Object, StoredObject};
 use crate::value::{Value, state_json};
 use crate::wire::Method;
 use crate::wire::messages::{
@@ -25,7 +25,7 @@ impl ProviderSession {
         private: Option<&Private>,
     ) -> Result<Option<Object>, Failure> {
         match private {
-            Some(private) => self.load(Stored::parse(private)?).await.map(Some),
+            Some(private) => self.load(StoredObject::parse(private)?).await.map(Some),
             // An `id` is not always what an import expects: that of a random password would become the password.
             None if without_id_suffix(native_id.as_str()).is_some() => Err(Failure::rejected(format!(
                 "the provider's state of `{native_id}` is not stored; import the object by the provider's own id"
@@ -35,7 +35,7 @@ impl ProviderSession {
     }
 
     /// A stored object, upgraded by the provider unless this very build of it wrote the state.
-    pub(crate) async fn load(&mut self, mut stored: Stored) -> Result<Object, Failure> {
+    pub(crate) async fn load(&mut self, mut stored: StoredObject) -> Result<Object, Failure> {
         let settings = &self.installed.settings;
         let current = self.kind.schema.version;
         let writer = stored.address.rsplit('/').next().unwrap_or_default();
@@ -60,6 +60,7 @@ impl ProviderSession {
         let state = if let Some(state) = own {
             state
         } else {
+            // This build of the provider has not validated the configuration yet.
             stored.notes.config = None;
             self.upgrade(&stored).await?
         };
@@ -68,10 +69,11 @@ impl ProviderSession {
         Ok(Object { state, private: stored.provider_private()?, identity, notes: stored.notes })
     }
 
-    async fn upgrade(&mut self, stored: &Stored) -> Result<Value, Failure> {
+    /// Has the provider convert a stored state to its current schema.
+    async fn upgrade(&mut self, stored: &StoredObject) -> Result<Value, Failure> {
         // The old layout is unknown, so any of its strings may be a secret that an error quotes.
         let mut careful = self.clone();
-        careful.conceal(&stored.state, &[formwork_model::Path::root()]);
+        careful.remember_secrets(&stored.state, &[formwork_model::Path::root()]);
         let request = self.upgrade_request(stored.schema_version, &stored.state);
         let response: StateResponse = careful.call(Method::UpgradeState, request).await?;
         careful.answers().check(&response.diagnostics)?;
@@ -82,7 +84,8 @@ impl ProviderSession {
         }
     }
 
-    async fn load_identity(&mut self, stored: &Stored) -> Result<Value, Failure> {
+    /// Decodes a stored identity, or has the provider upgrade it if its schema is older.
+    async fn load_identity(&mut self, stored: &StoredObject) -> Result<Value, Failure> {
         let Some(schema) = &self.kind.schema.identity else { return Ok(Value::Null) };
         if stored.identity.is_null() {
             return Ok(Value::Null);
@@ -106,7 +109,7 @@ impl ProviderSession {
     }
 
     /// The error for a state or identity whose schema is newer than the installed provider's.
-    fn too_new(&self, stored: &Stored, what: &str, theirs: i64, ours: i64) -> Failure {
+    fn too_new(&self, stored: &StoredObject, what: &str, theirs: i64, ours: i64) -> Failure {
         let settings = &self.installed.settings;
         let writer = if stored.version.is_empty() {
             "a newer version".to_owned()
@@ -171,6 +174,7 @@ impl ProviderSession {
         self.read(&Object { state, private: found.private, identity, ..Object::default() }).await
     }
 
+    /// Converts an identity from JSON. Fails if the type has none, or a part that an import requires is missing.
     fn parse_identity(&self, json: &Json) -> Result<Value, Failure> {
         let name = &self.kind.name;
         let Some(schema) = &self.kind.schema.identity else {
@@ -215,11 +219,13 @@ impl ProviderSession {
         Ok(identities)
     }
 
+    /// Has the provider read a data source, and returns its values.
     pub(crate) async fn read_data(&mut self, config: &Value) -> Result<Value, Failure> {
         let config = Some(self.send(config));
         let request =
             ReadDataSourceRequest { type_name: self.kind.name.clone(), config, capabilities: CAPABILITIES };
         let response: StateResponse = self.call(Method::ReadDataSource, request).await?;
+        // Decode first, so that the state's secrets are redacted from the diagnostics.
         let state = self.receive(Method::ReadDataSource, response.state.as_ref());
         self.answers().check(&response.diagnostics)?;
         match state? {

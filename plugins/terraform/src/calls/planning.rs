@@ -51,6 +51,7 @@ pub(crate) struct Applied {
 }
 
 impl ProviderSession {
+    /// Has the provider validate the configuration of a resource or data source.
     pub(crate) async fn validate(&mut self, config: &Value) -> Result<(), Failure> {
         let (method, capabilities) = if self.kind.is_data_source {
             (Method::ValidateDataSource, None)
@@ -92,6 +93,7 @@ impl ProviderSession {
         ignored: &Ignored,
     ) -> Result<Planned, Failure> {
         let is_update = !prior.state.is_null() && !config.is_null();
+        // No state has write-only values, so a change of one is found by the digests of those that were sent.
         let (sent, is_jointly_new) = sent_before(prior, &WriteOnly::of(&self.kind.schema.block, &config));
         if is_update {
             config = ignored.apply(&self.kind.schema.block, &prior.state, &config);
@@ -126,6 +128,7 @@ impl ProviderSession {
                 replace_paths.extend(self.path_forcing_replacement(path, &prior.state, &state, novelty));
             }
         }
+        // Keep only the outermost paths.
         replace_paths.sort();
         replace_paths.dedup_by(|later, earlier| earlier.contains(later));
         let identity = self.receive_identity(Method::Plan, response.identity.as_ref(), &prior.identity)?;
@@ -197,8 +200,10 @@ impl ProviderSession {
     }
 }
 
-/// The write-only values that an object was sent, and whether only an earlier release's joint digest says that one of the
-/// `declared` values is new.
+/// The digests of the write-only values that an object was sent.
+///
+/// Earlier releases stored one joint digest of all values. The flag is set if the object has such a digest, and the
+/// `declared` values do not match it.
 fn sent_before(prior: &Object, declared: &WriteOnly) -> (SentDigests, bool) {
     if prior.state.is_null() {
         return (SentDigests::nothing(), false);

@@ -24,6 +24,7 @@ pub(super) struct Object<'s> {
 }
 
 impl<'s> Object<'s> {
+    /// The top-level object of a resource or a provider.
     pub(super) fn root(block: &'s Block, declared: &'s Declaration, stored: &'s Json) -> Self {
         Self { block, declared, stored, path: Path::root(), has_attribute_blocks: fits_legacy_sdk(block) }
     }
@@ -61,6 +62,7 @@ impl Writer<'_> {
                 continue;
             }
             let attribute = object.block.attributes.get(&**name).filter(|attribute| attribute.is_settable());
+            // In the older SDK, an attribute that is a list of objects may be written as blocks.
             let implied = match attribute {
                 Some(attribute) if object.has_attribute_blocks => as_blocks(attribute, declared),
                 _ => None,

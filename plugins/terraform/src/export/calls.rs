@@ -60,6 +60,7 @@ impl Writer<'_> {
         let checksum = text_at(&resource.declaration, "checksum").unwrap_or_default();
         let module = catalog.modules.get(&checksum).ok_or_else(|| unreadable(resource, "its module"))?;
 
+        // A local module's files are copied into the export. `init` fetches any other.
         let mut body = Body::default();
         let directory = if is_local(&module.manifest.source) {
             let directory = self.local_module(&checksum, module);
@@ -180,6 +181,7 @@ impl Writer<'_> {
         }
     }
 
+    /// The position of the provider configuration that a call uses for the provider `source` and this alias.
     fn configuration_of(
         &mut self,
         call: &Call<'_>,
@@ -289,6 +291,7 @@ impl Call<'_> {
     /// The former and the new directory of each package whose `path.module` an object of a module can have. `module` is an
     /// address without keys.
     pub(super) fn moved_directories(&self, module: &str) -> Vec<(String, String)> {
+        // `module.a.module.b.module.c` gives `b.c`: the key of the module within this call.
         let key = module.split('.').skip(3).step_by(2).collect::<Vec<_>>().join(".");
         let mut fetched: Vec<_> =
             self.module.manifest.calls.iter().filter(|call| !is_local(&call.source)).collect();
@@ -306,7 +309,7 @@ impl Call<'_> {
     }
 }
 
-/// The call as others refer to it.
+/// Describes the exported call and its outputs, for the resources that refer to it.
 fn outputs(call: &Call<'_>, address: String, stored: &StoredCall) -> ExportedResource<'static> {
     let moves = call.moved_directories(&address);
     let mut secret_outputs = BTreeSet::new();
@@ -348,6 +351,7 @@ fn is_secret_name(name: &str) -> bool {
     NAMES.contains(&name) || has_ending(&ENDINGS) && !has_ending(&["example", "sample", "tf", "tofu"])
 }
 
+/// Whether a module's source is a path on this machine.
 pub(super) fn is_local(source: &str) -> bool {
     source.starts_with(['.', '/'])
 }
@@ -363,9 +367,11 @@ fn remote_source(manifest: &Manifest) -> Vec<(String, Expression)> {
     let is_repository =
         address.contains("://") && !address.contains("::") && package.strip_suffix(".git").is_some();
     let is_scp = !address.contains("://") && !address.contains("::") && address.contains('@');
+    // Spell out `git::`, which Formwork does not require.
     if is_repository || is_scp && !is_shorthand {
         source.insert_str(0, "git::");
     }
+    // Only a registry's module takes `version`. That of a repository goes into `ref=`.
     let mut version = manifest.version.as_deref();
     if is_shorthand || source.starts_with("git::") {
         if !source.contains("ref=")
@@ -382,6 +388,7 @@ fn remote_source(manifest: &Manifest) -> Vec<(String, Expression)> {
     arguments
 }
 
+/// Whether `ignoreChanges` covers all or part of the input `name` in `group` (`inputs` or `secretInputs`).
 fn is_ignored(resource: &SnapshotResource, group: &str, name: &str) -> bool {
     let allows = |selector: &Selector, key: &str| {
         *selector == Selector::Each || selector.names_provider_key(key, false)

@@ -91,6 +91,7 @@ fn call(function: Function, mut arguments: Vec<TypedCode>, value: Json) -> Optio
         Function::Take | Function::Drop => return take_or_drop(function, arguments, value),
         _ => return None,
     };
+    // Terraform takes the separator or pattern first.
     if matches!(name, "split" | "join" | "regex") {
         arguments.reverse();
     }
@@ -126,6 +127,7 @@ fn take_or_drop(function: Function, arguments: Vec<TypedCode>, value: Json) -> O
     Some(TypedCode { is_inferred: true, ..TypedCode::call("slice", vec![whole, start, end], value) })
 }
 
+/// The value that Formwork computes for a call with literal arguments; `None` if that fails.
 fn evaluated(function: Function, arguments: Vec<Term>) -> Option<Json> {
     Formula::new(Term::Call(function, arguments))?.evaluate(&[]).ok()?
 }
@@ -148,6 +150,7 @@ fn is_encoded_alike(document: &Json) -> bool {
     is_alike
 }
 
+/// The code that selects a member or element of `whole`; `None` if the key is sensitive or selects nothing.
 fn at(whole: &TypedCode, key: &TypedCode) -> Option<TypedCode> {
     let segment = match &key.value {
         _ if key.is_marked() => return None,
@@ -192,6 +195,7 @@ fn document(
     operands: &[Option<TypedCode>],
     value: Json,
 ) -> Option<TypedCode> {
+    // Render the document with a numbered stand-in for each computed value, then put the code of each in its place.
     let mut computed = Vec::new();
     let outline = evaluated(function, vec![with_stand_ins(root, &mut computed)])?;
     let mut parts = Vec::new();
@@ -223,6 +227,7 @@ fn document(
 /// A character of a private use area, which encloses the number of a computed value in a document's outline.
 const STAND_IN: char = '\u{e000}';
 
+/// Replaces each computed part of a term by a numbered stand-in, and appends that part to `computed`.
 fn with_stand_ins(term: &Term, computed: &mut Vec<Term>) -> Term {
     match term {
         Term::Literal(_) => term.clone(),
@@ -237,7 +242,8 @@ fn with_stand_ins(term: &Term, computed: &mut Vec<Term>) -> Term {
     }
 }
 
-/// Terraform has `try` for a missing value, and `coalesce` for null, which also skips an empty string.
+/// Translates a fallback: into `try` for a missing value, or into `coalesce` for null. `coalesce` also skips an empty
+/// string, so that cannot be its fallback.
 fn or_else(terms: &[Term], operands: &[Option<TypedCode>]) -> Option<TypedCode> {
     let [first, fallback] = terms else { return None };
     let fallback = translated(fallback, operands)?;

@@ -5,7 +5,7 @@ use crate::installed::{Installed, InstalledError, Settings};
 use crate::module::manifest::{FILES, MANIFEST_FILE, Manifest};
 use crate::module::providers::short;
 use crate::naming::TypeNames;
-use crate::object::Stored;
+use crate::object::StoredObject;
 use crate::schema::Block;
 use formwork_forma_model::export::{Declaration, SnapshotObject, StackSnapshot};
 use formwork_hcl::{Links, Package};
@@ -111,6 +111,7 @@ fn chosen_versions<'i>(
             version_numbers(&settings.version),
         )
     });
+    // The preferred version of each provider is sorted last, and so replaces the others.
     let mut chosen = BTreeMap::new();
     for (settings, directory) in installed {
         chosen.insert(short(&settings.address), (version_numbers(&settings.version), directory));
@@ -118,25 +119,29 @@ fn chosen_versions<'i>(
     chosen
 }
 
+/// An object's private bytes, in which its plugin keeps its state.
 pub(super) fn private_of(object: &SnapshotObject) -> Option<Private> {
     object.private.as_ref().map(|bytes| Private::new(bytes.expose().clone()))
 }
 
 /// The provider's record of a managed object.
-pub(super) fn stored_state(object: &SnapshotObject) -> Option<Stored> {
-    Stored::parse(&private_of(object)?)
+pub(super) fn stored_state(object: &SnapshotObject) -> Option<StoredObject> {
+    StoredObject::parse(&private_of(object)?)
         .ok()
         .filter(|stored| !stored.address.is_empty() && !stored.hash.is_empty())
 }
 
+/// The top-level property `key` of a declaration, if it is a plain string.
 pub(super) fn text_at(declaration: &Declaration, key: &str) -> Option<String> {
     declaration.at(&Path::of([key]))?.into_plain()?.as_str().map(str::to_owned)
 }
 
+/// The leading numbers of a version, for ordering.
 fn version_numbers(version: &str) -> Vec<u64> {
     version.split(['.', '-', '+']).map_while(|number| number.parse().ok()).collect()
 }
 
+/// Loads an installed provider, with the schemas of the types that these objects have.
 fn provider(directory: &std::path::Path, objects: &[&SnapshotObject]) -> Result<Provider, InstalledError> {
     let installed = Installed::open(directory)?;
     let mut types = BTreeMap::new();
@@ -151,6 +156,7 @@ fn provider(directory: &std::path::Path, objects: &[&SnapshotObject]) -> Result<
     Ok(Provider { source: short(&address), version, namespace, block, types })
 }
 
+/// Loads the installed module with this checksum; `None` if it is missing or unreadable.
 fn module(installations: &Installations, checksum: &str) -> Option<Module> {
     if checksum.len() != 64 || !checksum.bytes().all(|digit| digit.is_ascii_hexdigit()) {
         return None;

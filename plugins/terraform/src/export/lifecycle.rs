@@ -9,7 +9,7 @@ use formwork_forma_model::export::{Declaration, DeclaredLeaf, Reference, Snapsho
 use formwork_model::{DeletionPolicy, Json, Path, ReplaceOrder, Selector};
 use std::collections::BTreeSet;
 
-/// The dependencies that a provider's type has among its properties.
+/// The references in a declaration's `depends_on` property.
 pub(super) fn declared_dependencies(declaration: &Declaration) -> Vec<Reference> {
     let mut references = Vec::new();
     declaration.at(&Path::of([DEPENDS_ON_KEY])).unwrap_or_default().for_each_leaf(&mut |_, leaf| {
@@ -35,6 +35,8 @@ pub(super) fn lifecycle(resource: &SnapshotResource, block: &Block, state: &Json
     if resource.current.as_ref().is_some_and(|object| object.deletion_policy != DeletionPolicy::Delete) {
         body.set("prevent_destroy", yes());
     }
+    // Ignored paths come from the resource's option, and from its `lifecycle` property unless the provider owns that
+    // name.
     let mut texts: Vec<String> = resource.ignore_changes.iter().map(ToString::to_string).collect();
     if !block.attributes.contains_key(LIFECYCLE_KEY) && !block.blocks.contains_key(LIFECYCLE_KEY) {
         let listed = resource
@@ -65,7 +67,8 @@ pub(super) fn lifecycle(resource: &SnapshotResource, block: &Block, state: &Json
     body
 }
 
-/// Adds the traversals that selectors lead to. Terraform has no wildcards, and cannot select in a set.
+/// Adds the `ignore_changes` entries that selectors lead to in `value`, each beginning with `before`. Terraform has no
+/// wildcards, so they are expanded, and it cannot select in a set, so a set is ignored as a whole.
 fn expand(selectors: &[Selector], value: &Json, kind: &Type, before: &str, found: &mut BTreeSet<String>) {
     let Some((first, rest)) = selectors.split_first() else {
         found.insert(before.to_owned());

@@ -11,6 +11,7 @@ impl Writer<'_> {
     /// The `output` blocks, and the `outputs` member of the state.
     pub(super) fn outputs(&mut self) -> (Vec<String>, Map<String, Json>) {
         let mut outputs: Vec<_> = self.stack.outputs.iter().collect();
+        // Labels that are valid identifiers claim their names first.
         outputs.sort_by_key(|(label, _)| !is_identifier(label));
         let mut blocks = Vec::new();
         let mut values = Map::new();

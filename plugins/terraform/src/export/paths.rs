@@ -48,6 +48,7 @@ impl Writer<'_> {
             .map(str::to_owned);
         let directory = directory.as_deref();
         let guessed = CopyFlags { is_secret: false, is_needed: false, is_archived: false };
+        // First the paths in the attributes of the module's objects.
         for entry in resources {
             let moves = call.moved_directories(&crate::state_file::without_keys(
                 entry["module"].as_str().unwrap_or_default(),
@@ -89,12 +90,14 @@ impl Writer<'_> {
             }
         }
         for (path, text) in &owner.strings {
+            // An input has no schema, so its name or its text must suggest a path.
             let name = path.to_string();
             let suggests_path = ["path", "file", "dir", "source"].iter().any(|word| name.contains(word));
             if suggests_path || text.contains(['.', '/']) {
                 self.copy(directory, text, text, guessed);
             }
         }
+        // Finally the literal paths in the module's own code.
         let sources = call.module.package.files.iter().filter(|(path, _)| path.strip_suffix(".tf").is_some());
         for (_, file) in sources {
             let code = String::from_utf8_lossy(&file.content);
@@ -143,6 +146,7 @@ struct CopyFlags {
     is_archived: bool,
 }
 
+/// Whether an attribute of this name may hold a local path.
 fn is_path_attribute(name: &str) -> bool {
     holds_a_path(name) || name.ends_with("_path") || MAY_HOLD_PATHS.contains(&name)
 }

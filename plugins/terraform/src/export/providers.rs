@@ -67,6 +67,7 @@ impl Configurations {
             if let Some(provider) = catalog.position_of_namespace(&target.namespace) {
                 entries.push((None, this.add(catalog, provider, label, target.config.clone())));
             }
+            // The target of a module call may combine several providers.
             let several = target.config.at(&Path::of(["Targets"])).and_then(|entries| entries.members());
             for (name, entry) in several.unwrap_or_default() {
                 let namespace = text_at(&entry, "Namespace").unwrap_or_default();
@@ -81,6 +82,8 @@ impl Configurations {
         this
     }
 
+    /// Adds a configuration, and returns its position. It shares the alias of one with equal settings. Otherwise the
+    /// provider's first has no alias, and each later one gets an alias made from `label`.
     fn add(&mut self, catalog: &Catalog, provider: usize, label: &str, declared: Declaration) -> usize {
         self.require(catalog, provider);
         let fingerprint = fingerprint(&catalog.providers[provider].block, &declared);
@@ -99,6 +102,7 @@ impl Configurations {
         self.all.len() - 1
     }
 
+    /// Gives a provider its local name and `source` in `required_providers`, unless it has them.
     fn require(&mut self, catalog: &Catalog, provider: usize) {
         let source = &catalog.providers[provider].source;
         let names = &mut self.names;
@@ -113,6 +117,7 @@ impl Configurations {
         });
     }
 
+    /// The positions of a target's configurations, each with the alias that a module knows it by.
     pub(super) fn of_target(&self, label: &str) -> &[(Option<String>, usize)] {
         self.by_target.get(label).map_or(&[], Vec::as_slice)
     }
@@ -216,7 +221,8 @@ fn without_prefix<'l>(label: &'l str, prefix: &str) -> &'l str {
     rest.filter(|rest| rest.starts_with(char::is_alphabetic)).unwrap_or(label)
 }
 
-/// Providers leave many credentials unmarked, and a forma in JSON need not mark them either.
+/// A copy of a provider's schema in which the strings that are named like credentials are sensitive. Providers leave
+/// many credentials unmarked, and a forma in JSON need not mark them either.
 fn with_credentials_marked(block: &Block) -> Block {
     const ENDINGS: [&str; 6] = ["secret", "token", "password", "passphrase", "credentials", "key"];
     let mut block = block.clone();

@@ -10,7 +10,7 @@ use super::typed::{TypedCode, concrete, placed, schema_marks};
 use super::values::EnclosingBlock;
 use super::writer::{ExportedResource, Writer};
 use crate::naming::TypeKind;
-use crate::object::Stored;
+use crate::object::StoredObject;
 use formwork_forma_model::export::{SnapshotObject, SnapshotResource};
 use formwork_model::{DeletionPolicy, Json, Path};
 use serde_json::json;
@@ -68,11 +68,13 @@ impl Writer<'_> {
         let keyword = if is_data { "data" } else { "resource" };
         self.blocks.push(body.block(&format!("{keyword} {} {}", quoted(provider_type), quoted(name)), ""));
 
+        // The state must list the same sensitive paths as Terraform derives from code and schema, or it plans a change.
         let mut marks = declared_marks;
         schema_marks(block, &value, &Path::root(), &mut marks);
         let has_secrets = marks.iter().any(|mark| mark.get(&value).is_some_and(|part| !part.is_null()));
         self.copy_named_files(&owner, configuration, has_secrets);
         let marks: BTreeSet<Path> = marks.iter().map(|mark| placed(mark, &kind).0).collect();
+        // A data source gets no entry in the state, so its dependents inherit its own dependencies.
         let mut in_state = self.dependencies_in_state(resource);
         if !is_data {
             let mut current = instance(object, stored);
@@ -130,6 +132,7 @@ impl Writer<'_> {
         instances
     }
 
+    /// Adds the notes for an object that is tainted, whose last change failed, or that is retained.
     fn note_conditions(&mut self, resource: &SnapshotResource, object: &SnapshotObject, address: &str) {
         if object.is_tainted {
             self.notes.push(format!("`{address}` is tainted, so the plan replaces it"));
@@ -158,14 +161,14 @@ pub(super) fn unreadable(resource: &SnapshotResource, part: &str) -> String {
     )
 }
 
-/// The private bytes of a data source are its values.
-fn data_values(object: &SnapshotObject) -> Option<Stored> {
+/// The stored values of a data source, which are its private bytes.
+fn data_values(object: &SnapshotObject) -> Option<StoredObject> {
     let state = serde_json::from_slice(object.private.as_ref()?.expose()).ok()?;
-    Some(Stored { state, ..Stored::default() })
+    Some(StoredObject { state, ..StoredObject::default() })
 }
 
 /// An element of `instances`, with the provider's own record unchanged.
-fn instance(object: &SnapshotObject, stored: Stored) -> Json {
+fn instance(object: &SnapshotObject, stored: StoredObject) -> Json {
     let mut instance = json!({ "schema_version": stored.schema_version });
     if object.is_tainted {
         instance["status"] = "tainted".into();

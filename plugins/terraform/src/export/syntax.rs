@@ -134,6 +134,7 @@ impl Expression {
     }
 }
 
+/// Whether a character must be escaped: a control character, a line separator or a bidirectional control.
 fn is_invisible(letter: char) -> bool {
     letter.is_control() || matches!(letter, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{feff}')
 }
@@ -174,6 +175,7 @@ fn template_text(pieces: &[Piece], is_quoted: bool) -> String {
     code
 }
 
+/// A string literal.
 pub(super) fn quoted(text: &str) -> String {
     Expression::text(text).inline()
 }
@@ -187,6 +189,7 @@ fn is_in_identifier(letter: char) -> bool {
     letter.is_ascii_alphanumeric() || matches!(letter, '_' | '-')
 }
 
+/// An object's key, in quotes unless it is an identifier other than a keyword.
 fn key(name: &str) -> String {
     if is_identifier(name) && !KEYWORDS.contains(&name) { name.to_owned() } else { quoted(name) }
 }
@@ -263,7 +266,7 @@ fn paragraphs(attributes: &[(String, Expression)], indent: &str) -> Vec<String> 
 pub(super) struct Names(BTreeSet<(String, String)>);
 
 impl Names {
-    /// A free identifier that resembles a text.
+    /// Reserves and returns an identifier that resembles `wanted`, and is unique in `scope`.
     pub(super) fn claim(&mut self, scope: &str, wanted: &str) -> String {
         let words = wanted.split(|letter| !is_in_identifier(letter)).filter(|word| !word.is_empty());
         let mut base = words.collect::<Vec<_>>().join("_");

@@ -1,6 +1,7 @@
 //! Code together with the value, the type and the sensitive parts that Terraform will find for it.
 //!
 //! A plan is empty only if the state has the same sensitive paths as the configuration, and the same types of outputs.
+//! A *mark* is such a sensitive path.
 
 use super::syntax::{Expression, attribute_step, quoted};
 use crate::schema::{Block, Nesting, Type};
@@ -80,6 +81,7 @@ impl TypedCode {
         matches!(self.value, Json::Bool(_) | Json::Number(_) | Json::String(_))
     }
 
+    /// Records that the whole value is sensitive, if `is_marked`. The code stays the same.
     pub(super) fn marked_if(mut self, is_marked: bool) -> Self {
         if is_marked {
             self.marks.insert(Path::root());
@@ -92,6 +94,7 @@ impl TypedCode {
         if self.marks.iter().all(Path::is_root) { self } else { self.through_json() }
     }
 
+    /// Wraps the code in `jsondecode(jsonencode(…))`, which gives it the type of its literal and merges its marks.
     fn through_json(self) -> Self {
         let value = self.value.clone();
         Self::call("jsondecode", vec![Self::call("jsonencode", vec![self], Json::Null)], value)
@@ -115,7 +118,7 @@ impl TypedCode {
         Self { code: Expression::Call("nonsensitive", vec![whole.code]), marks: BTreeSet::new(), ..whole }
     }
 
-    /// The same value with a certain type.
+    /// The same value, converted where necessary so that its type in Terraform is known and not only inferred.
     pub(super) fn with_certain_type(self) -> Self {
         if !self.is_inferred || self.is_primitive() || self.value.is_null() {
             return self;
@@ -197,7 +200,10 @@ impl TypedCode {
         })
     }
 
-    /// A set has no index. Terraform orders its primitives as Formwork does, and its objects by a hash.
+    /// The code that selects an element; `None` if none can.
+    ///
+    /// A set has no index. Terraform orders its primitives as Formwork does, but its objects by a hash, so an object is
+    /// selected by a string that only it has.
     fn element_code(&self, code: &str, items: &[Json], index: usize) -> Option<String> {
         let is_set = matches!(self.kind, Type::Set(_));
         if is_set && items.len() == 1 {
@@ -293,7 +299,8 @@ pub(super) fn schema_marks(block: &Block, object: &Json, at: &Path, marks: &mut 
     }
 }
 
-/// A mark as a value of this type has it: a set is marked in place of its elements. Also its steps in a state file.
+/// Shortens a sensitive path to the part that Terraform can mark: a set is marked in place of its elements. Returns
+/// that path, and its steps in the notation of a state file.
 pub(super) fn placed(mark: &Path, mut kind: &Type) -> (Path, Json) {
     let mut path = Path::root();
     let mut steps = Vec::new();

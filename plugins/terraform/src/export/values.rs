@@ -124,6 +124,7 @@ impl Writer<'_> {
         };
         let code = self.computed(owner, computation, slot);
         let written = code.unwrap_or_else(|| self.frozen(owner, computation, stored, slot));
+        // Make the code's sensitivity match the declaration. For a module call it must match exactly.
         if computation.is_secret {
             let is_hidden = !owner.is_call && (slot.is_sensitive() || written.is_marked());
             return if is_hidden { written } else { written.sensitive() };
@@ -134,6 +135,7 @@ impl Writer<'_> {
         if owner.is_call { written.nonsensitive() } else { written }
     }
 
+    /// Declares a sensitive variable for the value at a slot, and returns its code.
     pub(super) fn secret(
         &mut self,
         owner: &EnclosingBlock,
@@ -157,9 +159,10 @@ impl Writer<'_> {
         let is_exported = |operand: &Reference| {
             operand.resource.is_some_and(|position| self.written.contains_key(&position))
         };
+        // The operands that refer to something outside the export, and so need variables.
         let foreign: Vec<usize> =
             (0..operands.len()).filter(|position| !is_exported(&operands[*position])).collect();
-        // A variable is declared only once the code is certain.
+        // Try the translation with empty code for those operands first, so that a failure declares no variable.
         let mut values = Vec::new();
         for position in &foreign {
             let own = operands[*position].value.as_ref().map(|value| value.expose().clone());
@@ -221,6 +224,7 @@ impl Writer<'_> {
         Some(self.formatted(owner, frame, whole.value, slot))
     }
 
+    /// Adds the note that a computed value is exported as its present value.
     pub(super) fn note_frozen(&mut self, owner: &EnclosingBlock, path: &Path) {
         self.notes.push(format!(
             "`{path}` of `{}` has its present value, and does not follow its references: no expression gives the same",
@@ -228,7 +232,7 @@ impl Writer<'_> {
         ));
     }
 
-    /// The value of a computation that has no code.
+    /// Writes the present value of a computation that has no code: as a literal, or as a variable if it is secret.
     fn frozen(
         &mut self,
         owner: &EnclosingBlock,
@@ -317,6 +321,7 @@ impl Writer<'_> {
         };
         let candidates = self.recognisable(&owner.references, text);
         let mut frame = FormatArguments::default();
+        // Split the text at each known value, taking the earliest first and the longest of those.
         let mut rest = text;
         loop {
             let found = candidates.iter().filter_map(|(position, part)| {
@@ -409,6 +414,7 @@ impl FormatArguments {
     }
 }
 
+/// A variable that is named and described after a place in a block.
 fn variable_for(owner: &EnclosingBlock, slot: &Slot<'_>, value: Option<Json>, is_secret: bool) -> Variable {
     Variable {
         name: format!("{} {}", owner.name, slot.path),

@@ -53,6 +53,7 @@ pub(super) struct Writer<'a> {
     pub(super) notes: Vec<String>,
 }
 
+/// Writes the whole export, each resource after those that it refers to. The error is a message for the user.
 pub(super) fn write(stack: &StackSnapshot, catalog: &Catalog) -> Result<Export, String> {
     let mut writer = Writer {
         stack,
@@ -169,6 +170,7 @@ impl Writer<'_> {
         written.flat_map(|written| written.in_state.iter().cloned()).collect()
     }
 
+    /// Writes the providers and outputs, and assembles the files. Empty files and repeated notes are left out.
     fn finish(mut self) -> Export {
         let providers = self.provider_blocks();
         let (outputs, output_values) = self.outputs();
@@ -227,6 +229,7 @@ fn in_order(resources: &[SnapshotResource]) -> Vec<usize> {
     pending.sort_by_key(|(position, _)| {
         std::cmp::Reverse((&resources[*position].type_name, &resources[*position].label))
     });
+    // A depth-first search. A resource is pushed a second time, as ready, below those that it refers to.
     let mut order = Vec::new();
     let mut seen = BTreeSet::new();
     while let Some((position, is_ready)) = pending.pop() {

@@ -44,6 +44,7 @@ pub(super) fn module(settings: &Settings, classes: &Classes) -> String {
             writer.property_type(member)
         );
     }
+    // A property whose Pkl name differs is hidden above, and is rendered here under the provider's key.
     for (index, Member { key, name, .. }) in members().filter(|member| member.name != member.key).enumerate()
     {
         let gap = if index == 0 { "\n" } else { "" };

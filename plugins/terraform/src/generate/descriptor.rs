@@ -51,6 +51,8 @@ struct Hints<'a> {
 }
 
 impl Hints<'_> {
+    /// Adds the hints of some members and of those nested in them. Unless `is_full`, the only nested members that get
+    /// one are secrets and those that lead to secrets.
     fn add(&mut self, members: &[Member], prefix: &str, is_in_map: bool) {
         let classes = self.classes;
         for member in members {
@@ -69,6 +71,7 @@ impl Hints<'_> {
     }
 }
 
+/// The hint of a member, with only the keys that differ from the defaults.
 fn hint(member: &Member) -> Json {
     let flags = [
         ("Required", member.presence == Presence::Required),
@@ -93,6 +96,7 @@ pub(super) fn of_config(module: &str, classes: &Classes) -> Json {
     })
 }
 
+/// Describes one setting of a provider: its name in Pkl, whether it is required, and its scalar type if it has one.
 fn config_field(member: &Member) -> Json {
     let kind = match member.shape {
         Shape::String => Some("String"),

@@ -75,6 +75,7 @@ pub fn holds_secret_setting(provider: &crate::schema::Block, key: &str, value: &
     classes.holds_secret(&classes.members, key, value)
 }
 
+/// The text of the plugin's manifest.
 fn manifest(settings: &Settings) -> String {
     let summary = format!("The provider {}", settings.address);
     let [name, version, namespace, summary] =
@@ -85,6 +86,7 @@ fn manifest(settings: &Settings) -> String {
     )
 }
 
+/// The text of the package's `PklProject`.
 fn project(settings: &Settings) -> String {
     let Settings { plugin, version, .. } = settings;
     let uri = syntax::string(&format!("package://formwork.invalid/pkl/{plugin}"));

@@ -217,6 +217,7 @@ impl Classes {
         member.secrecy != Secrecy::Plain || member.shape.class().is_some_and(is_within)
     }
 
+    /// An empty set of classes with a block's description. No nested class will get one of the `own` names.
     pub(super) fn named(own: &[&str], block: &Block) -> Self {
         Self {
             doc: description(&block.description),
@@ -226,11 +227,14 @@ impl Classes {
         }
     }
 
+    /// The number of dotted paths of some members, nested ones included.
     fn paths(&self, members: &[Member]) -> usize {
         let below = |member: &Member| member.shape.class().map_or(0, |(index, _)| self.nested[index].paths);
         members.iter().map(below).fold(members.len(), usize::saturating_add)
     }
 
+    /// The properties for a block's settable attributes and nested blocks. `names` has their names in Pkl, and `owner`
+    /// is the prefix for a nested class whose short name is taken.
     fn members_of(&mut self, block: &Block, names: &BTreeMap<&str, String>, owner: &str) -> Vec<Member> {
         let member = |(&key, name): (&&str, &String)| match block.attributes.get(key) {
             Some(attribute) => attribute.is_settable().then(|| self.attribute(key, name, attribute, owner)),
@@ -239,6 +243,7 @@ impl Classes {
         names.iter().filter_map(member).collect()
     }
 
+    /// The property for an attribute.
     fn attribute(&mut self, key: &str, name: &str, attribute: &Attribute, owner: &str) -> Member {
         let shape = match &attribute.kind {
             AttributeKind::Plain(value_type) => self.shape(value_type, key, owner),
@@ -262,6 +267,7 @@ impl Classes {
         }
     }
 
+    /// The property for a nested block.
     fn block(&mut self, key: &str, name: &str, nested: &NestedBlock, owner: &str) -> Member {
         Member {
             deprecation: nested.block.deprecated.then(String::new),
@@ -270,6 +276,7 @@ impl Classes {
         }
     }
 
+    /// The shape of a nested block, whose class is added if it is new.
     fn nested_shape(&mut self, nested: &NestedBlock, key: &str, owner: &str) -> Shape {
         let names = property_names(keys(&nested.block), NESTED_PROPERTIES);
         let members = self.members_of(&nested.block, &names, key);
@@ -282,6 +289,7 @@ impl Classes {
         }
     }
 
+    /// The shape of a plain type. Classes are added for the object types in it.
     fn shape(&mut self, value_type: &Type, key: &str, owner: &str) -> Shape {
         match value_type {
             Type::String => Shape::String,
@@ -305,7 +313,7 @@ impl Classes {
         }
     }
 
-    /// The class with these members. It is named after the first key that has it.
+    /// Finds or adds the nested class with these members. It is named after the first key that has it.
     pub(super) fn object(&mut self, members: Vec<Member>, key: &str, owner: &str) -> Shape {
         if let Some(index) = self.by_members.get(&members) {
             return Shape::Object(*index);
@@ -363,6 +371,7 @@ pub fn names_in_pkl<'a>(keys: impl Iterator<Item = &'a str>, level: Level) -> BT
     }
 }
 
+/// The names of a block's attributes and nested blocks.
 fn keys(block: &Block) -> impl Iterator<Item = &str> {
     block.attributes.keys().chain(block.blocks.keys()).map(String::as_str)
 }
@@ -387,6 +396,7 @@ pub(super) fn property_names<'a>(
     keys.iter().map(name).collect()
 }
 
+/// Describes an attribute or block as the target of a reference; `None` if it is write-only.
 fn output(block: &Block, key: &str, name: &str) -> Option<Output> {
     let of_nested = |nested: &NestedBlock| match nested.nesting {
         Nesting::List | Nesting::Set if !nested.is_one_object() => OutputKind::Listing,

@@ -68,6 +68,7 @@ pub fn class(manifest: &Manifest, checksum: &str, variables: &[Variable], output
         let kind = writer.property_type(member);
         let _ = writeln!(writer.source, "  hidden {}: {kind}", identifier(&member.name));
     }
+    // The variables' own properties are hidden. These two collect their values for the plugin.
     for (property, secret) in [("inputs", false), ("secretInputs", true)] {
         let chosen: Vec<&Variable> =
             variables.iter().filter(|variable| is_secret(variable) == secret).collect();
@@ -89,7 +90,7 @@ fn is_secret(variable: &Variable) -> bool {
     variable.sensitive || variable.ephemeral
 }
 
-/// Every variable's property is nullable, since `nullInputs` may stand in for it.
+/// The property for a variable. It is always nullable, since `nullInputs` may stand in for it.
 fn input(classes: &mut Classes, variable: &Variable, name: &str) -> Member {
     let mut notes = Vec::new();
     if variable.is_required {
@@ -118,12 +119,14 @@ fn input(classes: &mut Classes, variable: &Variable, name: &str) -> Member {
     }
 }
 
+/// The sentence of a doc comment that shows a default, shortened if it is long.
 fn default_note(value: &Json) -> String {
     let text = value.to_string();
     let shown: String = text.chars().take(LONGEST_DEFAULT).collect();
     format!("Default: `{shown}{}`.", if shown.len() < text.len() { "…" } else { "" })
 }
 
+/// The shape of a variable's type. Classes are added for the object types in it.
 fn shape(classes: &mut Classes, kind: &Type, key: &str, owner: &str) -> Shape {
     match kind {
         Type::Any => Shape::Any,
@@ -176,6 +179,7 @@ fn listing<'a>(source: &mut String, property: &str, items: impl Iterator<Item = 
     }
 }
 
+/// Writes the class `ModuleResolvable`, which has a reference for each output.
 fn references(source: &mut String, outputs: &[Output]) {
     source.push_str(
         "\n/// A reference to a [Module].\nclass ModuleResolvable extends _terraform.ModuleResolvable {\n",

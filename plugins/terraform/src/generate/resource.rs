@@ -38,6 +38,7 @@ pub(super) struct Writer<'a> {
 }
 
 impl Writer<'_> {
+    /// Writes the class of the resource type or data source itself.
     fn resource(&mut self, names: &TypeNames, discoverable: bool) {
         let class = names.class();
         let classes = self.classes;
@@ -60,6 +61,7 @@ impl Writer<'_> {
         self.source.push_str("}\n");
     }
 
+    /// Writes the classes of nested objects.
     pub(super) fn nested_classes(&mut self) {
         for class in &self.classes.nested {
             let _ =
@@ -89,7 +91,8 @@ impl Writer<'_> {
         member.presence == Presence::Required && !self.allows_null
     }
 
-    /// A resource sends only the properties that have a hint, so there an empty one is written too.
+    /// Writes a property with its doc comment and its hint. With `needs_hint` an empty hint is written too, since a
+    /// resource sends only the properties that have one.
     fn property(&mut self, member: &Member, needs_hint: bool) {
         self.heading("  ", &member.doc, member.deprecation.as_deref());
         let flags = [
@@ -129,7 +132,8 @@ impl Writer<'_> {
         }
     }
 
-    /// Only a required scalar is not nullable. A collection or an object would otherwise be empty when it is forgotten.
+    /// The Pkl type of a property. Only a required scalar is not nullable: Pkl would give a forgotten collection or
+    /// object an empty default.
     pub(super) fn property_type(&self, member: &Member) -> String {
         let mut alternatives = self.alternatives(&member.shape, member.secrecy != Secrecy::Plain);
         if member.takes_reference && !is_scalar(&member.shape) && member.shape != Shape::Any {
@@ -145,6 +149,7 @@ impl Writer<'_> {
         }
     }
 
+    /// The Pkl type for a shape: for a scalar, its union with the classes that may stand for it, such as references.
     fn alternatives(&self, shape: &Shape, is_secret: bool) -> String {
         match shape {
             Shape::String => {
@@ -166,6 +171,7 @@ impl Writer<'_> {
         }
     }
 
+    /// The Pkl type of a collection's elements, which is nullable if `allows_null`.
     fn element_type(&self, shape: &Shape, is_secret: bool) -> String {
         let alternatives = self.alternatives(shape, is_secret);
         if !self.allows_null || *shape == Shape::Any {
@@ -177,10 +183,12 @@ impl Writer<'_> {
         }
     }
 
+    /// The name of a class of Pkl's base module, qualified if the generated class hides it.
     fn base(&self, class: &str) -> String {
         if class == self.hidden_base_class { format!("base.{class}") } else { class.to_owned() }
     }
 
+    /// Writes the class of references to the type, with a property for each attribute.
     fn resolvable(&mut self, names: &TypeNames) {
         let class = format!("{}Resolvable", names.class());
         let _ = writeln!(

@@ -17,6 +17,7 @@ pub fn instance_of_call(
 ) -> Option<Secret<Json>> {
     // Dependencies are written without keys.
     let unkeyed = without_keys(address);
+    // Readdresses a managed resource of the call under `CALL`, and drops its dependencies outside the call.
     let moved = |resource: &Json| {
         let rest = resource["module"].as_str()?.strip_prefix(address)?;
         if !(rest.is_empty() || rest.starts_with('.')) || resource["mode"] != "managed" {

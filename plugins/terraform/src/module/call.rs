@@ -28,6 +28,7 @@ pub(super) struct Call {
 }
 
 impl Call {
+    /// A call with these properties, without the list of approved changes that the host adds to them.
     pub(super) fn new(properties: &Json, unknown: &[Path], secret: &[Path]) -> Self {
         let mut members = properties.as_object().cloned().unwrap_or_default();
         members.shift_remove(APPROVED);
@@ -43,15 +44,18 @@ impl Call {
         found.ok_or_else(|| problem(Path::of(["checksum"]), "must be 64 hexadecimal digits"))
     }
 
+    /// Whether the value at a path is unknown, wholly or in part.
     pub(super) fn is_unknown_at(&self, path: &Path) -> bool {
         self.unknown.iter().any(|unknown| unknown.contains(path) || path.contains(unknown))
     }
 
+    /// Whether the value at a path is secret, wholly or in part. All of `secretInputs` is.
     pub(super) fn is_secret_at(&self, path: &Path) -> bool {
         Path::of([INPUTS[1]]).contains(path)
             || self.secret.iter().any(|secret| secret.contains(path) || path.contains(secret))
     }
 
+    /// Adds the call's secret values to those that are redacted.
     pub(super) fn add_secrets(&self, secrets: &mut Secrets) {
         secrets.add_declared(&self.properties, &self.secret);
         secrets.add_declared(&self.properties, &[Path::of([INPUTS[1]])]);
@@ -127,6 +131,7 @@ pub(super) fn text(plain: &str) -> String {
     }
 }
 
+/// An HCL expression that gives this text. Base64 avoids all escaping.
 fn encoded(plain: &str) -> String {
     format!("base64decode(\"{}\")", STANDARD.encode(plain))
 }

@@ -4,7 +4,7 @@
 use super::call::{Call, INPUTS};
 use super::inner_address;
 use super::root::VALUE;
-use super::stored::{Output, for_each_sensitive, is_blank, repeats, with_deposed};
+use super::stored::{Output, contains_secret, for_each_sensitive, is_blank, with_deposed};
 use crate::failure::Failure;
 use crate::schema::Block;
 use crate::secrets::Secrets;
@@ -54,6 +54,7 @@ impl Change {
         !self.is_unknown && !same(&self.before, &self.after) && is_alike(&self.before, &self.after)
     }
 
+    /// The change as it is reported to the host.
     pub(super) fn shown(&self) -> PropertyChange {
         let value = |value: &Json| Some(value.clone()).filter(|value| !value.is_null());
         let change = if self.is_unknown {
@@ -75,6 +76,7 @@ struct Values<'a> {
 }
 
 impl Values<'_> {
+    /// The three values at a key or an index.
     fn below<I: serde_json::value::Index + Copy>(self, index: I) -> Self {
         Self { before: &self.before[index], after: &self.after[index], unknown: &self.unknown[index] }
     }
@@ -83,6 +85,7 @@ impl Values<'_> {
         has_any_mark(self.unknown)
     }
 
+    /// Whether the value changes or is unknown. Null and empty values count as equal.
     fn differ(self) -> bool {
         self.is_unknown() || !(same(self.before, self.after) || is_blank(self.before) && is_blank(self.after))
     }
@@ -143,6 +146,7 @@ fn differences(path: Path, values: Values<'_>, found: &mut Vec<Change>) {
     }
 }
 
+/// The action for one element of a plan's `resource_changes`; `None` if nothing happens to its object.
 fn action_of(planned: &Json) -> Result<Option<InnerAction>, Failure> {
     let actions: Vec<&str> =
         planned["change"]["actions"].as_array().into_iter().flatten().filter_map(Json::as_str).collect();
@@ -194,11 +198,13 @@ pub(super) fn of_objects(
             Values { before: &change["before"], after: &change["after"], unknown: &change["after_unknown"] };
         for name in keys([all.before, all.after, all.unknown]) {
             let values = all.below(name);
+            // An attribute is secret if the program marks it, its schema does, or it contains a known secret.
             let mut is_secret = false;
             for (marks, value) in
                 [(&change["before_sensitive"], values.before), (&change["after_sensitive"], values.after)]
             {
-                is_secret |= *marks == true || has_mark(&marks[name], value) || repeats(secrets, value);
+                is_secret |=
+                    *marks == true || has_mark(&marks[name], value) || contains_secret(secrets, value);
                 for_each_sensitive(block.as_deref(), name, value, &mut |_| is_secret = true);
             }
             add_attribute(path.key(name), values, is_secret, &mut found);
@@ -240,8 +246,9 @@ pub(super) fn of_actions(plan: &Json, secrets: &Secrets) -> Vec<Change> {
         };
         for name in keys([all.after, all.unknown]) {
             let values = all.below(name);
-            let is_secret =
-                *marks == true || has_mark(&marks[name], values.after) || repeats(secrets, values.after);
+            let is_secret = *marks == true
+                || has_mark(&marks[name], values.after)
+                || contains_secret(secrets, values.after);
             add_attribute(path.key(name), values, is_secret, &mut found);
         }
     }
@@ -273,6 +280,7 @@ pub(super) fn of_outputs(
         let unknown = &plan["output_changes"][format!("{VALUE}{name}")]["after_unknown"];
         let values = Values { before: &before.value, after: &after.value, unknown };
         let path = Path::of([OUTPUTS, name.as_str()]);
+        // An output also changes when it appears, disappears, or starts or stops being secret.
         let is_kept =
             stored.contains_key(name) == planned.contains_key(name) && before.is_secret == after.is_secret;
         if before.is_secret || after.is_secret || !values.is_unknown() {
@@ -390,6 +398,8 @@ pub(super) fn unapproved(
     })
 }
 
+/// Whether a change, or each part of a secret one, is among the approved changes of its object. An open approval covers
+/// any value at or below its path.
 fn is_approved(change: &Change, approved: &[&Approved]) -> bool {
     let allows = |approval: &&Approved| {
         if approval.is_open {

@@ -13,7 +13,7 @@ use super::providers::{ConfiguredProvider, Providers, key, short};
 use super::proxy::Sharing;
 use super::root::{Module, working_directory};
 use super::runner::Runner;
-use super::stored::{Stored, repeats};
+use super::stored::{CallState, contains_secret};
 use super::unsaved;
 use crate::directory::Directory;
 use crate::failure::Failure;
@@ -42,7 +42,7 @@ pub(super) struct EditRequest<'a> {
 #[derive(Default)]
 struct EditOutcome {
     /// The call's new state, if it has one.
-    stored: Option<Stored>,
+    stored: Option<CallState>,
     edited: Edited,
     /// The text of the parcel.
     parcel: Option<String>,
@@ -70,7 +70,7 @@ impl Runner {
         };
         let mut answer = Imported::new(request.id.clone(), json!({}), None);
         if let Some(mut stored) = outcome.stored {
-            // No record of a run continues this state, so none on any machine can take its place.
+            // With a new run id, no record of an earlier run, on any machine, can supersede the edited state.
             stored.run = hex(&random_bytes::<16>());
             stored.saves = 0;
             answer.properties = self.marked(&stored, stored.response(&self.0.providers));
@@ -82,7 +82,7 @@ impl Runner {
 
     /// A change that forces the first run of a call which a move has created, if its destroy depends on its module's
     /// code. Only a run stores which module the call has.
-    pub(super) fn first_run(&self, stored: &Stored, call: &Call) -> Option<Change> {
+    pub(super) fn first_run(&self, stored: &CallState, call: &Call) -> Option<Change> {
         if stored.edited.is_empty() {
             return None;
         }
@@ -94,7 +94,7 @@ impl Runner {
     }
 
     /// A call's latest state, unless a run may still change it or has left objects in doubt.
-    fn settled(&self, request: EditRequest<'_>) -> Result<Stored, Failure> {
+    fn settled_state(&self, request: EditRequest<'_>) -> Result<CallState, Failure> {
         let stored = self.latest(request.id, request.private)?;
         let journal = self.journal()?;
         let is_open = journal.read(request.id)?.is_some_and(|record| record.outcome.is_none());
@@ -109,6 +109,7 @@ impl Runner {
         }
     }
 
+    /// The installed providers, in the versions that the request's target chooses.
     fn providers_for(&self, request: EditRequest<'_>) -> Providers {
         self.0.providers.for_target(request.config.expose())
     }
@@ -130,6 +131,7 @@ impl Runner {
         Ok(versions)
     }
 
+    /// The outcome that hands a parcel to the host, with its description, and changes no state.
     fn packed(&self, request: EditRequest<'_>, parcel: &Parcel) -> EditOutcome {
         let edited = parcel.described(&self.providers_for(request));
         EditOutcome { stored: None, edited, parcel: Some(json!(parcel).to_string()) }
@@ -137,7 +139,7 @@ impl Runner {
 
     /// Removes objects from the call's state, and packs them into a parcel.
     fn take(&self, request: EditRequest<'_>, addresses: &[String]) -> Result<EditOutcome, Failure> {
-        let mut stored = self.settled(request)?;
+        let mut stored = self.settled_state(request)?;
         let secrets = stored.secrets(&self.0.providers);
         let selectors = addresses.iter().map(|address| parsed(address)).collect::<Result<Vec<_>, _>>()?;
         let mut state = stored.document();
@@ -155,7 +157,8 @@ impl Runner {
             .filter_map(|address| stored.providers.get(&address).cloned().map(|version| (address, version)))
             .collect();
         save(&mut stored, state);
-        // A copy of a secret is recognised only as long as its call knows the original.
+        // A copy of a secret is recognised only if the original is known. So both the parcel and the remaining objects
+        // record the secrets that they contain.
         parcel.secrets = contained(&secrets, &parcel.attributes());
         let known = stored.secrets(&self.0.providers);
         let mut copied = contained(&secrets, &stored.attributes());
@@ -168,14 +171,15 @@ impl Runner {
     }
 
     /// The addresses of the objects among these that a destroy of their call leaves.
-    fn kept_among(&self, stored: &Stored, objects: &[Instance]) -> BTreeSet<String> {
+    fn kept_among(&self, stored: &CallState, objects: &[Instance]) -> BTreeSet<String> {
         let kept = self.on_destroy(stored).kept;
         let addresses = objects.iter().map(|instance| &instance.address);
         addresses.filter(|address| kept.contains(&without_keys(address))).cloned().collect()
     }
 
+    /// Moves objects to another address within the same call.
     fn rename(&self, request: EditRequest<'_>, from: &str, to: &str) -> Result<EditOutcome, Failure> {
-        let mut stored = self.settled(request)?;
+        let mut stored = self.settled_state(request)?;
         let from = parsed(from)?;
         let mut state = stored.document();
         let taken = instances::take(&mut state, std::slice::from_ref(&from))?;
@@ -223,11 +227,13 @@ impl Runner {
         mut parcel: Parcel,
         to: &str,
     ) -> Result<EditOutcome, Failure> {
-        let mut stored = if request.private.is_some() { self.settled(request)? } else { Stored::new() };
+        let mut stored =
+            if request.private.is_some() { self.settled_state(request)? } else { CallState::new() };
+        // A parcel has origins only if it comes from another target.
         if parcel.origins.is_some() {
-            let subject = self.resolve_call(stored, request.config, Sharing::Alone).await?;
-            self.choose_providers(&mut parcel, &subject.targets).await?;
-            stored = subject.stored;
+            let resolved = self.resolve_call(stored, request.config, Sharing::Alone).await?;
+            self.choose_providers(&mut parcel, &resolved.targets).await?;
+            stored = resolved.stored;
         } else {
             keep_places(&parcel, &mut stored)?;
         }
@@ -286,6 +292,7 @@ impl Runner {
             if !chosen.contains_key(&name) {
                 let mut candidates: Vec<&ConfiguredProvider> =
                     targets.iter().filter(|target| target.provider.short() == provider).collect();
+                // Prefer the same alias, and then the default configuration.
                 candidates.sort_by_key(|target| (target.alias != config.alias, target.alias.is_some()));
                 let alias = if self.0.providers.by_address(&config.source)?.is_bare() {
                     None
@@ -300,7 +307,8 @@ impl Runner {
         Ok(())
     }
 
-    /// The first configuration of a provider that is known to lead to a place.
+    /// The first candidate that leads to the same account or cluster as `origin`: it has equal settings, or an equal
+    /// scope.
     async fn leading_to<'c>(
         &self,
         origin: Option<&Origin>,
@@ -335,7 +343,7 @@ impl Runner {
 }
 
 /// Makes an edited document the call's state.
-fn save(stored: &mut Stored, mut state: Json) {
+fn save(stored: &mut CallState, mut state: Json) {
     state["serial"] = (state["serial"].as_u64().unwrap_or_default() + 1).into();
     let current_addresses = |document: &Json| {
         let current = instances::addresses(document).into_iter().filter(|address| address.deposed.is_none());
@@ -349,7 +357,7 @@ fn save(stored: &mut Stored, mut state: Json) {
 }
 
 /// Lets a destroy leave the moved objects that were `kept` at their old addresses, until the module's next run decides.
-fn keep_on_destroy(stored: &mut Stored, edited: &Edited, kept: &BTreeSet<String>) {
+fn keep_on_destroy(stored: &mut CallState, edited: &Edited, kept: &BTreeSet<String>) {
     let moved = edited.moved.iter().filter(|(_, old)| kept.contains(*old));
     stored.kept_on_destroy.extend(moved.map(|(new, _)| without_keys(new)));
 }
@@ -359,7 +367,7 @@ fn contained(secrets: &Secrets, objects: &BTreeMap<String, Json>) -> Vec<String>
     let occurs = |text: &&str| {
         let mut alone = Secrets::default();
         alone.add(text);
-        objects.values().any(|attributes| repeats(&alone, attributes))
+        objects.values().any(|attributes| contains_secret(&alone, attributes))
     };
     secrets.texts().filter(occurs).map(str::to_owned).collect()
 }
@@ -369,12 +377,13 @@ fn configuration_name(instance: &Instance) -> Option<String> {
     instance.provider_config().map(|config| key(&short(&config.source), config.alias.as_deref()))
 }
 
+/// The checksum of a provider configuration's settings.
 fn settings_of(target: &ConfiguredProvider) -> String {
     sha256_hex(&canonical_bytes(target.declared.expose()))
 }
 
 /// Carries the places of a parcel's objects over to another call on the same target.
-fn keep_places(parcel: &Parcel, stored: &mut Stored) -> Result<(), Failure> {
+fn keep_places(parcel: &Parcel, stored: &mut CallState) -> Result<(), Failure> {
     let configs = stored.provider_configs();
     for name in parcel.instances.iter().filter_map(configuration_name) {
         let Some(place) = parcel.places.get(&name) else { continue };
@@ -395,6 +404,7 @@ fn has_own_provider(instance: &Instance) -> bool {
     instance.provider_config().is_none_or(|config| !config.module.is_empty())
 }
 
+/// The error for an object that cannot leave its call, because it uses a `provider` block of its own module.
 fn own_provider(instance: &Instance) -> Failure {
     Failure::rejected(format!(
         "`{}` uses a `provider` block of its own module, so it cannot leave the call. Remove it from the state, and import it",

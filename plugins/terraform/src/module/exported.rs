@@ -2,7 +2,7 @@
 
 use super::CALL;
 use super::root::VALUE;
-use super::stored::Stored;
+use super::stored::CallState;
 use super::workspace::MODULES;
 use crate::schema::Type;
 use formwork_model::Json;
@@ -32,7 +32,7 @@ pub(crate) struct StoredOutput {
 impl StoredCall {
     /// Reads private bytes for a call with this address, such as `module.net`.
     pub(crate) fn read(private: &Private, address: &str) -> Option<Self> {
-        let stored = Stored::parse(private).ok()?;
+        let stored = CallState::parse(private).ok()?;
         let mut document = stored.document();
         let mut outputs = BTreeMap::new();
         for (name, output) in &stored.outputs {
@@ -75,6 +75,7 @@ impl StoredCall {
     }
 }
 
+/// Replaces the leading `module.this` of an address in the state by the call's new address.
 fn readdress(inner: &mut Json, address: &str) {
     if let Some(rest) = inner.as_str().and_then(|text| text.strip_prefix(CALL)) {
         *inner = format!("{address}{rest}").into();

@@ -114,6 +114,7 @@ struct ProviderObject<'a> {
 }
 
 impl ProviderObject<'_> {
+    /// Collects the facts that identify the object. `resource` is the index of its resource in the request.
     fn identity(&self, resource: usize) -> ObjectIdentity {
         let mut identity = ObjectIdentity::new(resource, self.kind.provider.clone(), self.kind.usual_name());
         for (name, value) in self.attributes.as_object().into_iter().flatten() {
@@ -143,6 +144,7 @@ impl ProviderObject<'_> {
         identity
     }
 
+    /// The part that an attribute plays in identifying the object, judging by its name; `None` if it plays none.
     fn role_of(&self, attribute: &str) -> Option<AttributeRole> {
         if NAMES.contains(&attribute) {
             Some(AttributeRole::OwnName)
@@ -161,6 +163,7 @@ impl ProviderObject<'_> {
         }
     }
 
+    /// The attributes that name the object itself, with their values.
     fn own_names(&self) -> impl Iterator<Item = (&String, &Json)> {
         let attributes = self.attributes.as_object().into_iter().flatten();
         attributes.filter(|(attribute, _)| self.role_of(attribute) == Some(AttributeRole::OwnName))

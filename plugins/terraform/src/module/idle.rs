@@ -12,6 +12,7 @@ pub(super) struct PlanActivity {
 }
 
 impl PlanActivity {
+    /// Takes one message of `plan -json` into account. One without a type counts as a change.
     pub(super) fn note(&mut self, message: &Json) {
         let members = |key: &str| message[key].as_object().into_iter().flat_map(Map::values);
         self.has_summary |= message["type"] == "change_summary";

@@ -44,6 +44,7 @@ fn resource_address(resource: &Json) -> Option<ObjectAddress> {
     ObjectAddress::parse(inner_address(&parts.join(".")))
 }
 
+/// The address of one element of a resource's `instances`, with its key and any deposed key.
 fn instance_address(resource: &ObjectAddress, instance: &Json) -> ObjectAddress {
     let mut address = resource.clone();
     if let Some(part) = &mut address.resource {
@@ -171,6 +172,7 @@ pub(super) fn put(
     }
     let mut moved = BTreeMap::new();
     for (mut instance, new) in moves {
+        // A dependency that moves too gets its new name. One that stays behind is kept only within the same call.
         let own = dependency_name(&new);
         let named = instance.json["dependencies"].as_array().into_iter().flatten().filter_map(Json::as_str);
         let kept = named.filter_map(|name| {
@@ -184,6 +186,7 @@ pub(super) fn put(
     Ok(moved)
 }
 
+/// The name by which a state's `dependencies` refer to an object's resource: from the root module, without keys.
 fn dependency_name(address: &ObjectAddress) -> String {
     let current = ObjectAddress { deposed: None, ..address.clone() };
     format!("{CALL}.{}", without_keys(&current.to_string()))

@@ -16,7 +16,7 @@ use super::program::Invocation;
 use super::proxy::Sharing;
 use super::root::{Module, Root};
 use super::runner::{QUIET, ResolvedCall, Runner};
-use super::stored::Stored;
+use super::stored::CallState;
 use super::unsaved::{self, Creates};
 use super::workspace::{PLAN, Workspace};
 use crate::failure::Failure;
@@ -55,7 +55,7 @@ enum RunSignal {
     Stop,
 }
 
-/// Gives an order to a run that has not started.
+/// Sends a signal to a run that is still waiting to start. Any other run is left alone.
 fn signal_if_waiting(switch: &watch::Sender<RunSignal>, order: RunSignal) {
     switch.send_if_modified(|current| {
         *current == RunSignal::Wait && std::mem::replace(current, order) != order
@@ -82,6 +82,7 @@ impl Default for Jobs {
 }
 
 impl Jobs {
+    /// Stops the run with this request id, if it belongs to this process.
     pub(super) fn cancel(&self, request_id: &str) {
         if let Some(switch) =
             RequestId::parse(request_id).and_then(|ticket| lock(&self.running).get(&ticket.run).cloned())
@@ -157,7 +158,7 @@ impl Runner {
     /// Starts a change, or finds the one that has its token. Its outcome always comes from a poll.
     pub(super) async fn submit(&self, request: Request<'_>) -> RunProgress {
         let operation = request.operation;
-        // Nothing was changed, so no code may suggest an effect.
+        // A failure here has changed nothing, so its error code must be one that implies no change.
         self.start(request).await.unwrap_or_else(|failure| {
             ProgressResult::failure(operation, Code::InvalidRequest, failure.to_string()).into()
         })
@@ -167,6 +168,7 @@ impl Runner {
     async fn start(&self, request: Request<'_>) -> Result<RunProgress, Failure> {
         let journal = self.journal()?;
         let latest = Instant::now() + LOCK_WAIT;
+        // Wait for the call's lock. If the record has this token already, the request is a repeat.
         let (held, earlier) = loop {
             let held = journal.try_lock(&request.id)?;
             let earlier = journal.read(&request.id)?;
@@ -182,7 +184,7 @@ impl Runner {
             }
         };
         let stored = match request.operation {
-            Operation::Create => Stored::new(),
+            Operation::Create => CallState::new(),
             _ => self.latest(&request.id, request.private.as_ref())?,
         };
         // The store may still have any state that the earlier record continued.
@@ -190,13 +192,13 @@ impl Runner {
         let earlier = earlier.filter(|record| record.stored.run == stored.run);
         continues.extend(earlier.into_iter().flat_map(|record| record.continues).take(MAX_CONTINUED));
         let adopted = self.adopted(&request, &stored)?;
-        let mut subject = self.resolve_call(stored, request.config, Sharing::Alone).await?;
-        subject.adopted = adopted;
+        let mut resolved = self.resolve_call(stored, request.config, Sharing::Alone).await?;
+        resolved.adopted = adopted;
         let mut job = match request.declared {
             Some((properties, secret)) => {
-                self.prepare_apply(&request, subject, properties.expose(), secret).await?
+                self.prepare_apply(&request, resolved, properties.expose(), secret).await?
             }
-            None => self.prepare_destroy(&request, subject).await?,
+            None => self.prepare_destroy(&request, resolved).await?,
         };
         job.record.continues = continues;
         job.record.stored.run.clone_from(&request.run);
@@ -212,7 +214,11 @@ impl Runner {
     }
 
     /// The unsaved objects that a run imports. It fails unless the user has decided about all of them.
-    fn adopted(&self, request: &Request<'_>, stored: &Stored) -> Result<BTreeMap<String, String>, Failure> {
+    fn adopted(
+        &self,
+        request: &Request<'_>,
+        stored: &CallState,
+    ) -> Result<BTreeMap<String, String>, Failure> {
         let mut decided = Decided::deserialize(&request.config.expose()[DECIDED]).unwrap_or_default();
         let mut doubts = stored.doubts(&self.0.providers);
         decided.adopted.retain(|address, _| request.declared.is_some() && doubts.contains_key(address));
@@ -230,33 +236,35 @@ impl Runner {
     async fn prepare_apply(
         &self,
         request: &Request<'_>,
-        subject: ResolvedCall,
+        resolved: ResolvedCall,
         properties: &Json,
         secret: &[Path],
     ) -> Result<Job, Failure> {
         let call = Call::new(properties, &[], secret);
-        let planned = self.plan(&subject, &call, true).await?;
-        self.use_up(&planned);
+        let planned = self.plan(&resolved, &call, true).await?;
+        self.discard_plan(&planned);
         let approved =
             Option::<Vec<Approved>>::deserialize(&properties[APPROVED]).unwrap_or_else(|_| Some(Vec::new()));
-        // Only a new call can be without a plan, and that can only create.
+        // Only a create may come without approved changes, since it can only add objects. For an update a missing list
+        // approves nothing.
         let approved = approved.or_else(|| (request.operation != Operation::Create).then(Vec::new));
         if let Some(change) =
-            approved.and_then(|approved| changes::unapproved(&planned.objects, &approved, &subject.adopted))
+            approved.and_then(|approved| changes::unapproved(&planned.objects, &approved, &resolved.adopted))
         {
             return Err(Failure::rejected(format!(
                 "the module would now {change}, which the plan did not show. None of its objects was touched. Plan again"
             )));
         }
-        let mut root = self.root(&subject, Some((Module::open(&self.0.modules, &call)?, &call))).await?;
+        let mut root = self.root(&resolved, Some((Module::open(&self.0.modules, &call)?, &call))).await?;
         changes::add_secrets(&planned.objects, &mut root.secrets);
         if let Some(reads) = &planned.reads {
             root.plan_time.clone_from(&reads.time);
         }
-        let creates = Creates::new(&subject.stored, changes::created(&planned.objects), subject.adopted);
+        let creates = Creates::new(&resolved.stored, changes::created(&planned.objects), resolved.adopted);
         let workspace = Workspace::new(self.journal()?.directory(), &root, &planned.state, &planned.file)?;
-        let mut stored = subject.stored;
+        let mut stored = resolved.stored;
         stored.kept_on_destroy.extend(root.module.iter().flat_map(|module| OnDestroy::of(module).kept));
+        // The state may get these secrets even if the run fails, so they are recorded before it starts.
         let mut sent = stored.sent_secrets();
         call.add_secrets(&mut sent);
         stored.attempted_secrets = sent.texts().map(str::to_owned).collect();
@@ -280,24 +288,24 @@ impl Runner {
     ///
     /// The module's code matters to a destroy only for provisioners, `prevent_destroy` and its `lifecycle` settings. As in
     /// Terraform, they lapse once it is gone.
-    async fn prepare_destroy(&self, request: &Request<'_>, subject: ResolvedCall) -> Result<Job, Failure> {
-        let called = subject
+    async fn prepare_destroy(&self, request: &Request<'_>, resolved: ResolvedCall) -> Result<Job, Failure> {
+        let called = resolved
             .stored
             .call
             .as_ref()
             .and_then(|call| Some((Module::open(&self.0.modules, call).ok()?, call)));
-        let on_destroy = self.on_destroy(&subject.stored);
+        let on_destroy = self.on_destroy(&resolved.stored);
         let called = called.filter(|(module, _)| {
             module.mentions(&["provisioner", "prevent_destroy"]) || on_destroy.needs_code()
         });
-        let root = self.root(&subject, called).await?;
-        let (state, set_aside) = on_destroy.set_aside(&subject.stored.state);
+        let root = self.root(&resolved, called).await?;
+        let (state, set_aside) = on_destroy.set_aside(&resolved.stored.state);
         let workspace = Workspace::new(self.journal()?.directory(), &root, &state, &[])?;
         let arguments = [&["apply", "-destroy", "-auto-approve", "-backup=-"][..], &QUIET].concat();
         Ok(Job {
             id: request.id.clone(),
-            creates: Mutex::new(Creates::new(&subject.stored, BTreeSet::new(), BTreeMap::new())),
-            record: record(request, subject.stored),
+            creates: Mutex::new(Creates::new(&resolved.stored, BTreeSet::new(), BTreeMap::new())),
+            record: record(request, resolved.stored),
             root,
             workspace,
             arguments,
@@ -413,6 +421,7 @@ impl Runner {
             root.secrets.add(secret);
         }
         report.into_result(root)?;
+        // A destroy must leave only the objects that were set aside, and an apply must have written a state.
         let is_whole = match record.operation {
             Operation::Delete => record.stored.attributes().len() == set_aside.count(),
             _ => workspace.state().is_some(),
@@ -435,7 +444,7 @@ impl Runner {
             signal_if_waiting(switch, RunSignal::Go);
         }
         loop {
-            // The lock comes first: a run writes its outcome before it lets go.
+            // Check the lock before reading the record, since a run writes its outcome before it releases the lock.
             let is_running = journal.try_lock(id)?.is_none();
             let Some(record) = journal.read(id)?.filter(|record| record.stored.run == ticket.run) else {
                 let message = "this machine has no record of the module's run, so its state is the last that was stored. \
@@ -486,10 +495,12 @@ impl Runner {
     }
 }
 
-fn record(request: &Request<'_>, stored: Stored) -> Record {
+/// The first record of a run.
+fn record(request: &Request<'_>, stored: CallState) -> Record {
     Record { operation: request.operation, continues: Vec::new(), stored, starts: 0, outcome: None }
 }
 
+/// The answer for a run that has not ended, with its latest state. See [`RequestId`] for the request id.
 fn in_progress(id: &NativeId, record: &Record) -> RunProgress {
     let request_id = format!("{}/{}/{id}", record.stored.run, record.stored.saves);
     let result = ProgressResult::in_progress(record.operation, request_id, Some(id.clone()));

@@ -6,7 +6,7 @@
 //! A record lags behind its run. The run's *tally* has a byte for each change that the program began, and a line end once
 //! the program has ended. Another process writes it, so it shows whether a killed plugin had recorded them all.
 
-use super::stored::Stored;
+use super::stored::CallState;
 use crate::failure::Failure;
 use formwork_files::{Flush, Mode};
 use formwork_model::{InstanceKey, NativeId, sha256_hex};
@@ -25,7 +25,7 @@ pub(super) struct Record {
     /// The earlier runs whose state this one continues, as far as the store may still have it.
     pub(super) continues: Vec<String>,
     /// Its `run` is this run's token.
-    pub(super) stored: Stored,
+    pub(super) stored: CallState,
     /// How many of the changes that the program began it takes into account.
     #[serde(default)]
     pub(super) starts: usize,
@@ -35,7 +35,7 @@ pub(super) struct Record {
 
 impl Record {
     /// Whether its state is a later version of `stored`. That is false if another machine has run the call since.
-    pub(super) fn supersedes(&self, stored: &Stored) -> bool {
+    pub(super) fn supersedes(&self, stored: &CallState) -> bool {
         self.continues.contains(&stored.run)
             || self.stored.run == stored.run && self.stored.saves > stored.saves
     }
@@ -66,10 +66,12 @@ impl Journal {
         &self.directory
     }
 
+    /// The path of one of a call's files: its record, tally or lock.
     fn path(&self, id: &NativeId, ending: &str) -> PathBuf {
         self.directory.join(format!("{}.{ending}", &sha256_hex(id.as_str().as_bytes())[..32]))
     }
 
+    /// The failure for an I/O error in the directory of records.
     fn unusable(&self, error: &io::Error) -> Failure {
         Failure::Unavailable(format!("cannot use the records in `{}`: {error}", self.directory.display()))
     }
@@ -95,6 +97,8 @@ impl Journal {
         let opened =
             Sealed::parse(text).ok().and_then(|sealed| self.key.open(id.as_str().as_bytes(), &sealed).ok());
         let mut record: Option<Record> = opened.and_then(|plain| serde_json::from_slice(plain.expose()).ok());
+        // If the program has ended and the record covers every change that it began, the other planned creates
+        // never started, and are not in doubt.
         if let Some(record) = record.as_mut().filter(|record| !record.stored.pending.is_empty())
             && fs::read(self.tally(id))
                 .is_ok_and(|tally| tally.len() == record.starts + 1 && tally.ends_with(b"\n"))
@@ -105,6 +109,7 @@ impl Journal {
         Ok(record)
     }
 
+    /// The path of a call's tally.
     pub(super) fn tally(&self, id: &NativeId) -> PathBuf {
         self.path(id, "tally")
     }
@@ -116,6 +121,7 @@ impl Journal {
             .map_err(|error| self.unusable(&error))
     }
 
+    /// Encrypts a call's record, and replaces its file durably.
     pub(super) fn write(&self, id: &NativeId, record: &Record) -> Result<(), Failure> {
         let written = serde_json::to_vec(record).map_err(io::Error::from).and_then(|plain| {
             let sealed = self.key.seal(id.as_str().as_bytes(), &plain);
@@ -150,7 +156,7 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let journal = Journal::new(directory.path().to_owned(), InstanceKey::from_bytes([1; 32]));
         let id = NativeId::new("module-1");
-        let mut stored = Stored::new();
+        let mut stored = CallState::new();
         stored.pending.insert("a_b.c".to_owned());
         let record =
             Record { operation: Operation::Create, continues: Vec::new(), stored, starts: 2, outcome: None };

@@ -47,6 +47,7 @@ pub(super) fn has_data_sources(module: &Module) -> bool {
     module.sources.iter().any(has_block)
 }
 
+/// Whether a file seems to have a `data` or `ephemeral` block.
 fn has_block(source: &Source) -> bool {
     if Path::new(&source.name).extension().is_some_and(|ending| ending == "json") {
         return BLOCKS.iter().any(|keyword| source.text.contains(&format!("\"{keyword}\"")));

@@ -57,6 +57,7 @@ pub(super) struct PlainResource<'a> {
 }
 
 impl Parcel {
+    /// Parses a parcel from the JSON string in which the host passes it.
     pub(super) fn parse(text: &Json) -> Result<Self, Failure> {
         // The parser's message could quote the objects.
         let parcel = text.as_str().and_then(|text| formwork_model::read_stored(text).ok());
@@ -72,7 +73,7 @@ impl Parcel {
         let foreign = || {
             Failure::rejected(format!("`{}` is not a resource of a Terraform provider", resource.type_name))
         };
-        let stored = object::Stored::parse(private).map_err(|_| foreign())?;
+        let stored = object::StoredObject::parse(private).map_err(|_| foreign())?;
         let provider = providers.by_address(&stored.address)?;
         let entry = provider.installed.entry(resource.type_name.as_str());
         let entry = entry.filter(|entry| entry.names.kind == TypeKind::Resource).ok_or_else(foreign)?;
@@ -192,6 +193,7 @@ fn dynamic_value(attribute: &Json) -> Option<&Json> {
     attribute.as_object().filter(|members| members.len() == 2 && members.contains_key("type"))?.get("value")
 }
 
+/// Adds all strings of an attribute to the secrets, except the type of a dynamic one.
 fn add_texts(value: &Json, secrets: &mut Secrets) {
     for_each_text(dynamic_value(value).unwrap_or(value), &mut |text| secrets.add(text));
 }
@@ -212,7 +214,7 @@ fn find_secrets(value: &Json, secrets: &Secrets, path: &Path, found: &mut Vec<Pa
         Json::Array(items) => items.iter().for_each(|item| find_secrets(item, secrets, path, found)),
         // Properties have such a value without its type.
         Json::Object(_) if dynamic_value(value).is_some() => {
-            let repeats_a_secret = super::stored::repeats(secrets, value);
+            let repeats_a_secret = super::stored::contains_secret(secrets, value);
             if repeats_a_secret {
                 found.push(path.clone());
             }

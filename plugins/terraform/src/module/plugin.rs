@@ -1,4 +1,7 @@
 //! Implements [`ResourcePlugin`] for the [`Runner`] of Terraform modules. Each module call is one resource.
+//!
+//! Its *private* bytes hold the module's Terraform state. A *run* is one apply or destroy by `tofu` or `terraform`, and
+//! a *doubt* is an object that a killed run may have created without saving it.
 
 use super::call::Call;
 use super::changes::{self, Change};
@@ -7,7 +10,7 @@ use super::jobs::Request;
 use super::journal::Journal;
 use super::proxy::{self, Sharing};
 use super::runner::{LONGEST_CALL, ModulePlan, Runner};
-use super::stored::Stored;
+use super::stored::CallState;
 use super::{LONGEST_RUN, TYPE, identity, workspace};
 use crate::failure::Failure;
 use crate::provider::orphans;
@@ -33,6 +36,7 @@ fn host_timeout_millis(time: Duration) -> u64 {
     (time.as_secs() + 180) * 1000
 }
 
+/// The id of the run for a request: its client token, or a random one if it has none.
 fn run_of(context: &CallContext) -> String {
     context.token.map_or_else(|| hex(&random_bytes::<32>()), |token| token.to_string())
 }
@@ -43,7 +47,7 @@ fn id_for(origin: &str) -> NativeId {
 }
 
 /// The change that hands the host the new values of secret outputs, with their marks, as far as a plan knows them.
-fn secret_outputs(stored: &Stored, planned: &ModulePlan) -> Option<PropertyChange> {
+fn secret_outputs(stored: &CallState, planned: &ModulePlan) -> Option<PropertyChange> {
     let mut found = serde_json::Map::new();
     for (name, output) in &planned.outputs {
         let is_new = stored.outputs.get(name).is_none_or(|old| old.is_secret && old != output);
@@ -61,30 +65,31 @@ impl Runner {
         let call = Call::new(request.properties.expose(), &request.unknown_paths, &request.secret_paths);
         let stored =
             request.native_id.as_ref().map(|id| self.latest(id, request.private.as_ref())).transpose()?;
-        let mut subject = self
+        let mut resolved = self
             .resolve_call(
-                stored.unwrap_or_else(Stored::new),
+                stored.unwrap_or_else(CallState::new),
                 &request.target_config,
                 Sharing::of(context, &request.target_config),
             )
             .await?;
-        subject.has_pending_dependencies = request.pending_dependencies;
-        let planned = self.plan(&subject, &call, context.operation.is_some()).await?;
-        let mut all = match (&request.native_id, &subject.stored.call) {
+        resolved.has_pending_dependencies = request.pending_dependencies;
+        let planned = self.plan(&resolved, &call, context.operation.is_some()).await?;
+        // A new call gets a marker, and an existing one the changes of its declaration.
+        let mut all = match (&request.native_id, &resolved.stored.call) {
             (None, _) => vec![Change::new(Path::of([PLANNED]), Json::Null, true.into())],
             (Some(_), Some(old)) => changes::of_declaration(old, &call),
-            (Some(_), None) => Vec::from_iter(self.first_run(&subject.stored, &call)),
+            (Some(_), None) => Vec::from_iter(self.first_run(&resolved.stored, &call)),
         };
         all.extend(planned.objects.iter().cloned());
         // A provider's first read turns many a null into `{}`, and an output that repeats it is no reason for a run.
         let is_idle = all.is_empty()
-            && planned.outputs.keys().eq(subject.stored.outputs.keys())
+            && planned.outputs.keys().eq(resolved.stored.outputs.keys())
             && planned.output_changes.iter().all(Change::swaps_blanks);
         if !is_idle {
             all.extend(planned.output_changes.iter().cloned());
         }
         // Only a run settles the doubts, so there is one even if no object changes.
-        if !subject.stored.doubts(&self.0.providers).is_empty() {
+        if !resolved.stored.doubts(&self.0.providers).is_empty() {
             all.push(Change::new(Path::of([UNSAVED]), true.into(), Json::Null));
         }
         let mut opinion = Opinion::default();
@@ -101,7 +106,7 @@ impl Runner {
             ));
         }
         if request.native_id.is_some() && !is_idle && context.operation.is_none() {
-            opinion.changes.extend(secret_outputs(&subject.stored, &planned));
+            opinion.changes.extend(secret_outputs(&resolved.stored, &planned));
         }
         // A module's deprecations are not the user's to fix, so an empty plan stays quiet.
         if !all.is_empty() {
@@ -116,16 +121,16 @@ impl Runner {
         context: &CallContext,
         request: &ReadRequest,
         private: Option<&Private>,
-    ) -> Result<Stored, Failure> {
+    ) -> Result<CallState, Failure> {
         let stored = self.latest(&request.native_id, private)?;
         if !request.redact_sensitive {
             return Ok(stored);
         }
-        let mut subject = self
+        let mut resolved = self
             .resolve_call(stored, &request.target_config, Sharing::of(context, &request.target_config))
             .await?;
-        self.refresh(&mut subject).await?;
-        Ok(subject.stored)
+        self.refresh(&mut resolved).await?;
+        Ok(resolved.stored)
     }
 }
 
@@ -139,6 +144,7 @@ impl ResourcePlugin for Runner {
         false
     }
 
+    /// The one type, that of module calls. It cannot be listed, and is never retried.
     fn types(&self) -> Vec<PluginType> {
         let capabilities = TypeCapabilities {
             list: false,
@@ -159,7 +165,8 @@ impl ResourcePlugin for Runner {
         CallLimits::default().with_poll_limit_millis(host_timeout_millis(LONGEST_RUN)).with_orphan_millis(0)
     }
 
-    /// A target with several providers is where its first is, so that a call can move to it from that provider's own.
+    /// The account or cluster behind a target. With several providers it is that of the first, so that a call can move
+    /// there from that provider's own target.
     async fn scope(&self, _: &CallContext, request: ScopeRequest) -> PluginResult<Scope> {
         let targets = self.0.providers.configured(request.target_config.expose(), &self.0.directory)?;
         match targets.first() {
@@ -237,6 +244,7 @@ impl ResourcePlugin for Runner {
         Ok(self.poll(&request.request_id).await?)
     }
 
+    /// Refreshes a call's objects, and reports its properties. A call is never reported as absent.
     async fn read_with_private(
         &self,
         context: &CallContext,
@@ -271,6 +279,7 @@ impl ResourcePlugin for Runner {
         })
     }
 
+    /// Plans the module. Rejections are part of the result, and not an error.
     async fn plan_change(&self, context: &CallContext, request: PlanChangeRequest) -> PluginResult<Opinion> {
         match self.opinion(context, &request).await {
             Err(Failure::Rejected(problems)) => Ok(problems
@@ -288,6 +297,8 @@ impl ResourcePlugin for Runner {
         Ok(identity::identify(&request.resources))
     }
 
+    /// Imports a call from a Terraform state, or returns a known one. The host also sends the edits of `state mv` and
+    /// `state rm` this way, in the target's configuration.
     async fn import(&self, context: &CallContext, request: ImportRequest) -> PluginResult<Option<Imported>> {
         if let ImportSource::Known { native_id, private } = &request.source
             && !request.target_config.expose()[EDIT].is_null()
@@ -328,6 +339,8 @@ impl ResourcePlugin for Runner {
         }))
     }
 
+    /// Takes the host's directory for the records of runs, after removing the workspaces and provider processes that an
+    /// earlier process left there.
     async fn attach_receipts(&self, given: Receipts) -> PluginResult<()> {
         workspace::sweep(&given.directory);
         orphans::end_all(&proxy::records(&given.directory)).await;
@@ -335,6 +348,7 @@ impl ResourcePlugin for Runner {
         Ok(())
     }
 
+    /// Removes the records of runs whose outcomes the host has stored.
     async fn release_receipts(&self, tokens: &[ClientToken]) {
         for token in tokens {
             self.release(&token.to_string());
@@ -345,6 +359,7 @@ impl ResourcePlugin for Runner {
         self.0.jobs.cancel(&request.request_id);
     }
 
+    /// Waits for all runs to end, and then stops the providers.
     async fn shut_down(&self) {
         self.0.jobs.finish().await;
         tokio::join!(self.0.proxies.shut_down(), self.0.providers.shut_down());

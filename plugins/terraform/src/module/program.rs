@@ -135,7 +135,7 @@ impl Program {
         ))
     }
 
-    /// The program that printed this version. Older ones lack `issensitive`.
+    /// Identifies the program from the output of `version`. Fails for one too old to have `issensitive`.
     fn of(path: &OsStr, printed: &str) -> Result<Self, Failure> {
         let kinds = [("OpenTofu v", HOSTS[0], (1, 7)), ("Terraform v", HOSTS[1], (1, 8))];
         let host = kinds.into_iter().find_map(|(name, host, oldest)| {
@@ -231,6 +231,7 @@ impl Program {
             let _ = tokio::io::copy(&mut stderr, &mut tokio::io::sink()).await;
             String::from_utf8_lossy(&kept).into_owned()
         };
+        // An interrupt lets the program save its state. After the grace period it is killed.
         let stop = async {
             interrupt.await;
             let _ = id.map(|id| kill_process(id, Signal::INT));
@@ -273,7 +274,7 @@ fn described(diagnostic: &Json, root: &Root) -> String {
     parts.extend([part(&diagnostic["summary"]), part(&diagnostic["detail"])]);
     parts.retain(|part| !part.is_empty());
     let mut text = parts.join(": ").replace(&format!("{CALL}."), "");
-    // How to get past an unknown `count` differs here.
+    // Drop the program's advice for an unknown `count`, which does not apply to Formwork. Its own is added below.
     if let Some(at) =
         text.find(" To work around this, use the").or_else(|| text.find(" Alternatively, you could use the"))
     {

@@ -50,6 +50,7 @@ pub(super) struct OfferedProvider {
 }
 
 impl OfferedProvider {
+    /// Its settings, which are read once; `None` if they cannot be read.
     fn settings(&self) -> Option<&Settings> {
         self.settings.get_or_init(|| Settings::read(&self.directory).ok()).as_ref()
     }
@@ -99,6 +100,7 @@ pub(super) struct Provider {
 }
 
 impl Provider {
+    /// Its address without a default host, such as `hashicorp/aws`.
     pub(super) fn short(&self) -> String {
         short(&self.installed.settings.address)
     }
@@ -125,6 +127,7 @@ impl Provider {
         )))
     }
 
+    /// The schema of one of its resource types, which is read once.
     fn block_of(&self, provider_type: &str) -> Option<Arc<Block>> {
         let read = || {
             let entry = self.installed.provider_entry(TypeKind::Resource, provider_type)?;
@@ -177,6 +180,7 @@ impl ConfiguredProvider {
         scope
     }
 
+    /// Opens the provider as a plugin of its own, which can ask for a scope.
     fn open_bridge(&self, directory: &Path) -> Result<Bridge, Failure> {
         let environment = self.provider.environment.clone();
         let options = Options { environment, directory: Some(directory.to_owned()), ..Options::default() };
@@ -231,10 +235,12 @@ impl Providers {
         self.choosing(named.map(|settings| (settings.plugin.clone(), settings.version.clone())).collect())
     }
 
+    /// The same providers with another choice of versions. Those that are open already are shared.
     fn choosing(&self, chosen: BTreeMap<String, String>) -> Self {
         Self { offered: Arc::clone(&self.offered), opened: Arc::clone(&self.opened), chosen }
     }
 
+    /// The settings of every installed version.
     fn all(&self) -> impl Iterator<Item = &Settings> {
         self.offered.iter().filter_map(OfferedProvider::settings)
     }
@@ -254,6 +260,8 @@ impl Providers {
         all
     }
 
+    /// Opens the chosen version of the provider that matches; `None` if no version matches. Fails if only versions
+    /// other than the chosen one are installed.
     fn find(&self, is_match: impl Fn(&Settings) -> bool) -> Result<Option<Arc<Provider>>, Failure> {
         let is_wanted = |settings: &Settings| is_match(settings) && self.is_chosen(settings);
         let mut opened = lock(&self.opened);
@@ -349,7 +357,7 @@ impl Providers {
             }
             all.push(configured);
         }
-        // The first is the one that says where the call is.
+        // The first determines the call's scope, so a provider with settings and without an alias comes first.
         all.sort_by_cached_key(|configured| {
             (configured.provider.is_bare(), configured.alias.is_some(), configured.key())
         });

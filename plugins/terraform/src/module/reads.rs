@@ -68,6 +68,7 @@ fn identity(directory: &Path) -> String {
 }
 
 impl Recorder {
+    /// A recorder for a plan in this working directory. It repeats the answers and the time of `earlier`, if given.
     pub(super) fn new(earlier: Option<&Reads>, directory: &Path) -> Self {
         let directory = identity(directory);
         let mut reads = earlier.cloned().unwrap_or_else(|| Reads {
@@ -112,6 +113,7 @@ impl Recorder {
         (self.bytes.load(Ordering::Relaxed) > MAX_BYTES).then(|| text.to_owned())
     }
 
+    /// The reads that have been recorded so far.
     pub(super) fn reads(&self) -> Reads {
         lock(&self.reads).clone()
     }

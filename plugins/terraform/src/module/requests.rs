@@ -3,7 +3,7 @@
 use super::changes::Change;
 use super::instances::{addresses, not_found, parsed};
 use super::providers::Providers;
-use super::stored::{Stored, for_each_sensitive, is_blank, repeats};
+use super::stored::{CallState, contains_secret, for_each_sensitive, is_blank};
 use super::{CALL, inner_address};
 use crate::failure::Failure;
 use crate::secrets::Secrets;
@@ -27,7 +27,7 @@ pub(super) struct Requests {
 
 impl Requests {
     /// The requests in the configuration of a call's target.
-    pub(super) fn of(config: &Json, stored: &Stored, providers: &Providers) -> Result<Self, Failure> {
+    pub(super) fn of(config: &Json, stored: &CallState, providers: &Providers) -> Result<Self, Failure> {
         let Ok(mut requested) = Requested::deserialize(&config[REQUESTED]) else {
             return Ok(Self::default());
         };
@@ -133,6 +133,7 @@ fn planned_objects(plan: &Json) -> impl Iterator<Item = (ObjectAddress, &Json)> 
     })
 }
 
+/// Whether an element of `resource_changes` has this action, such as `delete`.
 fn has_action(planned: &Json, name: &str) -> bool {
     planned["change"]["actions"].as_array().into_iter().flatten().any(|action| action == name)
 }
@@ -143,7 +144,7 @@ fn public_attributes(planned: &Json, secrets: &Secrets, providers: &Providers) -
     let block = providers.block_of(text("provider_name"), text("type"));
     let change = &planned["change"];
     let is_public = |(name, value): &(&String, &Json)| {
-        let mut is_secret = repeats(secrets, value);
+        let mut is_secret = contains_secret(secrets, value);
         for marks in [&change["before_sensitive"], &change["after_sensitive"]] {
             is_secret |= *marks == true || super::changes::has_any_mark(&marks[name.as_str()]);
         }

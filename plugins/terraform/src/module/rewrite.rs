@@ -79,7 +79,8 @@ fn prefixing_of_pattern() -> String {
     format!(", {relative}, {has_wildcard} ? \"{LADDER}/$1/{HERE}/$2\" : {direct})")
 }
 
-/// In the JSON syntax only a `local-exec` is edited, and only if no `working_dir` could then be set twice.
+/// The edits for a file in the JSON syntax: a `working_dir` for each `local-exec`, unless the file has one anywhere and
+/// it could be set twice.
 fn edits_of_json(text: &str) -> Vec<Edit> {
     const LABEL: &str = "\"local-exec\"";
     if text.contains("working_dir") || !text.contains("\"provisioner\"") {
@@ -94,6 +95,7 @@ fn edits_of_json(text: &str) -> Vec<Edit> {
 }
 
 impl<'t> Editor<'t> {
+    /// The edits for a file in the native syntax, in all top-level blocks but the [`RESTRICTED_BLOCKS`].
     fn edits_of(text: &'t str) -> Vec<Edit> {
         let mut editor = Self { text, tokens: scan(text), edits: Vec::new() };
         let mut keyword = None;
@@ -152,6 +154,7 @@ impl<'t> Editor<'t> {
         inside.split(|index| self.source(*index) == ",").map(<[usize]>::to_vec).collect()
     }
 
+    /// Edits the function call or provisioner that begins at a token, if one does.
     fn edit_at(&mut self, index: usize) {
         if self.tokens[index].kind != TokenKind::Word {
             return;
@@ -167,6 +170,7 @@ impl<'t> Editor<'t> {
     fn edit_call(&mut self, index: usize) {
         let name = self.source(index);
         let before = &self.text[..self.tokens[index].span.start];
+        // Leave providers' functions alone, even those with the name of a built-in one.
         if before.ends_with("::") && !before.ends_with("core::") {
             return;
         }

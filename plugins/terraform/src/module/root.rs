@@ -7,7 +7,7 @@ use super::outside::is_in_name;
 use super::providers::{ConfiguredProvider, HOSTS, Provider, Providers, short};
 use super::reads::{self, Recorder};
 use super::rewrite::Rewritten;
-use super::stored::Stored;
+use super::stored::CallState;
 use super::{CALL, workspace};
 use crate::failure::Failure;
 use crate::provider::printable;
@@ -217,7 +217,7 @@ pub(super) struct RootInputs<'a> {
     pub(super) host: &'a str,
     /// The directory in which Formwork was started.
     pub(super) directory: &'a Path,
-    pub(super) stored: &'a Stored,
+    pub(super) stored: &'a CallState,
 }
 
 /// The directory at which a call's relative paths start, given the one in which Formwork was started.
@@ -250,6 +250,7 @@ impl Root {
             root.add_call(parts, &module, call)?;
             root.module = Some(module);
         }
+        // The state's objects need their providers too, even if the module does not use those any more.
         for config in parts.stored.provider_configs() {
             let wanted = short(&config.source);
             let same = root.providers.iter().find(|needed| needed.provider.short() == wanted);
@@ -389,7 +390,8 @@ impl Root {
     }
 }
 
-/// The body of a block.
+/// Converts a provider's configuration, or a block in it, to Terraform's JSON syntax. Nulls and empty blocks are
+/// omitted.
 fn body(block: &Block, value: &Value) -> Map<String, Json> {
     let mut members = Map::new();
     for (name, member) in value.members().filter(|(_, member)| !member.is_null()) {
@@ -409,6 +411,7 @@ fn body(block: &Block, value: &Value) -> Map<String, Json> {
     members
 }
 
+/// Converts a value to Terraform's JSON syntax, with its strings escaped so that they are not read as templates.
 fn expression(value: &Value) -> Json {
     match value.plain() {
         Value::Bool(flag) => (*flag).into(),

@@ -16,7 +16,7 @@ use super::proxy::{Lifetime, Proxies, REQUEST, Sharing};
 use super::reads::{Reads, Recorder};
 use super::requests::Requests;
 use super::root::{Module, PENDING, Root, RootInputs, working_directory};
-use super::stored::{Output, Stored};
+use super::stored::{CallState, Output};
 use super::workspace::{PLAN, Workspace};
 use crate::bridge::private_files;
 use crate::directory::Directory;
@@ -108,7 +108,7 @@ pub(super) struct ModulePlan {
 
 /// A call's stored state with its target.
 pub(super) struct ResolvedCall {
-    pub(super) stored: Stored,
+    pub(super) stored: CallState,
     pub(super) targets: Vec<ConfiguredProvider>,
     config: Secret<Json>,
     sharing: Sharing,
@@ -157,6 +157,7 @@ impl Runner {
         }))
     }
 
+    /// The records of runs. Fails if the host has not given the plugin its directory.
     pub(super) fn journal(&self) -> Result<&Journal, Failure> {
         self.0
             .journal
@@ -178,13 +179,13 @@ impl Runner {
     }
 
     /// The default registry of the program that runs a call.
-    pub(super) async fn host(&self, subject: &ResolvedCall) -> Result<&'static str, Failure> {
-        Ok(self.program(&working_directory(&self.0.directory, &subject.targets)).await?.host)
+    pub(super) async fn host(&self, resolved: &ResolvedCall) -> Result<&'static str, Failure> {
+        Ok(self.program(&working_directory(&self.0.directory, &resolved.targets)).await?.host)
     }
 
     /// The latest state of a call: the stored one, or a later one that has not reached the store.
-    pub(super) fn latest(&self, id: &NativeId, private: Option<&Private>) -> Result<Stored, Failure> {
-        let stored = private.map(Stored::parse).transpose()?;
+    pub(super) fn latest(&self, id: &NativeId, private: Option<&Private>) -> Result<CallState, Failure> {
+        let stored = private.map(CallState::parse).transpose()?;
         let record = self.journal()?.read(id)?;
         match (stored, record) {
             (Some(stored), Some(record)) if record.supersedes(&stored) => Ok(record.stored),
@@ -198,7 +199,7 @@ impl Runner {
 
     /// A call's properties, with the mark by which a plan may skip it if its module is self-contained, and with the effects of
     /// its destroy.
-    pub(super) fn marked(&self, stored: &Stored, mut properties: Json) -> Json {
+    pub(super) fn marked(&self, stored: &CallState, mut properties: Json) -> Json {
         if self.traits(stored).is_some_and(|traits| traits.is_self_contained) {
             properties[SELF_CONTAINED] = true.into();
         }
@@ -211,14 +212,14 @@ impl Runner {
     }
 
     /// The settings that a call's destroy follows: the stored ones, and those of its module if that is installed.
-    pub(super) fn on_destroy(&self, stored: &Stored) -> OnDestroy {
+    pub(super) fn on_destroy(&self, stored: &CallState) -> OnDestroy {
         let mut settings = self.traits(stored).map(|traits| traits.on_destroy.clone()).unwrap_or_default();
         settings.kept.extend(stored.kept_on_destroy.iter().cloned());
         settings
     }
 
     /// The traits of a call's module; `None` if it is not installed.
-    fn traits(&self, stored: &Stored) -> Option<Arc<ModuleTraits>> {
+    fn traits(&self, stored: &CallState) -> Option<Arc<ModuleTraits>> {
         let call = stored.call.as_ref()?;
         let checksum = call.checksum().ok()?;
         if let Some(known) = lock(&self.0.traits).get(checksum) {
@@ -234,7 +235,7 @@ impl Runner {
     /// Reads a call's target, and checks that each part of it still leads to its objects.
     pub(super) async fn resolve_call(
         &self,
-        mut stored: Stored,
+        mut stored: CallState,
         config: &Secret<Json>,
         sharing: Sharing,
     ) -> Result<ResolvedCall, Failure> {
@@ -247,7 +248,7 @@ impl Runner {
             .map(|config| key(&short(&config.source), config.alias.as_deref()))
             .collect();
         let mut places = BTreeMap::new();
-        // The engine checks the first.
+        // The engine checks the scope of the first provider, which is that of the target. The others are checked here.
         for target in targets.get(1..).unwrap_or_default() {
             if target.provider.is_bare() {
                 continue;
@@ -272,7 +273,8 @@ impl Runner {
             directory.check_since(before, &stored.attributes())?;
         }
         stored.directory = Some(directory);
-        // An operation reuses a plan that another request has made.
+        // The configuration is part of a cached plan's key. An operation reuses the plan of another request, so the
+        // members that differ between requests are removed.
         let mut config = config.expose().clone();
         let mut shown_reads = None;
         if let Some(members) = config.as_object_mut() {
@@ -294,19 +296,19 @@ impl Runner {
     /// Builds the root module for a run, and checks the programs of its providers.
     pub(super) async fn root(
         &self,
-        subject: &ResolvedCall,
+        resolved: &ResolvedCall,
         called: Option<(Module, &Call)>,
     ) -> Result<Root, Failure> {
-        let providers = self.0.providers.for_target(subject.config.expose());
+        let providers = self.0.providers.for_target(resolved.config.expose());
         let parts = RootInputs {
-            host: self.host(subject).await?,
+            host: self.host(resolved).await?,
             providers: &providers,
-            targets: &subject.targets,
+            targets: &resolved.targets,
             directory: &self.0.directory,
-            stored: &subject.stored,
+            stored: &resolved.stored,
         };
         let mut root = Root::new(&parts, called)?;
-        root.parallelism = subject.config.expose()[PARALLELISM].as_u64();
+        root.parallelism = resolved.config.expose()[PARALLELISM].as_u64();
         for needed in &root.providers {
             needed.provider.check().await?;
         }
@@ -316,7 +318,7 @@ impl Runner {
     /// Runs a command that changes no object. Passes on each document that it prints, and returns its warnings.
     async fn run_read_only(
         &self,
-        subject: &ResolvedCall,
+        resolved: &ResolvedCall,
         root: &Root,
         workspace: &Workspace,
         arguments: &[&str],
@@ -327,7 +329,7 @@ impl Runner {
         let run = async {
             let _turn = self.0.turns.acquire().await;
             let direct = Invocation { arguments, tally: None, proxy: None };
-            if let Some(proxy) = self.0.proxies.open(root, &subject.sharing, directory).await {
+            if let Some(proxy) = self.0.proxies.open(root, &resolved.sharing, directory).await {
                 let attached = Invocation { proxy: Some(&proxy), ..direct };
                 let report = program.run(workspace, attached, &mut on_document, std::future::pending()).await;
                 let has_failed = proxy.has_failed();
@@ -355,30 +357,31 @@ impl Runner {
 
     /// Reads the objects again. That takes only their providers, so none of the module's code runs, and the version that
     /// created them need not be installed.
-    pub(super) async fn refresh(&self, subject: &mut ResolvedCall) -> Result<(), Failure> {
-        if !subject.stored.has_objects() {
+    pub(super) async fn refresh(&self, resolved: &mut ResolvedCall) -> Result<(), Failure> {
+        if !resolved.stored.has_objects() {
             return Ok(());
         }
-        let root = self.root(subject, None).await?;
+        let root = self.root(resolved, None).await?;
         // A root module without the call would remove the outputs, and Terraform refuses a refresh that does only that.
-        let mut document = subject.stored.document();
+        let mut document = resolved.stored.document();
         let outputs = std::mem::replace(&mut document["outputs"], json!({}));
-        subject.stored.state = document.to_string();
-        self.refresh_with(subject, &root).await?;
-        // Without them the next plan would not be idle.
-        let mut document = subject.stored.document();
+        resolved.stored.state = document.to_string();
+        self.refresh_with(resolved, &root).await?;
+        // Put the outputs back, or the next plan would show them as changed.
+        let mut document = resolved.stored.document();
         if outputs.is_object() && document.is_object() && document["outputs"] != outputs {
             document["outputs"] = outputs;
-            subject.stored.state = document.to_string();
+            resolved.stored.state = document.to_string();
         }
         Ok(())
     }
 
-    async fn refresh_with(&self, subject: &mut ResolvedCall, root: &Root) -> Result<(), Failure> {
-        let workspace = Workspace::new(self.journal()?.directory(), root, &subject.stored.state, &[])?;
+    /// Runs a refresh-only apply with this root module, and takes the state that it leaves.
+    async fn refresh_with(&self, resolved: &mut ResolvedCall, root: &Root) -> Result<(), Failure> {
+        let workspace = Workspace::new(self.journal()?.directory(), root, &resolved.stored.state, &[])?;
         let arguments = [&["apply", "-refresh-only", "-auto-approve", "-backup=-"][..], &QUIET].concat();
-        self.run_read_only(subject, root, &workspace, &arguments, drop).await?;
-        subject.stored.state = workspace
+        self.run_read_only(resolved, root, &workspace, &arguments, drop).await?;
+        resolved.stored.state = workspace
             .state()
             .ok_or_else(|| Failure::Broken("the module's refresh left no state".to_owned()))?;
         Ok(())
@@ -388,25 +391,25 @@ impl Runner {
     /// is returned instead.
     pub(super) async fn plan(
         &self,
-        subject: &ResolvedCall,
+        resolved: &ResolvedCall,
         call: &Call,
         reuses: bool,
     ) -> Result<Arc<ModulePlan>, Failure> {
-        let document = subject.stored.document();
+        let document = resolved.stored.document();
         let made_from = json!([
             call,
-            subject.config.expose(),
+            resolved.config.expose(),
             document["lineage"],
             document["resources"],
-            subject.stored.outputs,
-            subject.adopted
+            resolved.stored.outputs,
+            resolved.adopted
         ]);
         let key = sha256_hex(&canonical_bytes(&made_from));
         let kept = {
             let mut plans = lock(&self.0.plans);
             plans.retain(|(own, at, _)| at.elapsed() < KEPT_FOR && (reuses || *own != key));
             let has_shown_reads = |planned: &ModulePlan| {
-                let both = subject.shown_reads.as_ref().zip(planned.reads.as_ref());
+                let both = resolved.shown_reads.as_ref().zip(planned.reads.as_ref());
                 both.is_none_or(|(shown, own)| shown.id == own.id)
             };
             let found = plans.iter().find(|(own, _, planned)| *own == key && has_shown_reads(planned));
@@ -415,7 +418,7 @@ impl Runner {
         if let Some(kept) = kept {
             return Ok(kept);
         }
-        let planned = Arc::new(self.make_plan(subject, call, "-refresh=false").await?);
+        let planned = Arc::new(self.make_plan(resolved, call, "-refresh=false").await?);
         if call.unknown.is_empty() && !planned.is_deferred {
             let mut plans = lock(&self.0.plans);
             plans.truncate(KEPT_PLANS - 1);
@@ -425,35 +428,35 @@ impl Runner {
     }
 
     /// Drops a plan that is applied.
-    pub(super) fn use_up(&self, planned: &Arc<ModulePlan>) {
+    pub(super) fn discard_plan(&self, planned: &Arc<ModulePlan>) {
         lock(&self.0.plans).retain(|(.., kept)| !Arc::ptr_eq(kept, planned));
     }
 
     /// Runs `plan` with the flag `mode`, and converts its result into changes.
     async fn make_plan(
         &self,
-        subject: &ResolvedCall,
+        resolved: &ResolvedCall,
         call: &Call,
         mode: &str,
     ) -> Result<ModulePlan, Failure> {
-        let stored = &subject.stored;
-        let module = Module::open(&self.0.modules, call)?.read_by(self.host(subject).await?)?;
+        let stored = &resolved.stored;
+        let module = Module::open(&self.0.modules, call)?.read_by(self.host(resolved).await?)?;
         let manifest = module.manifest.clone();
         let has_data_sources = outside::has_data_sources(&module);
         let makes_reads = has_data_sources || module.mentions(&["plantimestamp"]);
-        let mut root = self.root(subject, Some((module, call))).await?;
-        let is_deferred = has_data_sources && subject.has_pending_dependencies;
+        let mut root = self.root(resolved, Some((module, call))).await?;
+        let is_deferred = has_data_sources && resolved.has_pending_dependencies;
         if is_deferred {
             root.defer_reads();
         }
         if makes_reads {
-            let recorder = Recorder::new(subject.shown_reads.as_ref(), &root.directory);
+            let recorder = Recorder::new(resolved.shown_reads.as_ref(), &root.directory);
             root.plan_time = recorder.reads().time;
             root.recorder = Some(Arc::new(recorder));
         }
-        let requests = Requests::of(subject.config.expose(), stored, &self.0.providers)?;
-        if !subject.adopted.is_empty() || !requests.import.is_empty() {
-            let imports = subject.adopted.iter().chain(&requests.import);
+        let requests = Requests::of(resolved.config.expose(), stored, &self.0.providers)?;
+        if !resolved.adopted.is_empty() || !requests.import.is_empty() {
+            let imports = resolved.adopted.iter().chain(&requests.import);
             root.configuration["import"] = imports
                 .map(|(address, id)| json!({ "to": format!("{}.{address}", super::CALL), "id": text(id) }))
                 .collect();
@@ -465,15 +468,16 @@ impl Runner {
         arguments.extend(replacements.iter().map(String::as_str));
         let mut activity = PlanActivity::default();
         let mut warnings = self
-            .run_read_only(subject, &root, &workspace, &arguments, |document| activity.note(&document))
+            .run_read_only(resolved, &root, &workspace, &arguments, |document| activity.note(&document))
             .await?;
         warnings.extend(root.recorder.as_deref().and_then(Recorder::warning));
+        // A plan that changes nothing follows from the state, which saves the run of `show`.
         let mut plan = Json::Null;
         if activity.is_idle() {
             plan = idle::plan_of(&stored.document());
         } else {
             self.run_read_only(
-                subject,
+                resolved,
                 &root,
                 &workspace,
                 &["show", "-json", "-no-color", PLAN],
@@ -487,7 +491,7 @@ impl Runner {
         if let Some(all) = plan.get_mut("resource_changes").and_then(Json::as_array_mut) {
             all.retain(|planned| planned["address"] != PENDING);
         }
-        let providers = self.0.providers.for_target(subject.config.expose());
+        let providers = self.0.providers.for_target(resolved.config.expose());
         let mut objects =
             changes::of_objects(&plan, &root.secrets, |address, kind| providers.block_of(address, kind))?;
         objects.extend(changes::of_actions(&plan, &root.secrets));
@@ -519,44 +523,44 @@ impl Runner {
         instance: &Json,
         config: &Secret<Json>,
         sharing: Sharing,
-    ) -> Result<Option<(Stored, Vec<String>)>, Failure> {
+    ) -> Result<Option<(CallState, Vec<String>)>, Failure> {
         let call =
             if instance["resources"].is_array() { Call::deserialize(&instance["call"]).ok() } else { None };
         let call = call.ok_or_else(|| {
             Failure::rejected("a call can be imported only with `formwork import terraform --source`")
         })?;
         let module = Module::open(&self.0.modules, &call)?;
-        let mut subject = self.resolve_call(Stored::new(), config, sharing).await?;
-        let module = module.read_by(self.host(&subject).await?)?;
+        let mut resolved = self.resolve_call(CallState::new(), config, sharing).await?;
+        let module = module.read_by(self.host(&resolved).await?)?;
         let mut resources = instance["resources"].clone();
         for resource in resources.as_array_mut().into_iter().flatten().filter_map(Json::as_object_mut) {
             let named = resource.get("provider").and_then(Json::as_str).and_then(ProviderConfig::parse);
             let named = named.ok_or_else(|| Failure::rejected("one of its objects has no provider"))?;
             // The old root module may have passed one of its aliases as the module's default.
             let own = key(&short(&named.source), named.alias.as_deref());
-            let is_configured = subject.targets.iter().any(|target| target.key() == own);
+            let is_configured = resolved.targets.iter().any(|target| target.key() == own);
             let alias = if is_configured { named.alias } else { None };
             let alias = alias.map(|alias| format!(".{alias}")).unwrap_or_default();
             resource.insert("provider".to_owned(), format!("provider[\"{}\"]{alias}", named.source).into());
         }
-        let lineage = subject.stored.run.clone();
-        subject.stored.state =
+        let lineage = resolved.stored.run.clone();
+        resolved.stored.state =
             json!({ "version": 4, "terraform_version": "1.7.0", "serial": 1, "lineage": lineage, "resources": resources })
                 .to_string();
-        let before = subject.stored.identities();
+        let before = resolved.stored.identities();
         let manifest = module.manifest.clone();
         // With all inputs known, one run reads the objects and computes the outputs.
         let mut has_outputs = false;
         if call.unknown.is_empty() {
-            let root = self.root(&subject, Some((module, &call))).await?;
+            let root = self.root(&resolved, Some((module, &call))).await?;
             // An older Terraform refuses that run if it changes only outputs. Any other failure recurs below.
-            has_outputs = self.refresh_with(&mut subject, &root).await.is_ok();
-            check_plan(&idle::plan_of(&subject.stored.document()), &root)?;
+            has_outputs = self.refresh_with(&mut resolved, &root).await.is_ok();
+            check_plan(&idle::plan_of(&resolved.stored.document()), &root)?;
         }
         if !has_outputs {
-            self.refresh(&mut subject).await?;
+            self.refresh(&mut resolved).await?;
         }
-        let after = subject.stored.identities();
+        let after = resolved.stored.identities();
         if !before.is_empty() && after.is_empty() {
             return Ok(None);
         }
@@ -567,21 +571,22 @@ impl Runner {
         let gone = before.iter().filter(is_gone);
         let mut warnings: Vec<String> =
             gone.map(|(address, _)| format!("`{address}` no longer exists, so it is not imported")).collect();
-        let mut sent = subject.stored.sent_secrets();
+        let mut sent = resolved.stored.sent_secrets();
         call.add_secrets(&mut sent);
-        subject.stored.attempted_secrets = sent.texts().map(str::to_owned).collect();
+        resolved.stored.attempted_secrets = sent.texts().map(str::to_owned).collect();
         if has_outputs {
-            subject.stored.read_outputs(&manifest, &self.0.providers);
-            subject.stored.call = Some(call);
-            return Ok(Some((subject.stored, warnings)));
+            resolved.stored.read_outputs(&manifest, &self.0.providers);
+            resolved.stored.call = Some(call);
+            return Ok(Some((resolved.stored, warnings)));
         }
-        match self.make_plan(&subject, &call, "-refresh-only").await {
+        // The state has no outputs yet, so take those that a plan knows.
+        match self.make_plan(&resolved, &call, "-refresh-only").await {
             Ok(ModulePlan { mut outputs, output_changes, output_types, .. }) => {
                 outputs.retain(|name, _| !changes::is_unknown_output(&output_changes, name));
-                subject.stored.outputs = outputs;
-                subject.stored.output_types = output_types;
+                resolved.stored.outputs = outputs;
+                resolved.stored.output_types = output_types;
                 if call.unknown.is_empty() {
-                    subject.stored.call = Some(call);
+                    resolved.stored.call = Some(call);
                 }
             }
             Err(failure) if call.unknown.is_empty() => return Err(failure),
@@ -589,6 +594,6 @@ impl Runner {
                 warnings.push(format!("its outputs are not known until it is applied: {failure}"));
             }
         }
-        Ok(Some((subject.stored, warnings)))
+        Ok(Some((resolved.stored, warnings)))
     }
 }

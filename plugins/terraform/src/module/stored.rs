@@ -35,7 +35,7 @@ pub(super) struct Output {
 
 /// The private bytes. All of it is secret.
 #[derive(Clone, Serialize, Deserialize)]
-pub(super) struct Stored {
+pub(super) struct CallState {
     format: u32,
     /// The state as the program wrote it; empty before the first run.
     pub(super) state: String,
@@ -81,7 +81,8 @@ struct StateObject<'s> {
     instance: &'s Json,
 }
 
-impl Stored {
+impl CallState {
+    /// The data of a call that has never run.
     pub(super) fn new() -> Self {
         Self {
             format: FORMAT,
@@ -111,6 +112,7 @@ impl Stored {
         })
     }
 
+    /// Serialises it for the host to store.
     pub(super) fn private(&self) -> Private {
         Private::new(serde_json::to_vec(self).expect("all its keys are strings"))
     }
@@ -240,7 +242,7 @@ impl Stored {
             let value = root(&format!("{VALUE}{}", output.name));
             let is_secret = output.sensitive
                 || root(&format!("{IS_SECRET}{}", output.name)) == true
-                || repeats(&secrets, &value)
+                || contains_secret(&secrets, &value)
                 // These may be numbers, or too short to be searched for.
                 || copied.iter().any(|secret| contains(&value, &|scalar| !scalar.is_boolean() && contains(secret, &|part| part == scalar)));
             (output.name.clone(), Output { value, is_secret })
@@ -267,7 +269,8 @@ impl Stored {
         sha256_hex(format!("{}{}", self.salt, canonical(&output.value)).as_bytes())
     }
 
-    /// The properties, and the stand-ins for secret attributes by address and name.
+    /// The call's properties, and the stand-ins for its secret attributes: their digests, by address and name. With
+    /// `reveals`, the properties include the secret outputs.
     fn rendered(&self, providers: &Providers, reveals: bool) -> (Json, Json) {
         let providers = &providers.in_versions(&self.providers);
         let document = self.document();
@@ -279,7 +282,7 @@ impl Stored {
             object.for_each_secret(providers, &mut |name, _| _ = hidden.insert(name.to_owned()));
             let mut shown = Map::new();
             for (name, value) in object.attributes().filter(|(_, value)| !is_blank(value)) {
-                if hidden.contains(name) || repeats(&secrets, value) {
+                if hidden.contains(name) || contains_secret(&secrets, value) {
                     stand_ins[&object.address][name] = sha256_hex(&canonical_bytes(value)).into();
                 } else {
                     shown.insert(name.to_owned(), value.clone());
@@ -366,13 +369,14 @@ impl<'s> StateObject<'s> {
         for (name, value) in self.attributes() {
             for_each_sensitive(block.as_deref(), name, value, &mut |secret| visit(name, secret));
             self.marked(name, value).for_each(|secret| visit(name, secret));
-            // It is a copy of the input, without the marks.
+            // The `output` of `terraform_data` is a copy of its `input`, without the sensitive marks.
             if self.resource["type"] == "terraform_data" && name == "output" {
                 self.marked("input", value).for_each(|secret| visit(name, secret));
             }
         }
     }
 
+    /// The schema of its type, if its provider is installed.
     fn block(&self, providers: &Providers) -> Option<Arc<Block>> {
         providers.block_of(&provider_of(self.resource)?.source, self.resource["type"].as_str()?)
     }
@@ -430,12 +434,12 @@ pub(super) fn for_each_sensitive(
 }
 
 /// Whether a value has one of the secrets in it.
-pub(super) fn repeats(secrets: &Secrets, value: &Json) -> bool {
+pub(super) fn contains_secret(secrets: &Secrets, value: &Json) -> bool {
     match value {
         Json::String(text) => secrets.occur_in(text),
-        Json::Array(items) => items.iter().any(|item| repeats(secrets, item)),
+        Json::Array(items) => items.iter().any(|item| contains_secret(secrets, item)),
         Json::Object(members) => {
-            members.iter().any(|(key, member)| secrets.occur_in(key) || repeats(secrets, member))
+            members.iter().any(|(key, member)| secrets.occur_in(key) || contains_secret(secrets, member))
         }
         _ => false,
     }
@@ -465,7 +469,7 @@ mod tests {
             json!({ "mode": "managed", "type": "terraform_data", "name": name, "instances": [instance] })
         };
         let resources = [object("long", "HUNTER22".into()), object("pin", 4711.into())];
-        let stored = Stored { state: json!({ "resources": resources }).to_string(), ..Stored::new() };
+        let stored = CallState { state: json!({ "resources": resources }).to_string(), ..CallState::new() };
         let outputs = vec![manifest::Output { name: "o".to_owned(), sensitive: false }];
         let manifest = Manifest { outputs, ..Manifest::default() };
         let providers = Providers::new(Vec::new());

@@ -65,6 +65,7 @@ fn line_of(text: &[u8]) -> &[u8] {
 }
 
 impl<'t> Scanner<'t> {
+    /// Consumes one token, comment or space outside strings.
     fn read_code(&mut self) {
         let text = self.text;
         let rest = &text[self.at..];
@@ -89,6 +90,7 @@ impl<'t> Scanner<'t> {
         }
     }
 
+    /// Advances in a string or heredoc, up to its end or into an interpolation.
     fn read_template(&mut self, inside: Inside<'t>) {
         let text = self.text;
         let rest = &text[self.at..];
@@ -105,16 +107,19 @@ impl<'t> Scanner<'t> {
         }
     }
 
+    /// Consumes `length` bytes as a token.
     fn push(&mut self, kind: TokenKind, length: usize) {
         self.tokens.push(Token { kind, span: self.at..self.at + length, last: self.tokens.len() });
         self.at += length;
     }
 
+    /// Consumes an opening token, after which the text has the syntax `inside`.
     fn begin(&mut self, length: usize, inside: Inside<'t>) {
         self.open.push((self.tokens.len(), inside));
         self.push(TokenKind::Open, length);
     }
 
+    /// Consumes a closing token, and links the innermost open token to it.
     fn end(&mut self, length: usize) {
         if let Some((first, _)) = self.open.pop() {
             self.tokens[first].last = self.tokens.len();

@@ -1,7 +1,7 @@
 //! Follows the creates of a run, to know which objects a kill would leave outside the state. Nothing here does I/O.
 
 use super::inner_address;
-use super::stored::Stored;
+use super::stored::CallState;
 use formwork_model::Json;
 use formwork_model::module_call::is_state_only;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,8 +21,10 @@ pub(super) struct Creates {
 }
 
 impl Creates {
+    /// Starts following a run that begins with the `stored` state. Objects that exist only in the state are not
+    /// followed, since a kill cannot leave one behind.
     pub(super) fn new(
-        stored: &Stored,
+        stored: &CallState,
         mut planned: BTreeSet<String>,
         adopted: BTreeMap<String, String>,
     ) -> Self {
@@ -47,7 +49,7 @@ impl Creates {
     }
 
     /// Records a state that the program saved.
-    pub(super) fn note_saved(&mut self, stored: &Stored) {
+    pub(super) fn note_saved(&mut self, stored: &CallState) {
         self.saved = stored.attributes();
     }
 
@@ -68,7 +70,7 @@ impl Creates {
     }
 
     /// Lists in `stored` the objects that are not saved. Returns whether that changed anything.
-    pub(super) fn update(&self, stored: &mut Stored) -> bool {
+    pub(super) fn update(&self, stored: &mut CallState) -> bool {
         let adopted = self.adopted.iter().filter(|(address, _)| !self.saved.contains_key(*address));
         let begun = self.begun.clone().into_iter().filter(|(address, _)| !self.is_saved(address));
         let unsaved: BTreeMap<_, _> =
@@ -97,12 +99,12 @@ mod tests {
     use serde_json::json;
 
     /// A state whose objects `a_b.NAME` have these ids.
-    fn state(objects: &[(&str, &str)]) -> Stored {
+    fn state(objects: &[(&str, &str)]) -> CallState {
         let resource = |(name, id): &(&str, &str)| {
             let instances = json!([{ "attributes": { "id": id } }]);
             json!({ "module": "module.this", "mode": "managed", "type": "a_b", "name": name, "instances": instances })
         };
-        let mut stored = Stored::new();
+        let mut stored = CallState::new();
         stored.state = json!({ "resources": objects.iter().map(resource).collect::<Json>() }).to_string();
         stored
     }

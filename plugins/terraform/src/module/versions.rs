@@ -1,14 +1,14 @@
 //! The versions of the providers that a call's state was written with.
 
 use super::providers::{ConfiguredProvider, Providers, short};
-use super::stored::Stored;
+use super::stored::CallState;
 use crate::failure::Failure;
 use crate::versions::check_not_newer;
 use formwork_plugin::Private;
 
 /// The version of a provider that wrote a call's state; `None` if the state has no object of it, and empty if it does not say.
 pub(crate) fn written_by(private: &Private, address: &str) -> Option<String> {
-    let stored = Stored::parse(private).ok()?;
+    let stored = CallState::parse(private).ok()?;
     let address = short(address);
     let is_used = stored.provider_configs().iter().any(|config| short(&config.source) == address);
     is_used.then(|| stored.providers.get(&address).cloned().unwrap_or_default())
@@ -16,7 +16,7 @@ pub(crate) fn written_by(private: &Private, address: &str) -> Option<String> {
 
 /// Records the versions that the next run uses, unless one is older than the version that wrote the state.
 pub(super) fn record_versions(
-    stored: &mut Stored,
+    stored: &mut CallState,
     providers: &Providers,
     targets: &[ConfiguredProvider],
 ) -> Result<(), Failure> {

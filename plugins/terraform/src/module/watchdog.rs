@@ -15,6 +15,7 @@ pub(super) struct Watchdog {
 }
 
 impl Watchdog {
+    /// Starts the shell that leads a new process group. It waits on a pipe that closes when this process dies.
     pub(super) fn start() -> io::Result<Self> {
         let mut command = Command::new("/bin/sh");
         command.args(["-c", SCRIPT]).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());

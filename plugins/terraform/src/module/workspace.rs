@@ -68,6 +68,7 @@ impl Workspace {
         })
     }
 
+    /// Creates and locks the directory, and writes everything that `init` would have.
     fn write(parent: &Path, root: &Root, state: &str, plan: &[u8]) -> io::Result<Self> {
         let private = fs::Permissions::from_mode(0o700);
         let directory = tempfile::Builder::new().prefix(PREFIX).permissions(private).tempdir_in(parent)?;
@@ -116,6 +117,7 @@ impl Workspace {
         serde_json::from_str::<serde::de::IgnoredAny>(&text).is_ok().then_some(text)
     }
 
+    /// The bytes of the plan file that the program has saved.
     pub(super) fn plan(&self) -> Result<Vec<u8>, Failure> {
         fs::read(self.path().join(PLAN))
             .map_err(|error| Failure::Broken(format!("cannot read the module's plan: {error}")))
@@ -162,8 +164,8 @@ pub(super) fn sweep(parent: &Path) {
     }
 }
 
-/// The variables of the providers that run. Those that start with `TF_` could change the program's arguments, or make it log
-/// secrets. `settings` is the program's settings file.
+/// The environment of a run: that of this process and of its providers. Most variables that start with `TF_` are left
+/// out, since they could change the program's arguments or make it log secrets. `settings` is its settings file.
 pub(super) fn environment(providers: &[NeededProvider], settings: &Path) -> Vec<(OsString, OsString)> {
     let own = std::env::vars_os().filter(|(name, _)| !name.as_encoded_bytes().starts_with(b"FORMWORK_"));
     let all = own.chain(providers.iter().flat_map(|needed| needed.provider.environment.iter().cloned()));
@@ -286,7 +288,7 @@ pub(super) fn is_configuration(name: &str) -> bool {
     name.rsplit_once('.').is_some_and(|(_, ending)| matches!(ending, "tf" | "tofu"))
 }
 
-/// Builds the [`LADDER`] for a working directory.
+/// Builds the [`LADDER`]: nested directories, each with a link to the working directory or to one of its ancestors.
 fn link_ancestors(directory: &Path, workspace: &Path) -> io::Result<()> {
     fs::create_dir_all(workspace.join(LADDER))?;
     let rungs = Path::new(LADDER).ancestors().take_while(|rung| *rung != Path::new(".terraform"));

@@ -53,6 +53,7 @@ pub(super) fn parse_handshake(line: &str) -> Result<(Protocol, PathBuf), String>
 pub(crate) struct Connection(Channel);
 
 impl Connection {
+    /// A client over a connected socket. Its connector hands out that socket once, and fails after that.
     pub(super) async fn over(stream: UnixStream) -> Result<Self, tonic::transport::Error> {
         let only = Arc::new(Mutex::new(Some(stream)));
         let connector = tower::service_fn(move |_| {
@@ -70,6 +71,7 @@ impl Connection {
         Ok(Self(channel))
     }
 
+    /// Makes a call that has one response.
     pub(super) async fn unary<Q, A>(&self, path: &str, request: Q) -> Result<A, Status>
     where
         Q: Message + 'static,
@@ -79,6 +81,7 @@ impl Connection {
         Ok(client.unary(Request::new(request), path, ProstCodec::default()).await?.into_inner())
     }
 
+    /// Makes a call that has a stream of responses.
     pub(super) async fn stream<Q, A>(&self, path: &str, request: Q) -> Result<Streaming<A>, Status>
     where
         Q: Message + 'static,
@@ -107,6 +110,7 @@ impl Connection {
         let _: Result<Empty, Status> = self.unary(SHUTDOWN_PATH, Empty {}).await;
     }
 
+    /// A client that is ready for a call, with the limits on message size, and the parsed path of the method.
     async fn ready(&self, path: &str) -> Result<(Grpc<Channel>, PathAndQuery), Status> {
         let client = Grpc::new(self.0.clone());
         let mut client =

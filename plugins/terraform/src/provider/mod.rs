@@ -133,6 +133,7 @@ pub async fn fetch_schema(launch: &Launch) -> Result<ProviderSchema, ProviderErr
     schema
 }
 
+/// Fetches and joins a running provider's schema and, if it has that call, the schemas of its identities.
 async fn ask_for_schema(process: &Process) -> Result<ProviderSchema, ProviderError> {
     let limit = Some(SCHEMA_TIMEOUT);
     let response: SchemaResponse = process.call(Method::GetSchema, Empty {}, limit).await?;
@@ -155,6 +156,7 @@ impl Diagnostic {
         self.severity != 2
     }
 
+    /// Its summary and its detail as one message.
     pub(crate) fn text(&self) -> String {
         match (self.summary.trim(), self.detail.trim()) {
             (text, "") | ("", text) => text.to_owned(),

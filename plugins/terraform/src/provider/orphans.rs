@@ -25,6 +25,7 @@ pub(super) struct Record {
 }
 
 impl Record {
+    /// Creates and locks the record of a socket directory in `records`.
     pub(super) fn create(records: &Path, sockets: &Path) -> io::Result<Self> {
         std::fs::create_dir_all(records)?;
         // It gets its name only once it is locked.
@@ -48,6 +49,7 @@ pub(crate) async fn end_all(records: &Path) {
         if !entry.file_name().as_encoded_bytes().starts_with(SOCKET_PREFIX.as_bytes()) {
             continue;
         }
+        // A record that is still locked belongs to a living bridge.
         let Some(lock) = File::open(entry.path()).ok().filter(|file| file.try_lock().is_ok()) else {
             continue;
         };

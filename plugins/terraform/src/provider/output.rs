@@ -34,6 +34,7 @@ impl Output {
         }
     }
 
+    /// Keeps a line if it is among the first, or part of a panic, up to [`MAX_LINES`] of each.
     fn keep(&self, line: &[u8]) {
         // The provider's own log is JSON, one object a line.
         if line.starts_with(b"{") {

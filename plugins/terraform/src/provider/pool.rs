@@ -34,6 +34,7 @@ impl Slot {
         self.started.peek()?.as_ref().ok()
     }
 
+    /// Whether a caller gets this slot's result: it is starting, its process is usable, or it has only just failed.
     fn is_usable(&self) -> bool {
         match self.started.peek() {
             None => true,
@@ -43,6 +44,7 @@ impl Slot {
     }
 }
 
+/// The provider processes, by the digests of their configurations.
 pub(crate) struct Pool {
     slots: Arc<Mutex<HashMap<Key, Slot>>>,
     /// The processes that were renewed, and may still have calls. It is locked after `slots`.
@@ -56,7 +58,7 @@ impl Pool {
         Self { slots: Arc::default(), earlier: Mutex::default(), idle, renew_after }
     }
 
-    /// The process for a configuration. `start` runs in a task of its own, so it does not depend on one caller's patience.
+    /// The process for a configuration. `start` runs in a task of its own, so it continues if its caller is cancelled.
     pub(crate) async fn get<F>(&self, key: Key, start: impl FnOnce() -> F) -> Result<Arc<Process>, Failure>
     where
         F: Future<Output = Result<Arc<Process>, Failure>> + Send + 'static,
@@ -107,8 +109,8 @@ impl Pool {
         let process = all
             .find(|candidate| candidate.is_usable() && candidate.is_changing(operation))
             .unwrap_or_else(|| Arc::clone(own));
-        let wanted = process.register_change(operation)?;
-        Some((process, wanted))
+        let registration = process.register_change(operation)?;
+        Some((process, registration))
     }
 
     /// Ends every process that has started.
@@ -136,6 +138,7 @@ fn choose_after_start(started: Result<Arc<Process>, Failure>, old: Option<Arc<Pr
     }
 }
 
+/// Shuts a renewed process down once no call holds it any more.
 async fn end_when_unused(process: Arc<Process>) {
     while Arc::strong_count(&process) > 1 {
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -143,6 +146,7 @@ async fn end_when_unused(process: Arc<Process>) {
     process.shut_down().await;
 }
 
+/// Watches one slot, and removes it and ends its process once it has been unused for `idle`.
 async fn end_when_idle(slots: Weak<Mutex<HashMap<Key, Slot>>>, key: Key, idle: Duration) {
     loop {
         tokio::time::sleep(idle / 5).await;
@@ -169,7 +173,7 @@ async fn end_when_idle(slots: Weak<Mutex<HashMap<Key, Slot>>>, key: Key, idle: D
     }
 }
 
-/// No lock of the bridge guards an invariant that a panic could break.
+/// Locks a mutex, even a poisoned one: no lock of the bridge guards an invariant that a panic could break.
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -60,6 +60,7 @@ impl Drop for ChangeRegistration {
 }
 
 impl Process {
+    /// Starts the provider, reads its handshake and connects to it. The provider is not configured yet.
     pub(crate) async fn start(launch: &Launch) -> Result<Self, ProviderError> {
         let failed = |reason: String| {
             let reason = printable(&Secrets::of_environment(&launch.environment).redact(&reason));
@@ -215,6 +216,7 @@ impl Process {
         }
     }
 
+    /// The error for a response to `method` that breaks the protocol.
     pub(crate) fn invalid(&self, method: Method, reason: impl Into<String>) -> ProviderError {
         ProviderError::Invalid {
             name: self.name.clone(),
@@ -232,8 +234,8 @@ impl Process {
     pub(crate) fn register_change(&self, operation: Option<&OperationId>) -> Option<ChangeRegistration> {
         // A stop retires the process before it looks at the count, so one of the two sees the other.
         self.changes.send_modify(|changes| changes.push(operation.cloned()));
-        let wanted = ChangeRegistration(self.changes.clone(), operation.cloned());
-        (!self.retired.load(Ordering::SeqCst)).then_some(wanted)
+        let registration = ChangeRegistration(self.changes.clone(), operation.cloned());
+        (!self.retired.load(Ordering::SeqCst)).then_some(registration)
     }
 
     /// Whether a change of this operation runs in the process or waits for its turn, and was not canceled.
@@ -299,6 +301,7 @@ impl SupervisedChild {
         Self { kill, exit }
     }
 
+    /// The exit status as text, if the process has ended or ends within `time`.
     async fn exit_within(&self, time: Duration) -> Option<String> {
         let mut exit = self.exit.clone();
         let how = timeout(time, exit.wait_for(Option::is_some)).await.ok()?.ok()?;
@@ -318,6 +321,7 @@ pub(crate) struct SocketDirectory {
 }
 
 impl SocketDirectory {
+    /// Creates the directory. With `records`, it is recorded there so that a later bridge can end its provider.
     pub(crate) fn create(records: Option<&Path>) -> std::io::Result<Self> {
         let usual = std::env::temp_dir();
         let parent = if usual.as_os_str().len() > LONGEST_SOCKET_PARENT { "/tmp".into() } else { usual };
@@ -333,7 +337,8 @@ impl SocketDirectory {
     }
 }
 
-/// The provider is in the launch's process group or in this process's, so killing the group kills it too.
+/// Starts the provider's program, with the protocol's variables and its logging off. It is in the launch's process
+/// group or in this process's, so killing the group kills it too.
 fn spawn(launch: &Launch, sockets: &SocketDirectory) -> Result<Child, String> {
     let binary = std::path::absolute(&launch.binary).unwrap_or_else(|_| launch.binary.clone());
     let mut command = Command::new(&binary);
@@ -396,6 +401,7 @@ async fn read_handshake(stdout: Option<ChildStdout>) -> Result<(Protocol, Connec
     Ok((protocol, Connection::over(stream).await.map_err(|error| unreachable(&error))?))
 }
 
+/// Reads and discards the provider's output stream, which would otherwise fill up and block it.
 async fn drain_stdio(connection: Connection) {
     if let Ok(mut stream) = connection.stream::<Empty, Empty>(STDIO_PATH, Empty {}).await {
         while let Ok(Some(_)) = stream.message().await {}

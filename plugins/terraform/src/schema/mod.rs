@@ -215,6 +215,7 @@ pub enum Nesting {
 }
 
 impl Nesting {
+    /// The type of a collection of `element` with this nesting.
     fn wrap(self, element: Type) -> Type {
         match self {
             Self::Single | Self::Group => element,

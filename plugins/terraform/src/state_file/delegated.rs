@@ -46,7 +46,7 @@ pub fn delegated(instances: &[Instance], blocks: &[&Block]) -> Vec<Vec<String>> 
         .zip(blocks)
         .map(|(instance, block)| InstanceWithSchema { instance, block })
         .collect();
-    // A part names its whole in a required attribute.
+    // A part, such as a rule, names the object that it belongs to in a required attribute.
     let mut by_owner: BTreeMap<&str, Vec<InstanceWithSchema<'_>>> = BTreeMap::new();
     for part in &all {
         let required = part.block.attributes.iter().filter(|(_, attribute)| attribute.required);
@@ -54,6 +54,8 @@ pub fn delegated(instances: &[Instance], blocks: &[&Block]) -> Vec<Vec<String>> 
             by_owner.entry(owner).or_default().push(*part);
         }
     }
+    // An instance's candidates are its blocks and its optional, computed attributes. Its parts are the instances of
+    // other types that name it.
     let of = |whole: &InstanceWithSchema<'_>| {
         let names = ["id", "arn", "name"].into_iter().filter_map(|key| whole.attributes()[key].as_str());
         let parts: Vec<InstanceWithSchema<'_>> =
@@ -76,7 +78,7 @@ fn declares(part: InstanceWithSchema<'_>, whole: InstanceWithSchema<'_>, name: &
     let Some(elements) = whole.attributes()[name].as_array().filter(|elements| !elements.is_empty()) else {
         return false;
     };
-    // `ingress` and `egress` have elements of one shape.
+    // Two members may have the same type, as `ingress` and `egress` do. Skip a part that belongs to the other one.
     let kind = |key: &str| whole.block.attributes.get(key).map(|attribute| &attribute.kind);
     let mut twins = whole.block.attributes.keys().filter(|key| *key != name && kind(key) == kind(name));
     let is_elsewhere = part.attributes()[name] == false || twins.any(|twin| part.mentions(twin));

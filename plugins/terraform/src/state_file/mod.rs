@@ -218,6 +218,7 @@ impl StateFile {
         self.instances.iter().map(of).collect()
     }
 
+    /// The candidates whose module path shares the most leading parts with that of `to`.
     fn nearest(&self, to: &Instance, candidates: &[usize]) -> Vec<usize> {
         let shared =
             |position: &usize| address::shared_modules(&to.module, &self.instances[*position].module);

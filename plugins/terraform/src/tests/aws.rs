@@ -1,7 +1,7 @@
 //! The AWS provider on an emulator. It is one test, because fetching the schema takes seconds.
 
 use super::support::{Rig, Row, context, message, paths};
-use crate::object::Stored;
+use crate::object::StoredObject;
 use crate::state_file::DELEGATED_KEY;
 use formwork_model::{Json, Path, Secret};
 use formwork_plugin::{ImportSource, ListRequest, OperationStatus, ResourcePlugin};
@@ -50,7 +50,7 @@ async fn an_ignored_digest_replaces_nothing(rig: &Rig) {
 
 /// The object of a row as an instance of a Terraform state, with the members that other resources declare.
 fn in_state(row: &Row, delegated: &[&str]) -> ImportSource {
-    let stored = Stored::parse(row.private.as_ref().expect("private bytes")).expect("a state");
+    let stored = StoredObject::parse(row.private.as_ref().expect("private bytes")).expect("a state");
     let instance = json!({"schema_version": stored.schema_version, "attributes": stored.state, DELEGATED_KEY: delegated});
     ImportSource::TerraformState(Secret::new(instance))
 }

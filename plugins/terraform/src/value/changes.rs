@@ -44,7 +44,7 @@ pub(crate) fn alike(a: &Value, b: &Value) -> bool {
 }
 
 /// A fresh state with the earlier spelling of each attribute that is [`alike`], so that a respelling is not drift.
-pub(crate) fn respelled_as(earlier: &Value, fresh: &Value) -> Value {
+pub(crate) fn with_earlier_spelling(earlier: &Value, fresh: &Value) -> Value {
     let members = fresh.members().map(|(name, member)| {
         let earlier = earlier.get(name);
         (name.clone(), if !earlier.is_null() && alike(earlier, member) { earlier } else { member }.clone())
@@ -55,7 +55,7 @@ pub(crate) fn respelled_as(earlier: &Value, fresh: &Value) -> Value {
 /// A fresh state in which each tag that has not changed is in `tags` exactly if it was before. A provider with default
 /// tags reads all tags into `tags_all`, and puts those that its configuration lacks into `tags`. A changed default would
 /// then look like a tag that was added outside Formwork.
-pub(crate) fn tagged_as(earlier: &Value, mut fresh: Value) -> Value {
+pub(crate) fn with_earlier_tags(earlier: &Value, mut fresh: Value) -> Value {
     let mut tags: BTreeMap<String, Value> =
         fresh.get("tags").members().map(|(key, tag)| (key.clone(), tag.clone())).collect();
     let mut is_corrected = false;
@@ -99,6 +99,7 @@ struct Differ<'a> {
 }
 
 impl Differ<'_> {
+    /// Compares two values one step deeper.
     fn below(&mut self, segment: Segment, shape: Shape<'_>, before: &Value, after: &Value) {
         self.path.push(segment);
         self.compare(shape, before, after);
@@ -120,6 +121,7 @@ impl Differ<'_> {
         }
     }
 
+    /// Compares the members of two maps, or the elements of two lists of blocks that can be paired by position.
     fn descend(&mut self, shape: Shape<'_>, before: &Value, after: &Value) {
         let old = before.elements().len();
         let new = after.elements().len();
@@ -148,6 +150,7 @@ impl Differ<'_> {
         }
     }
 
+    /// Records that the value at the current path changes as a whole. It is secret if any part of it is.
     fn report(&mut self, shape: Shape<'_>, before: &Value, after: &Value) {
         let mut is_secret = matches!(shape, Shape::Secret) || self.hidden.covers(&self.path);
         let mut shown = |value: &Value| {

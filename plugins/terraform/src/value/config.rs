@@ -30,11 +30,13 @@ struct DeclarationReader<'a> {
 }
 
 impl DeclarationReader<'_> {
+    /// Records a problem at the current path, and returns null in place of the value.
     fn problem(&mut self, message: impl Into<String>) -> Value {
         self.problems.push(PropertyProblem { path: self.path.clone(), message: message.into() });
         Value::Null
     }
 
+    /// Runs `read` one step deeper.
     fn below(&mut self, segment: Segment, read: impl FnOnce(&mut Self) -> Value) -> Value {
         self.path.push(segment);
         let value = read(self);
@@ -46,6 +48,7 @@ impl DeclarationReader<'_> {
         self.unknown.contains(&self.path)
     }
 
+    /// Converts the object of a block. The result has every member of the schema, and any other key is a problem.
     fn object(&mut self, block: &Block, json: &Json) -> Value {
         if self.is_unknown() {
             return Value::Unknown;
@@ -74,6 +77,7 @@ impl DeclarationReader<'_> {
         Value::Map(members)
     }
 
+    /// Converts an attribute, and checks that it is set if required, and not set if only the provider may.
     fn attribute(&mut self, attribute: &Attribute, json: &Json) -> Value {
         if json.is_null() && !self.is_unknown() {
             return if attribute.required { self.problem("is required") } else { Value::Null };
@@ -87,6 +91,7 @@ impl DeclarationReader<'_> {
         }
     }
 
+    /// Converts the nested blocks of one name, and checks their number.
     fn blocks(&mut self, nested: &NestedBlock, json: &Json) -> Value {
         let is_absent = json.is_null() && !self.is_unknown();
         let value = if is_absent { Value::no_blocks(nested) } else { self.objects(nested, json) };
@@ -104,6 +109,7 @@ impl DeclarationReader<'_> {
         }
     }
 
+    /// Converts the objects of a nested block or attribute. A single object may stand for a list or set of one.
     fn objects(&mut self, nested: &NestedBlock, json: &Json) -> Value {
         if self.is_unknown() {
             return Value::Unknown;
@@ -124,6 +130,7 @@ impl DeclarationReader<'_> {
         }
     }
 
+    /// Converts each item of a list with `read`.
     fn elements(&mut self, items: &[Json], read: impl Fn(&mut Self, usize, &Json) -> Value) -> Vec<Value> {
         let items = items.iter().enumerate();
         items
@@ -131,6 +138,7 @@ impl DeclarationReader<'_> {
             .collect()
     }
 
+    /// Converts each entry of a map with `read`.
     fn members(
         &mut self,
         pairs: &serde_json::Map<String, Json>,
@@ -142,7 +150,8 @@ impl DeclarationReader<'_> {
         Value::Map(members.collect())
     }
 
-    /// Primitives convert as in Terraform, so that a reference to a number can fill a string.
+    /// Converts a value to a type. Primitives convert as in Terraform, so that a reference to a number can fill a
+    /// string.
     fn typed(&mut self, value_type: &Type, json: &Json) -> Value {
         if self.is_unknown() {
             return Value::Unknown;
@@ -177,6 +186,7 @@ impl DeclarationReader<'_> {
         converted.unwrap_or_else(|| self.problem(format!("must be {}", value_type.described())))
     }
 
+    /// Converts a value to an object type. A missing member is null, and an unknown one is a problem.
     fn typed_object(
         &mut self,
         types: &BTreeMap<String, Type>,
@@ -197,6 +207,7 @@ impl DeclarationReader<'_> {
         Value::Map(members.collect())
     }
 
+    /// Converts a value of dynamic type, whose JSON decides its type.
     fn untyped(&mut self, json: &Json) -> Value {
         if self.is_unknown() {
             return Value::Unknown;

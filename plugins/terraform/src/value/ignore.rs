@@ -78,6 +78,7 @@ fn expand(
     let key = |name: &str| (Segment::Key(name.into()), (value.get(name), prior.get(name)));
     let at = |index: usize| (Segment::Index(index), (value.at(index), prior.at(index)));
     let each_element = || (0..value.elements().len()).map(at);
+    // The steps that the first selector stands for, each with the value and the prior value that it leads to.
     let steps: Vec<(Segment, (&Value, &Value))> = match first {
         Selector::Each => value.members().map(|(name, _)| key(name)).chain(each_element()).collect(),
         Selector::Key(name) if !value.elements().is_empty() => {
@@ -106,6 +107,7 @@ fn expand(
             if let Some(index) = first.position() {
                 vec![at(index)]
             } else {
+                // A name applied to a list means that name in each element, so the selector is not consumed.
                 rest = selectors;
                 each_element().collect()
             }
@@ -118,6 +120,7 @@ fn expand(
     }
 }
 
+/// Whether an element of a list has this value in its `name` attribute.
 fn is_named(element: &Value, name: &str) -> bool {
     matches!(element.get("name").plain(), Value::String(own) if **own == *name)
 }
@@ -133,7 +136,8 @@ fn member_name<'b>(block: &'b Block, written: &Selector, at_root: bool) -> Optio
     names().find(is_exact).or_else(|| names().find(|name| written.names_provider_key(name, at_root)))
 }
 
-/// Translates names, and adds the index that a block of at most one element has in the provider's value.
+/// Converts the selectors of a declared path to the provider's names, and adds the index that a block of at most one
+/// element has in the provider's value. The error continues a sentence about the path.
 fn resolve(block: &Block, selectors: &[Selector], at_root: bool) -> Result<Vec<Selector>, String> {
     let Some((first, rest)) = selectors.split_first() else { return Ok(Vec::new()) };
     let (Selector::Name(written) | Selector::Key(written)) = first else {
@@ -175,6 +179,7 @@ fn resolve(block: &Block, selectors: &[Selector], at_root: bool) -> Result<Vec<S
 /// `block` is the schema of the objects at or directly below `config`.
 fn restore(config: &mut Value, prior: &Value, path: &[Segment], block: Option<&Block>) {
     let Some((first, rest)) = path.split_first() else { return config.clone_from(prior) };
+    // An undeclared map is created, so that it can take the ignored key of the prior value.
     if config.is_null()
         && block.is_none()
         && rest.is_empty()

@@ -165,6 +165,7 @@ impl Value {
         members.into_iter().flatten()
     }
 
+    /// The elements of a list or set, or the values of an object or map.
     pub(crate) fn children(&self) -> impl Iterator<Item = &Self> {
         self.elements().iter().chain(self.members().map(|(_, member)| member))
     }

@@ -14,6 +14,7 @@ pub(crate) fn encode(value: &Value, value_type: &Type) -> Vec<u8> {
     bytes
 }
 
+/// Converts a value for encoding. An unknown one is an extension, and a dynamic one is the pair of its type and value.
 fn pack(value: &Value, value_type: &Type) -> rmpv::Value {
     match (value, value_type) {
         (Value::Null, _) => rmpv::Value::Nil,
@@ -53,6 +54,7 @@ pub(crate) fn decode(mut bytes: &[u8], value_type: &Type) -> Result<Value, Malfo
     unpack(&packed, value_type)
 }
 
+/// Converts decoded MessagePack to a value of this type. Any extension is an unknown value.
 fn unpack(packed: &Packed<'_>, value_type: &Type) -> Result<Value, Malformed> {
     let wrong = || Malformed(format!("expected {}", value_type.described()));
     let number = |number: Option<Number>| number.map(Value::Number).ok_or_else(wrong);

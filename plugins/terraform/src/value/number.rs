@@ -30,6 +30,7 @@ impl Number {
         if !is_decimal || !(-LARGEST_EXPONENT..=LARGEST_EXPONENT).contains(&exponent) {
             return None;
         }
+        // Move the decimal point by the exponent, and pad with zeros where it lands outside the digits.
         let point = i32::try_from(whole.len()).ok()?.checked_add(exponent)?;
         let padded = match usize::try_from(point) {
             Ok(point) => format!("{digits:0<point$}"),
@@ -57,6 +58,7 @@ impl Number {
         self.0.ends_with("inf")
     }
 
+    /// The nearest float.
     pub(crate) fn approximate(&self) -> f64 {
         self.0.parse().unwrap_or_default()
     }

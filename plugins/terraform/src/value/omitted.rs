@@ -32,6 +32,8 @@ pub(crate) fn report_changes(block: &Block, stored: &Value, hidden: &SecretPatte
     }
 }
 
+/// Compares two trees of stand-ins. The result has `true` for each changed secret, and `false` for each removed one;
+/// `None` if there is neither.
 fn changed(before: &Json, now: &Json) -> Option<Json> {
     match before {
         Json::Null => None,

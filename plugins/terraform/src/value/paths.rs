@@ -23,6 +23,7 @@ pub(crate) fn declared_path(block: &Block, provider_path: &AttributePath) -> Pat
         else {
             continue;
         };
+        // The next step selects an element of the nested blocks, which a declared path has only in a list or map.
         let element =
             steps.next_if(|next| inner.nesting == Nesting::Map || matches!(next, Some(Segment::Index(_))));
         match element.flatten() {
@@ -70,6 +71,7 @@ pub(crate) fn value_at<'v>(mut value: &'v Value, provider_path: &AttributePath) 
     value
 }
 
+/// Converts one step of a provider's path; `None` if it has neither a key nor a valid index.
 fn segment(step: &crate::wire::messages::Step) -> Option<Segment> {
     match step.attribute.as_ref().or(step.key.as_ref()) {
         Some(key) => Some(Segment::Key(key.as_str().into())),

@@ -55,6 +55,7 @@ pub(crate) enum Shape<'s> {
 }
 
 impl<'s> Shape<'s> {
+    /// The shape of an object's member, or of a map's entry.
     pub(crate) fn member(self, key: &str) -> Self {
         match self {
             Self::Object(block) if block.attributes.get(key).is_some_and(Attribute::is_secret) => {
@@ -71,6 +72,7 @@ impl<'s> Shape<'s> {
         }
     }
 
+    /// The shape of a collection's elements.
     pub(crate) fn element(self) -> Self {
         match self {
             Self::Objects(inner) => Self::Object(&inner.block),
@@ -99,6 +101,7 @@ struct Writer<'a> {
 }
 
 impl Writer<'_> {
+    /// Renders a value one step deeper.
     fn below(&mut self, segment: Segment, shape: Shape<'_>, value: &Value) -> Option<Json> {
         self.path.push(segment);
         let json = self.value(shape, value);
@@ -106,6 +109,7 @@ impl Writer<'_> {
         json
     }
 
+    /// Renders a value, and records the paths of its secrets. `None` if it is left out: null, unknown or redacted.
     fn value(&mut self, shape: Shape<'_>, value: &Value) -> Option<Json> {
         if matches!(value, Value::Null | Value::Unknown) {
             return None;
@@ -148,8 +152,10 @@ impl Writer<'_> {
         members
     }
 
-    /// Providers switch between null and an empty collection at will, so properties have one form for both: empty if the
-    /// attribute is computed, where others may refer to it, and otherwise absent.
+    /// Renders a member that is null or an empty collection.
+    ///
+    /// Providers switch between the two at will, so properties have one form for both: empty if the attribute is
+    /// computed, where others may refer to it, and otherwise absent.
     fn empty_member(&self, block: &Block, key: &str, member: &Value) -> Option<Json> {
         let Some(attribute) = block.attributes.get(key) else {
             // A block without members is present all the same.

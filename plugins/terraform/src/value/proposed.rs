@@ -33,6 +33,7 @@ fn was_configured(attribute: &Attribute, prior: &Value) -> bool {
     }
 }
 
+/// Whether nested objects have a value, at any depth, in an attribute that is not computed.
 fn has_configured_part(objects: &NestedBlock, value: &Value) -> bool {
     let mut members = value.objects(objects.nesting).into_iter().flat_map(Value::members);
     members.any(|(name, member)| {
@@ -43,6 +44,8 @@ fn has_configured_part(objects: &NestedBlock, value: &Value) -> bool {
     })
 }
 
+/// [`proposed`] for each object of a nested block or attribute. Each is paired with a prior one: by position in a list,
+/// by key in a map, and by its configured values in a set.
 fn proposed_objects(nested: &NestedBlock, prior: &Value, config: &Value) -> Value {
     let block = &nested.block;
     match (nested.nesting, config.plain()) {

@@ -31,6 +31,7 @@ pub(crate) fn encode(value: &Value, value_type: &Type) -> Json {
     }
 }
 
+/// Reads a value of this type from the JSON of a state.
 pub(crate) fn decode(json: &Json, value_type: &Type) -> Result<Value, Malformed> {
     let wrong = || Malformed(format!("expected {}", value_type.described()));
     let elements = |items: &[Json]| -> Result<Vec<Value>, Malformed> {

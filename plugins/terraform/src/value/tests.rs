@@ -1,6 +1,6 @@
 //! The rules for values, on a schema that has every kind of member.
 
-use super::changes::{changes, respelled_as, tagged_as};
+use super::changes::{changes, with_earlier_spelling, with_earlier_tags};
 use super::config::from_declaration;
 use super::ignore::Ignored;
 use super::paths::SecretPatterns;
@@ -139,9 +139,13 @@ fn a_read_that_respells_null_shows_the_same_properties() {
     let fresh = value(
         &json!({"tags": {}, "health_check": {"port": 1, "note": ""}, "rules": [{"port": 2, "note": ""}]}),
     );
-    let properties =
-        render(&block(false), &respelled_as(&earlier, &fresh), &SecretPatterns::default(), View::Redacted)
-            .json;
+    let properties = render(
+        &block(false),
+        &with_earlier_spelling(&earlier, &fresh),
+        &SecretPatterns::default(),
+        View::Redacted,
+    )
+    .json;
     assert_eq!(properties, json!({"health_check": {"port": 1}, "rules": [{"port": 2, "note": ""}]}));
 }
 
@@ -152,8 +156,8 @@ fn a_former_default_tag_is_not_an_added_one() {
     let state =
         |own, all| Value::Map([("tags".to_owned(), tags(own)), ("tags_all".to_owned(), tags(all))].into());
     let earlier = state("own", "own default");
-    assert_eq!(tagged_as(&earlier, state("own default", "own default")), earlier);
-    let added = tagged_as(&earlier, state("own default new", "own default new"));
+    assert_eq!(with_earlier_tags(&earlier, state("own default", "own default")), earlier);
+    let added = with_earlier_tags(&earlier, state("own default new", "own default new"));
     assert_eq!(added, state("own new", "own default new"));
 }
 

@@ -45,6 +45,7 @@ impl WriteOnly {
         found
     }
 
+    /// Adds the write-only values of the object at `at`, and of those nested in it.
     fn collect(&mut self, block: &Block, object: &Value, at: &Path) {
         for (name, member) in object.members().filter(|(_, member)| !member.is_null()) {
             if block.attributes.get(name).is_some_and(|attribute| attribute.write_only) {
@@ -73,7 +74,7 @@ impl WriteOnly {
         self.0.iter().find(|(own, _)| own.contains(path)).map(|(own, value)| novelty(own, value, sent))
     }
 
-    /// Whether a known value differs from the one that it follows.
+    /// Whether any known value is new, compared with those that were sent.
     pub(crate) fn has_changed(&self, sent: &SentDigests) -> bool {
         self.0.iter().any(|(path, value)| value.is_known() && novelty(path, value, sent) == Novelty::New)
     }
@@ -91,6 +92,7 @@ impl WriteOnly {
     }
 }
 
+/// Compares one value with the digest that was recorded for its path.
 fn novelty(path: &Path, value: &Value, sent: &SentDigests) -> Novelty {
     match sent.digests.get(&path.to_string()) {
         Some(before) if value.is_known() && *before == digest(value) => Novelty::Same,

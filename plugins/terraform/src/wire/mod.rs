@@ -37,6 +37,7 @@ pub(crate) const SHUTDOWN_PATH: &str = "/plugin.GRPCController/Shutdown";
 pub(crate) const STDIO_PATH: &str = "/plugin.GRPCStdio/StreamStdio";
 
 impl Method {
+    /// The name of its gRPC method in a version of the protocol.
     pub(crate) fn name(self, protocol: Protocol) -> &'static str {
         let either = |five, six| if protocol == Protocol::V5 { five } else { six };
         match self {

@@ -195,6 +195,7 @@ fn identity(message: IdentitySchemaMessage) -> Result<IdentitySchema, Malformed>
     Ok(IdentitySchema { version: message.version, attributes: attributes.collect::<Result<_, _>>()? })
 }
 
+/// Converts a block that is nested `depth` deep.
 fn block(protocol: Protocol, message: BlockMessage, depth: usize) -> Result<Block, Malformed> {
     if depth > MAX_DEPTH {
         return Err(Malformed(format!("blocks are nested more than {MAX_DEPTH} deep")));
@@ -217,6 +218,8 @@ fn block(protocol: Protocol, message: BlockMessage, depth: usize) -> Result<Bloc
     })
 }
 
+/// Decodes an attribute, and returns it with its name. It is decoded twice: for the fields that both protocols share,
+/// and for those in which they differ.
 fn attribute(protocol: Protocol, bytes: &[u8], depth: usize) -> Result<(String, Attribute), Malformed> {
     let common = AttributeMessage::decode(bytes).map_err(malformed)?;
     let own = match protocol {

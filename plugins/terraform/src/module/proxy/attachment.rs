@@ -1,4 +1,7 @@
 //! The program's connections to a proxy. It makes one for each instance of a provider that it would have started.
+//!
+//! The *program* is `tofu` or `terraform`. The proxy answers some gRPC calls itself, and forwards the others to a
+//! provider.
 
 use super::processes::{Processes, RunningProvider, digest};
 use super::schemas::Schemas;
@@ -78,6 +81,7 @@ impl Route {
         self.note_failure();
     }
 
+    /// The provider process for a configuration, which is started if necessary.
     async fn running(&self, configuration: &[u8]) -> Result<RunningProvider, Status> {
         let key = digest(&[self.family.as_slice(), configuration]);
         let found = self.processes.get(key, &self.launch, self.capabilities).await;
@@ -90,12 +94,14 @@ impl Route {
         self.running(self.sole_configuration.as_deref().unwrap_or_default().as_bytes()).await
     }
 
+    /// Records that a call of this run went unanswered.
     fn note_failure(&self) {
         self.has_failed.store(true, Ordering::SeqCst);
     }
 }
 
 impl Attachment {
+    /// Handles one gRPC request. The stream of the provider's output is left open for ever.
     fn answer(self: Arc<Self>, request: Request<Body>) -> BoxFuture<Response<Body>, Infallible> {
         // Without an open call, Go's client would drop the connection after half an hour, and with it the configuration.
         if request.uri().path() == STDIO_PATH {
@@ -133,6 +139,7 @@ impl Attachment {
         }
     }
 
+    /// Ties this connection to a process with the requested configuration, and returns that provider's response.
     async fn configure(self: Arc<Self>, request: Bytes) -> Result<Bytes, Status> {
         let configured = self.find_configured(&request).await;
         let (running, response) = configured.inspect_err(|_| self.route.note_failure())?;
@@ -164,6 +171,7 @@ impl Attachment {
         Ok(answer)
     }
 
+    /// Reads a data source through this connection's process, which is retired if it does not answer.
     async fn read_from_provider(&self, request: Bytes) -> Result<Bytes, Status> {
         let Some(process) = self.configured.get() else {
             self.route.note_failure();
@@ -189,6 +197,7 @@ impl Attachment {
         Ok((running, response.ok_or_else(|| Status::internal("the provider has another configuration"))?))
     }
 
+    /// Passes a call to this connection's process. Before there is one, only calls that need no configuration pass.
     async fn forward(&self, request: Request<Body>) -> Result<Response<Body>, Status> {
         if let Some(process) = self.configured.get() {
             return send(process, request).await;
@@ -211,6 +220,7 @@ async fn send(process: &Process, request: Request<Body>) -> Result<Response<Body
     })
 }
 
+/// Answers a call with a fixed message.
 async fn reply_with(request: Request<Body>, message: Bytes) -> Response<Body> {
     reply(request, move |_| Box::pin(std::future::ready(Ok(message.clone())))).await
 }

@@ -48,6 +48,7 @@ pub(super) enum Sharing {
 }
 
 impl Sharing {
+    /// The sharing for a call of the host: none during an operation, otherwise with the runs of the same request.
     pub(super) fn of(context: &CallContext, config: &Secret<Json>) -> Self {
         if context.operation.is_some() {
             return Self::Alone;
@@ -102,6 +103,7 @@ impl Proxies {
             .ok()
     }
 
+    /// Opens a socket for each provider of the run, and starts serving it.
     async fn try_open(&self, root: &Root, sharing: &Sharing, directory: &Path) -> Result<Proxy, Failure> {
         let unusable = |error: std::io::Error| Failure::Unavailable(error.to_string());
         let processes = self.processes(sharing).map_err(unusable)?;
@@ -159,6 +161,7 @@ impl Proxies {
         })
     }
 
+    /// The set of processes for a run: a new one if it runs alone, otherwise the shared one.
     fn processes(&self, sharing: &Sharing) -> std::io::Result<Arc<Processes>> {
         if matches!(sharing, Sharing::Alone) {
             return Processes::new(self.lifetime);

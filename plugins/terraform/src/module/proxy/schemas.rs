@@ -97,6 +97,7 @@ impl Schemas {
         formwork_files::write(path, &self.encode_to_vec(), Mode::Private, Flush::Contents)
     }
 
+    /// Asks a running provider for its schema and for the schemas of its identities.
     async fn fetch(process: &Process, origin: Vec<u8>) -> Result<Self, Status> {
         let protocol = process.protocol();
         let connection = process.connection();
@@ -110,6 +111,7 @@ impl Schemas {
         Ok(Self { provider, identities, has_protocol_5: protocol == Protocol::V5, origin })
     }
 
+    /// Whether both answers can be decoded, and report no error.
     fn is_whole(&self) -> bool {
         let Ok(provider) = SchemaDiagnostics::decode(self.provider.clone()) else { return false };
         let Ok(identities) = IdentitySchemasResponse::decode(self.identities.clone().unwrap_or_default())

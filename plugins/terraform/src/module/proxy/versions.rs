@@ -31,6 +31,7 @@ fn accepts(constraint: &str, version: &str) -> bool {
         let Some(mut bound) = numbers(rest.trim_start()).filter(|bound| bound.len() <= 3) else {
             return false;
         };
+        // The number of leading parts that `~>` holds constant.
         let fixed = (bound.len() - 1).max(1);
         bound.resize(3, 0);
         match &condition[..condition.len() - rest.len()] {
