@@ -27,6 +27,7 @@ fn as_readable_error(error: CommandError) -> CommandError {
     }
 }
 
+/// Sends the message in the arguments, or else each line of standard input, and prints the replies.
 async fn converse(session: &Session, arguments: &Chat) -> Result<Exit, CommandError> {
     if arguments.message.as_ref().is_some_and(|message| message.trim().is_empty()) {
         let problem = "the message is empty; give a text, or leave it out to read standard input";
@@ -61,6 +62,7 @@ async fn converse(session: &Session, arguments: &Chat) -> Result<Exit, CommandEr
 /// The id of the agent that the arguments name.
 async fn agent_id(client: &Client, arguments: &Chat) -> Result<String, CommandError> {
     let name = arguments.agent.as_str();
+    // An argument in the form of an id needs no lookup. Any other is searched for in each page of agents.
     let is_id = |rest: &str| rest.len() >= 16 && rest.chars().all(|letter| letter.is_ascii_alphanumeric());
     if name.strip_prefix("agent_").is_some_and(is_id) {
         return Ok(name.to_owned());
@@ -123,9 +125,10 @@ impl Conversation {
         let mut messages = self.messages.clone();
         messages.push(json!({ "role": "user", "content": message }));
         let mut transcript = Transcript::default();
-        let answered = self.answer(&messages, &mut transcript).await;
+        // The transcript is finished before an error is returned, so that a partial reply is closed properly.
+        let streamed = self.stream_reply(&messages, &mut transcript).await;
         let answer = transcript.finish()?;
-        answered?;
+        streamed?;
         if !answer.is_empty() {
             messages.push(json!({ "role": "assistant", "content": answer }));
         }
@@ -134,7 +137,11 @@ impl Conversation {
     }
 
     /// Streams the agent's reply to `messages` into the transcript.
-    async fn answer(&self, messages: &[Value], transcript: &mut Transcript) -> Result<(), CommandError> {
+    async fn stream_reply(
+        &self,
+        messages: &[Value],
+        transcript: &mut Transcript,
+    ) -> Result<(), CommandError> {
         let mut path = self.path.clone();
         let mut body = json!({ "messages": messages, "stream": true });
         loop {
@@ -150,12 +157,13 @@ impl Conversation {
             let Some(calls) = generation["required_action"]["tool_calls"].as_array() else { return Ok(()) };
             let id = generation["id"].as_str().unwrap_or_default();
             path = format!("{}/{}/tool-outputs", self.path, Client::segment(id));
-            body = json!({ "tool_outputs": self.outputs(calls, transcript).await?, "stream": true });
+            body =
+                json!({ "tool_outputs": self.read_tool_outputs(calls, transcript).await?, "stream": true });
         }
     }
 
     /// Prompts for the results of client tools, one line each.
-    async fn outputs(
+    async fn read_tool_outputs(
         &self,
         calls: &[Value],
         transcript: &mut Transcript,

@@ -25,6 +25,8 @@ pub(crate) async fn run(session: &Session, command: &Commands) -> Result<Exit, C
     }
 }
 
+/// `command status`: prints one command, by default the caller's latest. With `--watch`, follows it to its end first,
+/// and the exit code reflects its result.
 async fn status(session: &Session, arguments: &CommandStatus) -> Result<Exit, CommandError> {
     let id = match &arguments.id {
         Some(id) => id.clone(),
@@ -88,12 +90,14 @@ async fn last_command_id(session: &Session, project: Option<&str>) -> Result<Str
     id.ok_or_else(|| CommandError::Unavailable("you have not run any command yet".to_owned()))
 }
 
+/// `command list`: prints the commands that match the query.
 async fn list(session: &Session, arguments: &CommandList) -> Result<Exit, CommandError> {
     let mut found = search(session, arguments, &[]).await?;
     if arguments.output_layout == Layout::Detailed {
         fetch_details(session, &mut found).await?;
     }
     let commands = decode_for_display(&found)?;
+    // An empty list may be due to a mistyped stack in the query.
     if commands.commands.is_empty()
         && let Some(query) = &arguments.query
     {
@@ -103,7 +107,8 @@ async fn list(session: &Session, arguments: &CommandList) -> Result<Exit, Comman
     Ok(Exit::Done)
 }
 
-/// `status command`: scripts read `ResourceUpdates` from its document, whatever the layout.
+/// `status command`: prints the matching commands. It always fetches their details, because scripts read
+/// `ResourceUpdates` from the machine output, whatever the layout.
 pub(crate) async fn recent(session: &Session, arguments: &RecentCommands) -> Result<Exit, CommandError> {
     let RecentCommands { list, watch } = arguments;
     let mut found = search(session, list, &[]).await?;
@@ -130,6 +135,7 @@ pub(super) async fn fetch_details(session: &Session, found: &mut Value) -> Resul
     Ok(())
 }
 
+/// Requests the commands that match the arguments. `filters` are further query parameters.
 pub(super) async fn search(
     session: &Session,
     arguments: &CommandList,
@@ -144,6 +150,7 @@ pub(super) async fn search(
     send_request(session, HttpMethod::Get, "/commands/status", &parameters, None, &source).await
 }
 
+/// `cancel`: asks the selected commands to stop. With `--watch`, follows each until it has stopped.
 pub(crate) async fn cancel(session: &Session, arguments: &Cancel) -> Result<Exit, CommandError> {
     if arguments.force && !arguments.yes && !confirm_force()? {
         say(format_args!("cancel: nothing was done"));

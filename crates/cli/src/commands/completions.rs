@@ -5,6 +5,7 @@ use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::ui::json;
 
+/// Prints the completion script for a shell.
 pub(crate) fn run(arguments: &Completions) -> Result<Exit, CommandError> {
     let mut script = Vec::new();
     clap_complete::generate(arguments.shell, &mut command_tree(), "formwork", &mut script);
@@ -12,6 +13,7 @@ pub(crate) fn run(arguments: &Completions) -> Result<Exit, CommandError> {
     Ok(Exit::Done)
 }
 
+/// Prints the names of the visible commands, one on each line.
 pub(crate) fn list() -> Result<Exit, CommandError> {
     let tree = command_tree();
     let shown = tree.get_subcommands().filter(|command| !command.is_hide_set());

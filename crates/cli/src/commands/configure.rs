@@ -37,6 +37,7 @@ pub(crate) fn run(global: &Global, arguments: &Configure) -> Result<Exit, Comman
     let ca_cert = arguments.ca_cert.as_deref().map(ca_cert_path).transpose()?;
     let path = file(&environment)?;
     let mut profiles = read(&path)?;
+    // Settings that were not given keep their stored values.
     let entry = profiles.entry(profile).or_insert_with(|| json!({}));
     for (key, value) in [("baseUrl", base_url), ("token", token), ("caCert", ca_cert)] {
         if let Some(value) = value {

@@ -27,6 +27,7 @@ pub(super) async fn run(global: &Global, arguments: &Console) -> Result<Exit, Co
     }
     // The link must lead to this process.
     let settings = Settings { public_url: None, ..destination.settings()? };
+    // The `None` means no TLS.
     let listen = Some((address(&settings, arguments)?, None));
     let mut stop = StopRequest::listen();
     let host = match agent::occupy(&settings, listen.as_ref(), Role::Console, &mut stop).await? {
@@ -55,10 +56,12 @@ fn address(settings: &Settings, arguments: &Console) -> Result<SocketAddr, Comma
             CommandError::Argument(message.to_owned())
         });
     }
+    // Port 0 lets the system choose a free one.
     let port = || if TcpListener::bind((Ipv4Addr::LOCALHOST, USUAL_PORT)).is_ok() { USUAL_PORT } else { 0 };
     Ok(settings.listen.filter(is_loopback).unwrap_or_else(|| (Ipv4Addr::LOCALHOST, port()).into()))
 }
 
+/// Requests a single-use sign-in link and prints it. On a terminal, also opens it in a browser.
 async fn show_link(global: &Global, arguments: &Console) -> Result<Exit, CommandError> {
     let session = Session::connect(global, Need::Console).await?;
     let answer = session.client().request(HttpMethod::Post, "/console/links", &[], None).await;
@@ -66,6 +69,7 @@ async fn show_link(global: &Global, arguments: &Console) -> Result<Exit, Command
     session.leave().await;
     let body = answer?.body.unwrap_or_default();
     let link = body["url"].as_str().map(str::to_owned);
+    // If the response has only a code, build the link from the address that this command connected to.
     let link = link.or_else(|| Some(format!("{}/ui/#code={}", server?, body["code"].as_str()?)));
     let link = link.filter(|link| is_web_address(link)).ok_or_else(|| {
         CommandError::Unavailable(
@@ -98,7 +102,7 @@ fn open(link: &str) {
     };
     let mut command = Command::new(program);
     command.arg(link).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-    // Ctrl-C for the agent must not end a browser that this starts.
+    // Ctrl-C for the server must not end a browser that this starts.
     std::os::unix::process::CommandExt::process_group(&mut command, 0);
     if let Ok(mut child) = command.spawn() {
         std::thread::spawn(move || child.wait());

@@ -28,6 +28,7 @@ use serde_json::{Value, json};
 const DO_NOT_WAIT: &[(&str, &str)] = &[("wait", "false")];
 const CANCELING: &str = "canceling: waiting for the running steps to finish. Press Ctrl-C again to exit now.";
 
+/// `create-formation`: deploys a template as a new formation.
 pub(crate) async fn create(session: &Session, arguments: &CreateFormation) -> Result<Exit, CommandError> {
     let source = required_template(&arguments.template)?;
     let metadata = arguments.metadata.as_deref().map(|text| json_flag("--metadata", text)).transpose()?;
@@ -45,10 +46,12 @@ pub(crate) async fn create(session: &Session, arguments: &CreateFormation) -> Re
         .await?;
     let accepted = start(session, HttpMethod::Post, "/formations", DO_NOT_WAIT, Some(&body), NEVER).await;
     let accepted = accepted.map_err(|error| error.in_source(Some(source)))?;
-    let given = retry_flags(&arguments.template, &arguments.parameters) + &session.parallelism_flag();
-    follow_deploy(session, "create-formation", accepted, arguments.no_wait, &given).await
+    let retry_arguments =
+        retry_flags(&arguments.template, &arguments.parameters) + &session.parallelism_flag();
+    follow_deploy(session, "create-formation", accepted, arguments.no_wait, &retry_arguments).await
 }
 
+/// `update-formation`: deploys an existing formation again, with a new template or parameters if given.
 pub(crate) async fn update(session: &Session, arguments: &UpdateFormation) -> Result<Exit, CommandError> {
     let source = template(&arguments.template)?;
     let metadata = arguments.metadata.as_deref().map(|text| json_flag("--metadata", text)).transpose()?;
@@ -63,24 +66,28 @@ pub(crate) async fn update(session: &Session, arguments: &UpdateFormation) -> Re
         .build();
     warn_of_kept_secrets(session, arguments, &body).await;
     let query = [DO_NOT_WAIT, take_over_query(arguments.take_over)].concat();
+    // An outdated plan is made again, unless the user has asked for one exact plan.
     let replans = if arguments.plan_hash.is_some() { NEVER } else { OUTDATED };
     let accepted =
         start(session, HttpMethod::Put, &path(&arguments.formation), &query, Some(&body), replans).await;
     let accepted = accepted.map_err(|error| error.in_source(source))?;
-    let given = retry_flags(&arguments.template, &arguments.parameters) + &session.parallelism_flag();
-    follow_deploy(session, "update-formation", accepted, arguments.no_wait, &given).await
+    let retry_arguments =
+        retry_flags(&arguments.template, &arguments.parameters) + &session.parallelism_flag();
+    follow_deploy(session, "update-formation", accepted, arguments.no_wait, &retry_arguments).await
 }
 
+/// `apply-plan`: executes a plan that the server has stored.
 pub(crate) async fn apply_plan(session: &Session, arguments: &ApplyPlan) -> Result<Exit, CommandError> {
     let path = format!("/plans/{}/apply", Client::segment(&arguments.plan.plan_hash));
     let body = Body::default().with("name", arguments.name.as_deref()).build();
     let accepted = start(session, HttpMethod::Post, &path, DO_NOT_WAIT, Some(&body), NEVER).await?;
     // The plan's file and parameters are not known here.
-    let given = " --template-file … --parameter …";
-    follow_deploy(session, "apply-plan", accepted, arguments.no_wait, given).await
+    let retry_arguments = " --template-file … --parameter …";
+    follow_deploy(session, "apply-plan", accepted, arguments.no_wait, retry_arguments).await
 }
 
-/// Sends a request that starts an operation, waiting for its locks. `replans` is as in [`lock_wait::retry`].
+/// Sends a request that starts an operation, waiting for its locks. `replans` lists the error codes after which
+/// [`lock_wait::retry`] sends the request again, for a new plan.
 async fn start(
     session: &Session,
     method: HttpMethod,
@@ -96,20 +103,20 @@ async fn start(
 }
 
 /// Follows a deploy and prints the formation. If the deploy failed, the formation is still printed on stdout; the
-/// reason goes to stderr and the exit code is 1. `given` is the end of the suggested retry command.
+/// reason goes to stderr and the exit code is 1. `retry_arguments` is the end of the suggested retry command.
 async fn follow_deploy(
     session: &Session,
     command: &str,
     accepted: Value,
     no_wait: bool,
-    given: &str,
+    retry_arguments: &str,
 ) -> Result<Exit, CommandError> {
     if no_wait {
         json::print(&accepted)?;
         return Ok(Exit::Done);
     }
     let OperationAccepted { formation_id: formation, operation_id: operation, .. } = decode(&accepted)?;
-    let next = format!("{} update-formation --formation-id {formation}{given}", hint::program());
+    let next = format!("{} update-formation --formation-id {formation}{retry_arguments}", hint::program());
     if let Some(exit) = follow_formation(session, &operation, &next).await? {
         return Ok(exit);
     }
@@ -118,6 +125,7 @@ async fn follow_deploy(
     json::print(&payload)?;
     let outcome: Outcome = decode(&payload)?;
     if !outcome.failed() {
+        // A deploy that succeeded still exits with 1 if it could not remove an old object.
         let Some(error) = outcome.error.filter(has_failed_removal) else { return Ok(Exit::Done) };
         say(format_args!("{command}: {}: {}", clean(&error.code), text::lines(&error.message)));
         return Ok(Exit::Failed);
@@ -145,8 +153,9 @@ fn unknown_error() -> ErrorDetail {
     ErrorDetail { code: "UNKNOWN".to_owned(), message: "no reason was recorded".to_owned(), meta: None }
 }
 
-/// The flags that a retry needs. Secret parameters are never stored, the template may have been corrected since, and an
-/// older server would deploy the template from before a failed update.
+/// The template and parameter flags for a suggested retry. They must be given again, because secret parameters are
+/// never stored, the template may have been corrected since, and an older server would deploy the template from before
+/// a failed update.
 fn retry_flags(template: &TemplateArgs, parameters: &ParameterArgs) -> String {
     let mut flags = match template.file() {
         Some(file) if file.as_os_str() != "-" => {
@@ -203,6 +212,7 @@ fn split_adoption(pair: &str) -> Option<(&str, &str)> {
     halves.find(is_address).or(Some(first))
 }
 
+/// `delete-formation`: deletes a formation with its resources.
 pub(crate) async fn delete(session: &Session, arguments: &DeleteFormation) -> Result<Exit, CommandError> {
     // Only validates the flags: this route takes them as query parameters.
     outcomes(&arguments.decisions)?;
@@ -265,7 +275,7 @@ pub(crate) async fn watch(session: &Session, operation: &OperationId) -> Result<
 }
 
 /// Shows an operation's events until it ends. Returns an exit code only if the user interrupts and leaves earlier.
-/// `next` is given if this command has started the operation.
+/// `next`, the advice after a failure, is given if this command has started the operation.
 pub(super) async fn follow(
     session: &Session,
     operation: &str,
@@ -302,6 +312,7 @@ async fn follow_with(
 ) -> Result<Option<Exit>, CommandError> {
     let _phase = activity::enter(Phase::Applying);
     progress.set_local(session.address().is_none());
+    // Start from the first event.
     let mut stream = session.client().follow_operation(operation, 0);
     let mut stopping = session.listen();
     // A signal may have come before this operation was followed.
@@ -343,6 +354,7 @@ async fn follow_with(
                 () = progress.tick() => {}
             }
         };
+        // After a network or server error, the operation may still be running.
         let item = item.inspect_err(|error| {
             if error.api().is_none_or(|refusal| refusal.status >= 500) {
                 let again = format!("{} watch-operation {operation}", hint::program());
@@ -351,6 +363,7 @@ async fn follow_with(
         })?;
         match item {
             Some(StreamItem::Event(event)) => {
+                // Source locations are in the operation's plan, which is fetched only when an event needs them.
                 if progress.needs_places(&event) {
                     let found = session.client().get_operation(operation).await.ok();
                     progress.locate(

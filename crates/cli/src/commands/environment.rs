@@ -31,7 +31,7 @@ pub(super) fn select(global: &Global, command: &Command) -> Result<(), CommandEr
     let (path, usage) = match command {
         // `configure` concerns only the user's own configuration, and `pkl` behaves like the official Pkl tool.
         Command::Static(Static::Pkl(_) | Static::Configure(_)) => return Ok(()),
-        // Each of its jobs selects the project anew, and reports an error to the client.
+        // These servers select the project anew for each job, and report an error to their client.
         #[cfg(feature = "lsp")]
         Command::Static(Static::Lsp(_)) => return Ok(()),
         #[cfg(feature = "mcp")]
@@ -41,6 +41,7 @@ pub(super) fn select(global: &Global, command: &Command) -> Result<(), CommandEr
     };
     context::select_project(path.filter(|path| path.as_os_str() != "-"), global.environment.as_deref());
     let context = context();
+    // A broken project file does not stop a command that needs no environment.
     if usage == EnvironmentUse::None && global.environment.is_none() && context.project().is_err() {
         return Ok(());
     }

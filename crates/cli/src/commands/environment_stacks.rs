@@ -1,4 +1,4 @@
-//! Limits a command to the stacks of the selected environment. The server does the filtering.
+//! Limits a command to the stacks of the selected environment (such as `dev` or `prod`). The server does the filtering.
 
 use crate::args::{Command, Commands, Export, Inventory, Review, State, Static, Status};
 use crate::context::context;
@@ -44,6 +44,7 @@ pub(super) async fn limit_requests(session: &mut Session, named: Option<&str>) {
     if session.is_embedded() {
         return;
     }
+    // An older server ignores the filter, and so lists the stacks of other environments.
     let stacks: Vec<StackOutputs> = list(&client, "/outputs", None).await;
     if stacks.iter().any(|stack| other_environment(stack).is_some()) {
         notice::warn(
@@ -67,6 +68,7 @@ pub(super) fn address(name: &str) -> Option<&str> {
     name.contains('/').then_some(name)
 }
 
+/// Classifies a command by how it is limited to the environment, and finds the stack or address that it names.
 fn limit_of(command: &Static) -> EnvironmentLimit<'_> {
     let named = match command {
         Static::State(State::List { stack, name, .. }) => stack.as_deref().or(name.as_deref()),
@@ -116,7 +118,8 @@ fn limit_of(command: &Static) -> EnvironmentLimit<'_> {
     EnvironmentLimit::Requests(named)
 }
 
-/// Puts the stack before each label that a command edits. A review keeps the names, and is applied without a selection.
+/// Expands each short resource name of `state mv`, `state rm` or `rotate` to `STACK/NAME`. A review (a plan submitted
+/// for approval) stores the names, and is later applied with no environment selected.
 async fn complete_names(
     session: &Session,
     selected: &Client,
@@ -148,7 +151,8 @@ async fn complete_names(
     Ok(())
 }
 
-/// The only stack that has a short name: `LABEL`, `LABEL@TARGET` or `CALL/ADDRESS`.
+/// The stack with the resource that a short name (`LABEL`, `LABEL@TARGET` or `CALL/ADDRESS`) refers to. `None` unless
+/// exactly one stack has it, or if the name already begins with a stack.
 fn stack_of<'e>(name: &str, entries: &'e [StateEntry]) -> Option<&'e str> {
     let is_within = |start: &str| name.strip_prefix(start).is_some_and(|rest| rest.starts_with('/'));
     if entries.iter().any(|entry| is_within(&entry.stack)) {
@@ -162,7 +166,7 @@ fn stack_of<'e>(name: &str, entries: &'e [StateEntry]) -> Option<&'e str> {
     if stacks.len() == 1 { stacks.pop_first() } else { None }
 }
 
-/// A list, which is empty if the request fails. The command's own request then reports the failure.
+/// Fetches a list, which is empty if the request fails. The command's own request then reports the failure.
 async fn list<T: DeserializeOwned>(client: &Client, path: &str, project_id: Option<&str>) -> Vec<T> {
     let query = Vec::from_iter(project_id.map(|id| ("project_id", id)));
     let answer = client.request(HttpMethod::Get, path, &query, None).await;

@@ -9,6 +9,7 @@ use crate::exit::Exit;
 use crate::ui::json;
 use formwork_core_model::{DiagnosticCode, ErrorCode, OperationErrorCode, Suggest, WireCode};
 
+/// Prints the page of a code, or without one, every code with its title.
 pub(crate) fn run(arguments: &Explain) -> Result<Exit, CommandError> {
     let Some(code) = &arguments.code else {
         let line = |code| format!("{code:<34} {}\n", title(&page(code).unwrap_or_default()));
@@ -27,6 +28,7 @@ pub(super) fn page_of(code: &str) -> Result<String, CommandError> {
     })
 }
 
+/// The page of a code: a compiled-in file, or else one generated from the table of agent errors.
 fn page(code: &str) -> Option<String> {
     let embedded = pages::page(code).or_else(|| pages::registered_page(code));
     embedded.map(with_short_links).or_else(|| agent_errors::page(code))

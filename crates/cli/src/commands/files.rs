@@ -19,6 +19,7 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, Write as _};
 use std::path::Path;
 
+/// Uploads a local file, or standard input for `-`.
 pub(crate) async fn upload(session: &Session, arguments: &UploadFile) -> Result<Exit, CommandError> {
     let path = &arguments.path;
     let is_stdin = path.as_os_str() == "-";
@@ -52,6 +53,7 @@ pub(crate) async fn send(
     show(session, HttpMethod::Post, "/files/upload/base64", &[], Some(&body)).await
 }
 
+/// The API route that returns a file's content in base64.
 pub(crate) fn base64_path(file: &FileId) -> String {
     format!("/files/{}/download/base64", Client::segment(file.get()))
 }
@@ -94,6 +96,7 @@ fn open_regular_file(path: &Path) -> Result<File, CommandError> {
 
 /// Writes a file. Fails if a regular file exists at the path, unless `overwrite` is set.
 fn write_download(path: &Path, bytes: &[u8], overwrite: bool) -> Result<(), CommandError> {
+    // A device or a pipe, such as `/dev/stdout`, always exists, so it needs no `--force`.
     let is_device = std::fs::metadata(path).is_ok_and(|found| !found.is_file());
     let mut options = OpenOptions::new();
     options.write(true);
@@ -109,6 +112,7 @@ fn write_download(path: &Path, bytes: &[u8], overwrite: bool) -> Result<(), Comm
     })
 }
 
+/// Prints a page of a project's price list.
 pub(crate) async fn prices(session: &Session, arguments: &ProjectPrices) -> Result<Exit, CommandError> {
     let path = format!("/projects/{}/prices", Client::segment(arguments.project.get()));
     show(session, HttpMethod::Get, &path, &borrowed(&page_query(&arguments.page)), None).await

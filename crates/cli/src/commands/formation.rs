@@ -28,6 +28,7 @@ pub(crate) async fn validate(session: &Session, arguments: &ValidateFormation) -
     print_validation(&answer.body.unwrap_or_default(), Some(&source))
 }
 
+/// `plan-formation`: prints the plan as JSON on stdout, and in readable form on stderr.
 pub(crate) async fn plan(session: &Session, arguments: &PlanFormation) -> Result<Exit, CommandError> {
     let source = template(&arguments.template)?;
     // Without a stored template to fall back on, fail with the usual error for a missing one.
@@ -58,8 +59,10 @@ pub(crate) async fn plan(session: &Session, arguments: &PlanFormation) -> Result
     error::print_details(&planned.warnings, Severity::Warning, source.as_ref());
     let options = plan::Options { source: source.as_ref(), all_properties: arguments.all_properties };
     let changed = plan::print_of_resources(&planned, options);
+    // Fail if live objects could not be read.
     super::unread::reject_blind_plan(&planned.warnings)?;
-    // Scripts for `soat` rely on the result of a plan being only in its output.
+    // Refusals are the errors that a deploy would end with. They set the exit code, except under the compatible program
+    // name `soat`, whose scripts rely on the result of a plan being only in its output.
     if let Some(exit) = super::refusals::report(&planned.refusals, &std::sync::Arc::default())
         && !crate::args::called_as_soat()
     {

@@ -17,7 +17,7 @@ use serde_json::Value;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// Makes a command that starts an operation, or saves a plan, report its source.
+/// Makes the session send provenance with its requests, if the command starts an operation or saves a plan.
 pub(super) fn report_source(session: &mut Session, global: &Global, command: &Command) {
     let Command::Static(command) = command else { return };
     let file = match command {
@@ -43,6 +43,7 @@ pub(super) fn report_source(session: &mut Session, global: &Global, command: &Co
     session.report_source(global, file);
 }
 
+/// `history`: lists the operations that match the filters, or shows one by its id.
 pub(super) async fn run(session: &Session, arguments: &History) -> Result<Exit, CommandError> {
     if let Some(id) = arguments.id() {
         return show(session, arguments, id).await;
@@ -119,6 +120,7 @@ async fn show(session: &Session, arguments: &History, id: &str) -> Result<Exit, 
     Ok(Exit::Done)
 }
 
+/// `blame`: prints the operation that set each property of a resource.
 pub(super) async fn blame(session: &Session, arguments: &Blame) -> Result<Exit, CommandError> {
     let Blame { resource, stack, scope, .. } = arguments;
     let address = stack.as_ref().map_or_else(|| resource.clone(), |stack| format!("{stack}/{resource}"));

@@ -1,4 +1,4 @@
-//! Detects whether a file is a forma or a template.
+//! Detects which of Formwork's two source languages a file is in: a *forma* (Pkl) or a *template* (YAML or JSON).
 
 use crate::error::CommandError;
 use formwork_client::files::{self, extension};
@@ -33,6 +33,7 @@ impl Language {
         }
     }
 
+    /// Classifies JSON by its top-level keys; `None` if it is invalid or they are inconclusive.
     fn of_json(text: &str) -> Option<Self> {
         #[expect(clippy::zero_sized_map_values, reason = "a set would be read from an array")]
         let keys: HashMap<String, IgnoredAny> = serde_json::from_str(text).ok()?;

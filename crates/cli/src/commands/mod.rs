@@ -77,6 +77,7 @@ use formwork_client::session::{Need, telemetry};
 /// The command's error, which the caller prints.
 pub(crate) fn run(invocation: Invocation) -> Result<Exit, CommandError> {
     let start_up = activity::enter(Phase::StartUp);
+    // Apply the global flags to the process-wide settings: colour, profile, machine output and the activity line.
     style::choose(invocation.global.color);
     context::configure(invocation.global.profile.clone(), invocation.global.eval_limits);
     machine::choose(&invocation.global, &invocation.command);
@@ -84,6 +85,7 @@ pub(crate) fn run(invocation: Invocation) -> Result<Exit, CommandError> {
     environment::select(&invocation.global, &invocation.command).inspect_err(machine::print_error)?;
     context::set_rollback_policy(RollbackPolicy::of(&invocation.command));
     local_only::note(&invocation.command);
+    // A property of the forma named `dry-run` takes the flag over, so the command would really run.
     if invocation.global.is_dry_run_hidden
         && matches!(invocation.global.command.as_str(), "apply" | "destroy")
     {
@@ -147,6 +149,7 @@ fn execute(invocation: Invocation) -> Result<Exit, CommandError> {
             Command::Static(Static::Login(arguments)) if arguments.username.is_none() => {
                 sign_in::login(&arguments).await
             }
+            // Every other command needs a session: a connection to a server, or one that runs in this process.
             mut command => {
                 let rules = rules::to_send(&command)?;
                 let mut session = Session::connect(&global, need(&command)).await?;
@@ -271,11 +274,13 @@ async fn dispatch(session: &Session, command: Command) -> Result<Exit, CommandEr
         Command::Routed(call) => return routed::run(session, call).await,
         Command::Static(command) => command,
     };
+    // Connecting resumes interrupted operations, which may have completed this very destroy.
     if let Static::Destroy(arguments) = &command
         && let Some(name) = stacks::already_destroyed(session, arguments).await?
     {
         return forma::report_destroyed(arguments, name);
     }
+    // Resolve the names of formations and stacks in the arguments.
     formation_name::resolve(session, &mut command).await?;
     stacks::resolve(session, &mut command).await?;
     match command {

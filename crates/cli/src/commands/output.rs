@@ -101,6 +101,7 @@ async fn reveal(
     Ok(())
 }
 
+/// Prints all outputs of a stack. `may_be_hidden` says that the server may have withheld stacks from the caller.
 fn print_all(
     stack: &StackOutputs,
     arguments: &ShowOutput,
@@ -132,6 +133,7 @@ fn names(stack: &StackOutputs) -> impl Iterator<Item = &String> {
     stack.outputs.keys().chain(&stack.secret).chain(&stack.unavailable)
 }
 
+/// The message for an output that is declared but has no value.
 pub(super) fn unavailable(name: &str) -> String {
     format!(
         "the output `{}` has no value: it refers to something that does not exist, or an operation in it fails. If an \
@@ -140,6 +142,7 @@ pub(super) fn unavailable(name: &str) -> String {
     )
 }
 
+/// The message for an output that does not exist, with the names of those that do.
 fn unknown(name: &str, stack: &StackOutputs) -> String {
     let known: Vec<&str> = stack.outputs.keys().chain(&stack.secret).map(String::as_str).collect();
     let known =

@@ -17,6 +17,7 @@ pub(super) fn print(
 ) {
     let is_set = |name: &str| resolved.is_some_and(|values| values.contains_key(name));
     let given = arguments.parameter.iter().map(|given| given.expose().as_str());
+    // The `--parameter` flags that got no value, each with the variable after its `=@`, if any.
     let unset: Vec<(&str, Option<&str>)> = given
         .map(|text| {
             text.split_once('=').map_or((text, None), |(name, value)| (name, value.strip_prefix('@')))
@@ -33,6 +34,7 @@ pub(super) fn print(
         .collect();
     if let Some(path) = &arguments.env_file {
         let path = path.display();
+        // An env file sets nothing by itself, so name the parameters that it defines in vain.
         let ignored: Vec<&String> =
             declared.keys().filter(|name| file.get(name).is_some() && !is_set(name)).collect();
         if ignored.is_empty() && arguments.parameter.is_empty() {

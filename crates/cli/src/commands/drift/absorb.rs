@@ -21,7 +21,8 @@ use std::{fs, io};
 
 pub(super) async fn run(session: &Session, arguments: &Drift, source: &Source) -> Result<Exit, CommandError> {
     let (mut planned, found, sharing) = plan_unedited(session, arguments, source).await?;
-    // `--yes` accepts the edits of this stack. Those that reach others need an answer or a flag of their own.
+    // `--yes` accepts only the edits of this stack. Edits that also change other stacks need `--include-shared`, or a
+    // person who answers the prompt.
     let may_share = arguments.include_shared || (!arguments.yes && is_attended());
     let guard = |edited: &[SourceFile]| {
         let changed = if may_share { Vec::new() } else { sharing.changed_by(edited) };
@@ -47,6 +48,7 @@ pub(super) async fn run(session: &Session, arguments: &Drift, source: &Source) -
         say(format_args!(""));
         plan::print(&decode(&planned)?, plan::Options { source: source.template(), all_properties: false });
     }
+    // Any drift that the latest plan would still overwrite could not be absorbed.
     let remains = !drifted(&planned, arguments, source)?.is_empty();
     match (is_edited, remains) {
         (true, _) if arguments.simulate => {
@@ -78,6 +80,7 @@ async fn plan_unedited(
     let planned = source.plan(session, arguments, None).await?;
     let warnings = decode::<Plan>(&planned)?.warnings;
     error::print_details(&warnings, Severity::Warning, source.template());
+    // The drift of a resource that could not be read is unknown.
     crate::commands::unread::reject_blind_plan(&warnings)?;
     let found = drifted(&planned, arguments, source)?;
     let sharing = if found.is_empty() {
@@ -133,6 +136,7 @@ pub(super) fn drifted(
     Ok(plan.changes.into_iter().filter_map(resource).filter(is_selected).collect())
 }
 
+/// Whether the user agrees to write the edits, by `--yes` or at a prompt. Fails if neither is possible.
 fn confirm_edits(arguments: &Drift) -> Result<bool, CommandError> {
     if !arguments.yes && !is_attended() {
         let message =

@@ -1,4 +1,5 @@
-//! The drift of the resources that one forma declares. No other stack is read.
+//! Reports the drift (changes made outside Formwork) of the resources that one forma (a Pkl file) declares. No other
+//! stack is read.
 
 use super::{fetch, items, stack_path};
 use crate::args::Drift;
@@ -65,6 +66,7 @@ pub(super) async fn report(
     Ok(report)
 }
 
+/// The type and label of each resource that the forma declares in `stack`. A former label (`alias`) counts too.
 fn declared_in<'f>(forma: &'f Forma, stack: &str) -> DeclaredLabels<'f> {
     let mut declared = DeclaredLabels::new();
     for resource in forma.resources.iter().filter(|resource| *resource.stack == *stack) {
@@ -74,7 +76,7 @@ fn declared_in<'f>(forma: &'f Forma, stack: &str) -> DeclaredLabels<'f> {
     declared
 }
 
-/// A stack's report without the resources that the forma does not declare, such as those of a patch.
+/// A stack's report without the resources that the forma does not declare, such as those added with `--mode patch`.
 fn without_undeclared(mut report: Value, declared: &DeclaredLabels<'_>) -> Value {
     let is_declared = |resource: &Value| {
         let [type_name, label] = ["resource_type", "logical_id"].map(|member| resource[member].as_str());
@@ -82,6 +84,7 @@ fn without_undeclared(mut report: Value, declared: &DeclaredLabels<'_>) -> Value
     };
     let resources: Vec<Value> =
         items(&mut report, "resources").map(Value::take).filter(is_declared).collect();
+    // The summary members must describe only the resources that remain.
     if let Some(members) = report.as_object_mut() {
         if resources.iter().all(|resource| resource["status"] != "unreadable") {
             members.shift_remove("incomplete");

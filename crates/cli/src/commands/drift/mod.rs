@@ -32,13 +32,15 @@ pub(crate) async fn run(session: &Session, arguments: &Drift) -> Result<Exit, Co
     print_if_piped(arguments, &found)?;
     let report: DriftReport = decode(&found)?;
     drift::print(&report, if arguments.diff { drift::Values::Diff } else { drift::Values::Short });
+    // Gaps are resources or stacks that could not be checked. They take precedence in the exit code.
     let gaps = Gaps::of_drift(&report);
     gaps.report("drift check");
     let found = if arguments.detailed_exitcode && report.drifted { Exit::Changes } else { Exit::Done };
     Ok(gaps.exit().unwrap_or(found))
 }
 
-/// The report, with the edits that would absorb the drift as its member `absorb`. Nothing is written or printed.
+/// The drift report for the MCP server, with the proposed source edits as its member `absorb`. Nothing is written or
+/// printed.
 #[cfg(feature = "mcp")]
 pub(super) async fn survey(session: &Session, arguments: &Drift) -> Result<Value, CommandError> {
     let source = Source::of(session, arguments)?;
@@ -83,7 +85,7 @@ async fn report(
     Ok(found)
 }
 
-/// An environment that was never applied must not look as if it had been checked.
+/// Warns if the report has no stack of the selected environment, which must not look as if it had been checked.
 fn warn_of_empty_environment(report: &Value) {
     let is_empty = ["stacks", "busy"].iter().all(|list| report[*list].as_array().is_none_or(Vec::is_empty));
     if let Some(name) = crate::context::context().environment()

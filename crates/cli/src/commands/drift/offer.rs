@@ -1,4 +1,6 @@
-//! Offers `drift --absorb` after an apply that drift has stopped, but only if it would work. It tries the edits in memory.
+//! Suggests `drift --absorb` after an apply that was stopped by drift (a change made outside Formwork).
+//!
+//! That command writes the drift into the source. It is suggested only if a trial of its edits in memory succeeds.
 
 use super::absorb::drifted;
 use super::source::Source;
@@ -39,7 +41,8 @@ pub(in crate::commands) async fn offer_to_absorb(
     }
 }
 
-/// Whether a person reads the error, and the source can be planned a second time as a whole. A pipe can be read only once.
+/// Whether the trial is worthwhile and possible: a person reads the error, and the whole source can be planned a second
+/// time. That requires regular files, since a pipe can be read only once.
 fn may_try(session: &Session, apply: &FormaApply) -> bool {
     let mut inputs = apply
         .forma
@@ -54,7 +57,7 @@ fn may_try(session: &Session, apply: &FormaApply) -> bool {
         && inputs.all(|path| path.is_file())
 }
 
-/// The advice; `None` if no change can be absorbed, or if that cannot be found out.
+/// Tries the edits in memory and returns the suggestion; `None` if no change can be absorbed, or if any step fails.
 async fn offer(session: &Session, apply: &FormaApply) -> Option<String> {
     let file = apply.forma.file.as_deref()?;
     let mut arguments = Drift::absorbing(apply);
@@ -67,6 +70,7 @@ async fn offer(session: &Session, apply: &FormaApply) -> Option<String> {
     let planned = source.plan(session, &arguments, None).await.ok()?;
     let found = drifted(&planned, &arguments, &source).ok()?;
     let sharing = source.sharing(session, &arguments).await.ok()?;
+    // Edits that would also change other stacks do not count.
     let guard = |edited: &[SourceFile]| {
         let changed = sharing.changed_by(edited);
         if changed.is_empty() { Ok(()) } else { Err(Obstacle::OtherStacks(changed)) }

@@ -1,4 +1,5 @@
-//! The other stacks or formations that are applied from the source which `--absorb` edits.
+//! Finds the other stacks or formations (deployed templates) that share the source which `drift --absorb` edits, since
+//! an edit may change them too.
 
 use crate::args::Drift;
 use crate::commands::formation_name::StoredFormation;
@@ -78,6 +79,7 @@ pub(super) async fn formations(
         }
     }
     others.retain(|other| other.id != id);
+    // The revisions cost a request each, so they are fetched only if some formation has a different template.
     let mut versions = vec![template.clone()];
     if others.iter().any(|other| !is_same_template(&other.template, template)) {
         let path = format!("/formations/{}/revisions", Client::segment(id));
@@ -110,7 +112,8 @@ fn is_same_template(stored: &Value, other: &Value) -> bool {
     }
 }
 
-/// Absorbing requires only the permission to plan, so a forbidden list is a warning and `None`.
+/// Sends a GET request and decodes the response. A 403 prints a warning and gives `None`, because absorbing requires
+/// only the permission to plan.
 async fn get<T: DeserializeOwned>(
     session: &Session,
     path: &str,

@@ -1,4 +1,6 @@
-//! The source that drift is compared with: a forma, or a formation's template.
+//! Loads, plans and edits the source file that `drift` compares live objects with.
+//!
+//! The source is a *forma* (a Pkl file), or the YAML or JSON template of a *formation* (a named deployment).
 
 use super::sharing::{self, Sharing};
 use crate::args::{self, Drift, TemplateArgs};
@@ -148,6 +150,7 @@ impl Source {
         let project = arguments.project_id.as_deref();
         match (&self.parsed, absorbed.and_then(|absorbed| absorbed.files.first())) {
             (ParsedSource::Forma(_, evaluated), None) => forma::planned(session, evaluated, project).await,
+            // The host holds the edited files in memory.
             (ParsedSource::Forma(host, _), Some(_)) => {
                 forma::planned(session, &reevaluate(host)?, project).await
             }
@@ -196,6 +199,7 @@ impl Source {
     }
 }
 
+/// The inputs that evaluate the forma as `apply` would.
 fn input<'a>(file: &'a Path, arguments: &'a Drift) -> FormaInput<'a> {
     FormaInput {
         file,
@@ -207,6 +211,7 @@ fn input<'a>(file: &'a Path, arguments: &'a Drift) -> FormaInput<'a> {
 }
 
 impl ParsedSource {
+    /// Evaluates a forma. Fails if it declares nothing in the stack that the arguments select.
     fn forma(
         context: Context,
         session: &Session,
@@ -225,6 +230,7 @@ impl ParsedSource {
         Ok(Self::Forma(Box::new(host), Box::new(evaluated)))
     }
 
+    /// Reads and parses a template.
     fn template(file: &Path) -> Result<Self, CommandError> {
         let source =
             required_template(&TemplateArgs { template_file: Some(file.into()), ..TemplateArgs::default() })?;
@@ -234,6 +240,7 @@ impl ParsedSource {
     }
 }
 
+/// Requests the plan for deploying `template` to the formation that the arguments name.
 async fn plan_template(
     session: &Session,
     arguments: &Drift,

@@ -16,6 +16,7 @@ pub(super) fn codes() -> impl Iterator<Item = &'static str> {
     rows().map(|[code, ..]| code)
 }
 
+/// Builds the Markdown page of a code from its row in the table.
 pub(super) fn page(code: &str) -> Option<String> {
     let [code, status, meaning, remedy] = rows().find(|[known, ..]| *known == code)?;
     let (first, rest) = meaning.split_at_checked(1)?;

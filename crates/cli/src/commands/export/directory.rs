@@ -58,7 +58,8 @@ impl Contents {
                 Entry { source: FileContent::Bytes(Secret::new(bytes)), mode, is_secret: file.secret };
             contents.entries.insert(inner_path(&file.path).ok_or_else(malformed)?, entry);
         }
-        // A secret file may also lie in a directory that is copied.
+        // A secret file may also lie in a directory that is copied. The first entry for a path wins, so secret files
+        // go first and get their private mode.
         let mut copies: Vec<&ExportCopy> = export.copies.iter().collect();
         copies.sort_by_key(|copy| (!copy.secret, !copy.archived));
         for copy in copies {
@@ -80,9 +81,11 @@ impl Contents {
                 if Path::new(&copy.from).is_relative() { "the current directory" } else { "this machine" };
             return copy.needed.then(|| format!("{place} does not have it. {ADVICE}"));
         };
+        // The path already leads to the original, so no copy is needed.
         if absolute(&out.join(&copy.to)).canonicalize().is_ok_and(|there| there == from) {
             return None;
         }
+        // The copy must land inside `out`, and must not be of a directory that contains `out`.
         let to = match inner_path(&copy.to) {
             Some(to) if !absolute(out).starts_with(&from) => to,
             // Many attributes have a dot as their value without reading any file.
@@ -95,7 +98,8 @@ impl Contents {
         };
         let mut problem = None;
         for CopiedFile { from, to, mode } in files {
-            // Any file may hold a secret, but an archive's checksum covers the modes of its files.
+            // Copies are private, since any may hold a secret. Files that go into an archive keep their modes, because
+            // the archive's checksum covers them.
             let keeps_mode = copy.archived && !copy.secret;
             if !keeps_mode && to.iter().any(|name| name == ".git") {
                 continue;
@@ -144,10 +148,11 @@ impl Contents {
                 out.join(name).display()
             )));
         }
+        // If a write fails, the files that were created before it are removed.
         let mut created = Vec::new();
         for (path, entry) in all {
             if let Err(source) = create(&path, entry, &mut created) {
-                // `.gitignore` goes last, and stays if a secret cannot be removed.
+                // `.gitignore` is removed last, so it stays if a secret file cannot be removed.
                 let _ = created.iter().rev().try_for_each(fs::remove_file);
                 return Err(CommandError::Write { path, source });
             }
@@ -191,7 +196,8 @@ struct CopiedFile {
     mode: u32,
 }
 
-/// The regular files at or below a path. A link counts as its target, so only the limit ends a loop.
+/// The regular files at or below `from`, each with its path below `to`. Symlinks are followed, so only `MAX_FILES` ends
+/// a cycle.
 fn files_below(from: PathBuf, to: PathBuf) -> io::Result<Vec<CopiedFile>> {
     let mut files = Vec::new();
     let mut pending = vec![(from, to)];

@@ -43,12 +43,14 @@ pub(super) async fn run(session: &Session, command: &Export) -> Result<Exit, Com
     Ok(Exit::Done)
 }
 
+/// Requests the stack's export from the server.
 async fn fetch(session: &Session, arguments: &ExportTerraform) -> Result<TerraformExport, CommandError> {
     let project = arguments.project_id.as_deref();
     let mut query = vec![("stack", arguments.stack.as_str())];
     query.extend(project.map(|id| ("project_id", id)));
     let answer =
         send_request(session, HttpMethod::Get, "/export/terraform", &query, None, &Arc::default()).await;
+    // A 404 means that either the stack or the route does not exist.
     if matches!(&answer, Err(CommandError::Refused { error, .. }) if error.status == 404) {
         if super::stacks::exists(session, &arguments.stack, project).await? {
             let message = "the server is too old to export a stack. Upgrade it";

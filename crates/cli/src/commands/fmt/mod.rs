@@ -36,6 +36,7 @@ pub(super) fn run(arguments: &Fmt) -> Result<Exit, CommandError> {
     let check = arguments.check;
     let modules =
         PklFormat { paths, write: !check, diff_name_only: check, silent: false, grammar_version: 2 };
+    // Pkl files go through `pkl format`. A template that fails does not stop the others.
     let mut exit = pkl::run(&Pkl::Format(modules))?;
     for path in templates {
         match format_template(&path, check) {
@@ -88,6 +89,7 @@ fn is_template(path: &Path) -> bool {
         .is_some_and(|all| !all.is_empty() && all.values().all(|resource| resource["type"].is_string()))
 }
 
+/// Parses YAML or JSON as a template is parsed; `None` if it is invalid.
 fn parse(text: &str) -> Option<Value> {
     formwork_formation::parse("", text.as_bytes(), &Limits::default()).ok().map(|document| document.value)
 }

@@ -26,6 +26,8 @@ pub(super) fn format(text: &str) -> String {
     for line in text.lines() {
         let content = line.trim_start_matches(' ');
         let indent = line.len() - content.len();
+        // Blank lines are only counted, and written before the next line. But in a block scalar, spaces beyond its
+        // indentation are content.
         let is_in_text = block.as_ref().and_then(|block| block.first).is_some_and(|first| indent > first);
         if content.is_empty() && !is_in_text {
             blank_lines += 1;
@@ -62,6 +64,7 @@ fn write_line(
     indent: usize,
     content: &str,
 ) -> Option<Block> {
+    // `levels` is the stack of open indentations. Close the deeper ones, then reuse or open the level of this line.
     levels.retain(|level| level.old <= indent);
     let mut level = match levels.last() {
         Some(level) if level.old == indent => *level,

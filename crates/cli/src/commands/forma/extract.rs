@@ -22,7 +22,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Component, Path, PathBuf};
 
+/// Requests the code for the selected resources, and writes it to the destination or else to stdout. Reports what the
+/// code could not express.
 pub(crate) async fn extract(session: &Session, arguments: &FormaExtract) -> Result<Exit, CommandError> {
+    // Check the destination before the server does any work.
     let to_destination = |path| Destination::of(path, arguments.output_schema, arguments.split.is_some());
     let target = arguments.target.as_deref().map(to_destination).transpose()?;
     let target =
@@ -50,6 +53,7 @@ pub(crate) async fn extract(session: &Session, arguments: &FormaExtract) -> Resu
         }
         None => written.files.iter().map(|file| file.text.as_str()).collect(),
     };
+    // Unsafe code fails the command. Resources that could not be read only make the result incomplete.
     let has_unsafe = written.reports.iter().any(is_unsafe);
     let missing = written.reports.iter().filter(|report| report.loss == "unreadable").count();
     let gaps = Gaps { unread: missing as u64, is_busy: false };
@@ -131,6 +135,7 @@ impl<'a> Destination<'a> {
         self.file.map_or_else(|| self.directory.join("main.pkl"), Path::to_owned)
     }
 
+    /// Interprets `path` as the main file if it has the extension of any output format, and otherwise as a directory.
     fn of(path: &'a Path, format: ExtractAs, is_split: bool) -> Result<Self, CommandError> {
         if path.is_dir() || !ExtractAs::value_variants().iter().any(|any| has_extension(path, *any)) {
             return Ok(Self {
@@ -172,6 +177,7 @@ impl<'a> Destination<'a> {
             .iter()
             .map(|file| Ok(self.directory.join(checked_relative_path(&file.path, self.format)?)));
         let mut paths: Vec<PathBuf> = paths.collect::<Result<_, CommandError>>()?;
+        // The first file is the main one, and takes the name that the user chose.
         if let (Some(main), Some(named)) = (paths.first_mut(), self.file) {
             named.clone_into(main);
         }
@@ -213,6 +219,7 @@ impl<'a> Destination<'a> {
             );
             return Ok((!missing_packages.is_empty()).then_some(add));
         }
+        // The new project depends on published packages if the server names any, and otherwise on local ones.
         if !written.published.is_empty() {
             project::make_remote(self.directory, &written.published)?;
             for (name, uri) in &written.published {
@@ -247,6 +254,7 @@ impl<'a> Destination<'a> {
             ),
             ExtractAs::Json | ExtractAs::Yaml => return None,
         };
+        // Add a placeholder for each variable whose value the user must supply.
         let asked: BTreeSet<&str> =
             written.reports.iter().filter_map(|report| report.property.as_deref()).collect();
         Some(asked.into_iter().fold(command, |command, name| command + flag + name + "=…"))
@@ -279,6 +287,7 @@ fn checked_relative_path(path: &str, format: ExtractAs) -> Result<PathBuf, Comma
     Err(CommandError::Argument(message))
 }
 
+/// Formats a problem of the extract as one line: its kind, the resource, the property and the message.
 pub(super) fn format_report(report: &ExtractReport) -> String {
     let ExtractReport { label, type_name, path, loss, message, .. } = report;
     let kind = type_name.as_deref().map(|name| format!("{name} ")).unwrap_or_default();

@@ -12,6 +12,7 @@ use formwork_api::view::{SyncReport, decode};
 use formwork_api::{Discover, HttpMethod, Synchronize};
 use serde_json::{Value, json};
 
+/// `inventory`: lists the resources, stacks, targets or stack policies that match the query.
 pub(crate) async fn inventory(session: &Session, command: &Inventory) -> Result<Exit, CommandError> {
     let (path, list) = match command {
         Inventory::Resources(arguments) => ("/resources", arguments),
@@ -86,6 +87,7 @@ async fn formations(
     list: &InventoryList,
 ) -> Result<Vec<Value>, CommandError> {
     let of = &list.of;
+    // `--stack` alone also produces a query, which does not count as one here.
     let only_stack = of.stack.as_deref().map(|name| stacks::query(name, None)).transpose()?;
     let has_query = of.query.is_some() && of.query != only_stack;
     if list.formations && has_query {
@@ -93,6 +95,7 @@ async fn formations(
             "`--query` does not search formations. Pass `--stack NAME`, or leave out `--formations`";
         return Err(CommandError::Argument(message.to_owned()));
     }
+    // Machine output includes formations only with `--formations`.
     let is_wanted = list.formations || of.output.output_consumer == Consumer::Human;
     if !is_wanted || has_query || matches!(command, Inventory::Targets(_) | Inventory::Policies(_)) {
         return Ok(Vec::new());
@@ -117,6 +120,7 @@ async fn formations(
     Ok(items)
 }
 
+/// `discover`: makes the server list the objects of its targets, and prints the result.
 pub(crate) async fn discover(session: &Session, arguments: &FormaDiscover) -> Result<Exit, CommandError> {
     let request = Discover { project_id: arguments.project_id.clone(), target: arguments.target.clone() };
     let body = serde_json::to_value(&request).unwrap_or_default();

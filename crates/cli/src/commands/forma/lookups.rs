@@ -12,7 +12,7 @@ use serde_json::json;
 use std::sync::Arc;
 use tokio::runtime::{Builder, Handle};
 
-/// The lookups of a command that has a session.
+/// Creates lookups that are answered through the session's server.
 pub(in crate::commands) fn through(
     session: &Session,
     project_id: Option<&String>,
@@ -22,8 +22,8 @@ pub(in crate::commands) fn through(
     of_session(session, options)
 }
 
-/// For a command that runs for a coding assistant (under supervision), a data source
-/// is checked as if a forma declared it.
+/// Creates lookups with the given options. If the command runs for a coding assistant (under supervision), each data
+/// source must first pass the check that a declared resource would.
 fn of_session(session: &Session, options: LookupOptions) -> Lookups {
     let lookups = Lookups::through(session.client(), Handle::current(), options);
     let Some(check) = session.supervision().map(|supervision| Arc::clone(&supervision.check)) else {
@@ -44,7 +44,7 @@ pub(super) fn as_applied(
 ) -> Result<Evaluated, CommandError> {
     let options = LookupOptions { project_id: project_id.cloned(), take_over, as_applied: true };
     let lookups = of_session(session, options);
-    // Only the evaluation shows which stacks those are.
+    // Only an evaluation shows which stacks the forma has, so a second one may be needed with their answers.
     let evaluated = load(&lookups)?;
     if lookups.narrow_to(&evaluated.forma) { load(&lookups) } else { Ok(evaluated) }
 }
@@ -54,6 +54,7 @@ pub(super) fn on_demand(
     global: &Global,
     load: impl Fn(&Lookups) -> Result<Evaluated, CommandError>,
 ) -> Result<Evaluated, CommandError> {
+    // Evaluate without a server first. This records the lookups that the forma asks for.
     let none = Lookups::default();
     let loaded = load(&none);
     if none.unanswered().is_empty() {

@@ -103,7 +103,7 @@ async fn check_no_stack_left_behind(
     Ok(session.check_nothing_left_behind(planned, project_id).await?)
 }
 
-/// Plans a forma in reconcile mode.
+/// Requests a forma's plan in reconcile mode, in which undeclared resources are deleted.
 pub(super) async fn planned(
     session: &Session,
     evaluated: &Evaluated,
@@ -154,7 +154,8 @@ pub(crate) async fn apply(session: &Session, arguments: &FormaApply) -> Result<E
     Ok(if exit == Exit::Changes && !arguments.detailed_exitcode { Exit::Done } else { exit })
 }
 
-/// Rejects `--adopt` for a plan that is saved or submitted, unless it imports an object into a module.
+/// Rejects `--adopt` together with `--plan-out` or `--submit`, unless it imports an object into a Terraform module. Any
+/// other `--adopt` settles a create with an unknown outcome, and is passed when the plan is applied.
 fn reject_saved_decisions(arguments: &FormaApply) -> Result<(), CommandError> {
     let is_template =
         |file: &Path| Language::of(file, arguments.template.name.is_some()) == Language::Template;
@@ -171,18 +172,21 @@ fn reject_saved_decisions(arguments: &FormaApply) -> Result<(), CommandError> {
     Ok(())
 }
 
+/// Evaluates a forma, then plans it and applies it as the arguments ask.
 async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> Result<Exit, CommandError> {
     let mode = match arguments.mode() {
         formwork_api::FormaMode::Reconcile => "reconcile",
         formwork_api::FormaMode::Patch => "patch",
     };
     template::reject_template_flags(arguments.template.name.as_ref(), &arguments.template.parameters)?;
+    // A forma that `import terraform` wrote must not be applied before its objects are adopted.
     unfinished_import::reject(file)?;
     let refresh = RefreshOption::of(session, arguments)?;
     let input = &arguments.forma;
     let selection = selection::of(arguments);
     let may_move = arguments.take_over || !selection.readdress.is_empty();
     let lookups = lookups::through(session, arguments.project_id.as_ref(), may_move);
+    // `drawn` is the source map from which errors quote the code.
     let Evaluated { mut forma, drawn } =
         load_forma(file, &input.var_files, &input.property, "apply", mode, &lookups)?;
     forma.selection = selection;
@@ -237,6 +241,7 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
 
 /// Applies a saved plan. The plan is shown first, since the file is not readable by people.
 async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> Result<Exit, CommandError> {
+    // Fails if the plan was made for another environment or state.
     let text = plan_scope::checked(session, plan_file::read(file)?)?;
     if let Some(saved) = template_plan::SavedPlan::parse(&text, file)? {
         return template::apply_saved(session, arguments, saved).await;
@@ -266,7 +271,8 @@ async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> R
         confirm: None,
         again: None,
     };
-    // With `--detailed-exitcode`, a script asks whether the plan can still be applied.
+    // Keep the request, so that `--plan-format` can show a plan that can no longer be applied. Not so with
+    // `--detailed-exitcode`, with which a script asks whether it can.
     let kept =
         (arguments.output.plan_format.is_some() && !arguments.detailed_exitcode).then(|| request.clone());
     match (work.run(session, request, Arc::default()).await, kept) {
@@ -293,6 +299,7 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
         super::stacks::note_unknown_in(session, query, arguments.project_id.as_deref()).await;
     }
     let is_named = arguments.template.name.is_some();
+    // A template file, or a formation's name without any file, means that a formation is deleted.
     if arguments
         .forma
         .file

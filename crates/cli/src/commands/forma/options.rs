@@ -6,7 +6,7 @@ use formwork_client::project::id::Source;
 
 /// The options of one request. The server reads them into a struct of the same name.
 pub(super) struct RequestOptions<'a> {
-    /// `--adopt` and `--discard`.
+    /// `--adopt` and `--discard`, which settle creates whose outcome is unknown.
     pub(super) decisions: &'a FormaDecisions,
     /// The project and the file that the request comes from. A template has none.
     pub(super) source: Source,

@@ -29,6 +29,7 @@ impl Parked {
         Some(parked)
     }
 
+    /// Encrypts each resource with a fresh key, and writes it as one line of an unnamed temporary file.
     fn write(resources: &[Value]) -> io::Result<Self> {
         let mut file = BufWriter::new(tempfile::tempfile()?);
         let key = InstanceKey::generate();

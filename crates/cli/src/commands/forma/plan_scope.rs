@@ -1,5 +1,6 @@
-//! Binds a plan file to its environment and its state. Two states may share an instance key, and two environments a
-//! state, so the server cannot tell that a plan was made for another.
+//! Binds a plan file to the environment (such as `prod`) and the state (the server or database) that it was made for.
+//!
+//! The server cannot check this itself: two states may share an encryption key, and two environments may share a state.
 //!
 //! The scope is a line of JSON before the plan. Versions that do not know it reject the file.
 
@@ -72,6 +73,7 @@ pub(super) fn checked(session: &Session, mut text: String) -> Result<String, Com
                 CommandError::Argument("the plan was edited or damaged; save a new one".to_owned())
             })?
         }
+        // A file without a header has no environment, and is accepted for any state.
         None => Scope { environment: None, state: now.state.clone() },
     };
     let (made, now) = if now.environment.is_some() && made.environment != now.environment {

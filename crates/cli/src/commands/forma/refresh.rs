@@ -12,6 +12,7 @@ const PARAMETER: &str = "refresh";
 /// Selects the resources that the server reads before it plans. The default is all of them.
 #[derive(Default)]
 pub(super) struct RefreshOption {
+    /// A `Cell`, because [`Self::falls_back`] changes it while the request is borrowed.
     mode: Cell<Refresh>,
     /// The logical ids of a template's `--force=ID` with commas between them, or `*` for a plain `--force`. A forma carries
     /// its own.
@@ -34,7 +35,7 @@ impl RefreshOption {
         if mode != Refresh::None || only_shows {
             return Ok(Self { mode: Cell::new(mode), forced: String::new() });
         }
-        // An assistant's plans are always saved, and it has no flag to pass.
+        // A coding assistant's plans are always saved, and it cannot pass `--refresh`, so everything is read.
         if session.supervision().is_some() {
             return Ok(Self::default());
         }

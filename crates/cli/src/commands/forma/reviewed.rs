@@ -33,6 +33,8 @@ impl PlanWorkflow<'_> {
         Box::pin(self.apply_review(session, &review, request, &sources)).await
     }
 
+    /// Asks the server to apply the review if `request` gives the same plan, and follows the operation. A dry run only
+    /// compares the plans.
     async fn apply_review(
         &self,
         session: &Session,
@@ -72,6 +74,7 @@ impl PlanWorkflow<'_> {
     }
 }
 
+/// Turns a server's rejection of the `compare` parameter into advice to upgrade it. Other errors stay as they are.
 fn explain_old_server(failure: CommandError) -> CommandError {
     if review::is_unknown_field(&failure, COMPARE) {
         let message = "the server is too old for `--review`, so nothing was applied; upgrade and restart it";

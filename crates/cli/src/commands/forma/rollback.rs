@@ -16,6 +16,7 @@ use std::sync::Arc;
 pub(crate) async fn rollback(session: &Session, arguments: &Rollback) -> Result<Exit, CommandError> {
     let Rollback { approval, scope, .. } = arguments;
     let mut body = formwork_api::Rollback::default();
+    // `--force` without labels allows overwriting the drift of every resource.
     let forces_all = arguments.force.as_ref().is_some_and(Vec::is_empty);
     arguments.stack.get().clone_into(&mut body.stack);
     body.to.clone_from(&arguments.to);
@@ -47,5 +48,6 @@ pub(crate) async fn rollback(session: &Session, arguments: &Rollback) -> Result<
     };
     let request = FormaCommand { force: forces_all, ..request(FormaCommandKind::Apply, None) };
     let exit = work.run(session, request, Arc::default()).await?;
+    // A dry run that finds changes is a success.
     Ok(if exit == Exit::Changes { Exit::Done } else { exit })
 }

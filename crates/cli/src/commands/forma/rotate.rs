@@ -44,5 +44,6 @@ pub(crate) async fn rotate(session: &Session, arguments: &Rotate) -> Result<Exit
     };
     let request = FormaCommand { force: arguments.force, ..request(FormaCommandKind::Apply, None) };
     let exit = work.run(session, request, Arc::default()).await?;
+    // A dry run that finds changes is a success.
     Ok(if exit == Exit::Changes { Exit::Done } else { exit })
 }

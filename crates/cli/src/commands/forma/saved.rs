@@ -15,12 +15,14 @@ use serde_json::{Value, json};
 use std::path::Path;
 use std::sync::Arc;
 
-/// Sends the text of a plan file. The response has the format of a forma's.
+/// Sends the text of a plan file to the server, which starts the plan, or with `simulate` only checks it. The response
+/// has the same format for a template's plan as for a forma's (a Pkl file's).
 pub(in crate::commands) async fn send(
     session: &Session,
     text: String,
     simulate: bool,
 ) -> Result<Value, CommandError> {
+    // Fails if the plan was made for another environment or state.
     let text = plan_scope::checked(session, text)?;
     let request = FormaCommand { simulate, ..request(FormaCommandKind::Apply, None) };
     let sources = Arc::default();

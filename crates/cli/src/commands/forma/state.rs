@@ -32,6 +32,7 @@ pub(crate) async fn state(session: &Session, command: &State) -> Result<Exit, Co
                 entries(session, project, Some(&formation.id), None).await?
             } else {
                 let mut entries = entries(session, project, None, None).await?;
+                // Machine output includes the resources of formations (deployed templates) only with `--formations`.
                 if *formations || scope.output.output_consumer == Consumer::Human {
                     let all = of_formations(session, project, stack.as_deref()).await?;
                     entries.extend(all.into_iter().flat_map(|(_, entries)| entries));
@@ -50,6 +51,7 @@ pub(crate) async fn state(session: &Session, command: &State) -> Result<Exit, Co
             })?;
         }
         State::Show { resource, name, .. } => {
+            // `--stack` names a formation or else a stack. If it is neither, `require` reports the error.
             let (formation, address) = match name {
                 None => (None, resource.clone()),
                 Some(name) => match formation_name::id_of(session, name, project).await? {
@@ -63,6 +65,7 @@ pub(crate) async fn state(session: &Session, command: &State) -> Result<Exit, Co
                 },
             };
             let mut found = entries(session, project, formation.as_deref(), Some(&address)).await;
+            // If no stack has the resource, look for it in the formations.
             let is_unmatched =
                 matches!(&found, Err(CommandError::Refused { error, .. }) if error.status == 400);
             if name.is_none()
@@ -96,13 +99,15 @@ pub(crate) async fn state(session: &Session, command: &State) -> Result<Exit, Co
     Ok(Exit::Done)
 }
 
-/// Whether a destination has the form `CALL/ADDRESS`. A type name before the slash rules that out.
+/// Whether a destination has the form `CALL/ADDRESS`, an object within a Terraform module call. A type name before the
+/// slash rules that out.
 fn may_name_call(destination: &str) -> bool {
     let without_target = destination.rsplit_once('@').map(|(rest, _)| rest);
     let mut splits = std::iter::once(destination).chain(without_target).flat_map(ObjectAddress::splits);
     splits.any(|(call, address)| address.is_plausible() && !call.contains("::"))
 }
 
+/// Turns a server's rejection of `may_name_call` into advice to upgrade it. Other errors stay as they are.
 fn explain_old_server(error: CommandError) -> CommandError {
     let CommandError::Refused { error: refusal, .. } = &error else { return error };
     if refusal
@@ -179,7 +184,8 @@ pub(super) async fn of_formations(
     Ok(all)
 }
 
-/// Each entry, with its JSON for machine output.
+/// Fetches the state entries of the stacks, or of one formation, optionally only those at `address`. Each comes with
+/// its JSON, for machine output.
 async fn entries(
     session: &Session,
     project: Option<&str>,

@@ -26,6 +26,7 @@ impl PlanWorkflow<'_> {
         let mut answer = self.submit(session, &request, None, sources).await?;
         let planned: FormaResult = decode(&answer)?;
         let warnings = &planned.plan.warnings;
+        // Without `--force`, reject a plan for which live objects could not be read.
         if !selection::is_forced(&request, &planned) {
             crate::commands::unread::reject_blind_plan(warnings)
                 .inspect_err(|_| supervision.warnings.add(warnings.clone()))?;
@@ -33,11 +34,13 @@ impl PlanWorkflow<'_> {
         if let Route::Formation(change) = &self.route {
             change.reject_drift(&planned)?;
         }
+        // A plan that the server would refuse to apply is not saved.
         let text = planned.plan.refusals.is_empty().then(|| plan_text(session, &planned)).transpose()?;
         if let Some((path, text)) = self.plan_out.zip(text.as_ref()) {
             plan_file::write(path, text)?;
         }
         request.plan_out = false;
+        // If the plan needs approval, prepare the request with which the assistant can submit it.
         let needs_review =
             warnings.iter().any(|warning| warning.precise_code() == Some(ErrorCode::NeedsApproval.as_str()));
         let review =

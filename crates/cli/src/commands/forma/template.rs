@@ -116,7 +116,8 @@ pub(super) async fn apply(
         };
         Box::pin(run_apply(session, arguments, change, sources, None)).await
     };
-    // With `--yes` nobody has seen the plan, so one that lost a race is made again, also for a formation that exists now.
+    // With `--yes` nobody has seen the plan, so it is made again if a concurrent command has outdated it or has created
+    // the formation.
     let is_unseen = arguments.yes && arguments.review.is_none();
     let replans = if is_unseen { &[WireCode::PlanOutdated, WireCode::NameConflict] } else { NEVER };
     lock_wait::retry(session, replans, attempt).await
@@ -150,6 +151,7 @@ pub(super) async fn apply_saved(
     run_apply(session, arguments, change, Arc::default(), Some(again)).await
 }
 
+/// Runs the workflow of `apply` for a formation. `again` is the retry command to suggest after a failure.
 async fn run_apply(
     session: &Session,
     arguments: &FormaApply,
@@ -228,6 +230,7 @@ pub(super) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
 }
 
 impl FormationChange {
+    /// The change that applies a saved plan.
     pub(super) fn of_saved(saved: SavedPlan) -> Self {
         let name = saved.name.clone();
         let force = saved.force;
@@ -264,6 +267,7 @@ impl FormationChange {
         sources: &Arc<SourceMap>,
     ) -> Result<Value, CommandError> {
         let outcomes = if save { None } else { outcomes.map(Value::to_string) };
+        // Sends the plan request with the query parameter `flag` set to true.
         let post = async |flag: &str, body: Value| {
             let mut query = session.in_environment(&[(flag, "true")]);
             let required = query.len();
@@ -293,6 +297,8 @@ impl FormationChange {
                 // Only the server that stores the plan can apply it. Check that before asking for confirmation.
                 let stored = Box::pin(check_saved(session, saved, sources)).await?;
                 let mut answer = saved.answer_after(&stored);
+                // Pass on the server's reasons to refuse the plan. Failing those, check that the formation which it
+                // creates does not exist yet.
                 if let Some(refusals) = stored.get("refusals") {
                     answer["plan"]["refusals"] = refusals.clone();
                 } else if stored["formation_id"].is_null()
@@ -350,7 +356,7 @@ impl FormationChange {
         let adopt = options.decisions.adopt.join(",");
         let discard = options.decisions.discard.join(",");
         let mut query = session.in_environment(&[NO_WAIT]);
-        // A new formation has nothing to take over, and a saved plan has its own consent.
+        // A new formation has nothing to take over, and a saved plan already records whether it may.
         let takes_options = match &self.action {
             Action::Deploy(deploy) => deploy.existing.is_some(),
             Action::Delete(..) => true,
@@ -394,13 +400,13 @@ impl FormationChange {
         )
     }
 
-    /// The id of the formation that it deploys a template to, if that exists.
+    /// The id of the existing formation that this change updates; `None` for any other change.
     pub(super) fn updated_id(&self) -> Option<&str> {
         let Action::Deploy(deploy) = &self.action else { return None };
         deploy.existing.as_ref().map(|formation| formation.id.as_str())
     }
 
-    /// The change as the body of a review.
+    /// The change as the body of a request that submits it for review.
     pub(super) fn proposal(&self) -> Value {
         match &self.action {
             Action::Delete(id, _) => json!({ "delete_formation": id }),
@@ -470,6 +476,7 @@ async fn check_saved(
     Ok(stored)
 }
 
+/// Reads a template from a file, or from standard input for `-`.
 pub(super) fn read(file: &Path) -> Result<SourceText, CommandError> {
     required_template(&TemplateArgs { template_file: Some(file.into()), ..TemplateArgs::default() })
 }
@@ -490,6 +497,7 @@ pub(super) fn in_file(mut error: CommandError, file: &str) -> CommandError {
     error
 }
 
+/// The formation's name from `--stack`. Fails if it is missing or empty.
 fn required_name(flags: &TemplateFlags) -> Result<&str, CommandError> {
     let message = "a template needs the name of its formation. Add `--stack NAME`";
     flags
@@ -499,6 +507,7 @@ fn required_name(flags: &TemplateFlags) -> Result<&str, CommandError> {
         .ok_or_else(|| CommandError::Argument(message.to_owned()))
 }
 
+/// Fails for the first forma-only flag that was given. Each pair is a flag and whether it was given.
 fn reject_forma_flags(flags: &[(&str, bool)]) -> Result<(), CommandError> {
     let Some((flag, _)) = flags.iter().find(|(_, is_given)| *is_given) else { return Ok(()) };
     Err(CommandError::Argument(format!("`{flag}` works only with a forma, not with a template")))

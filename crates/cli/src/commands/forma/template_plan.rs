@@ -69,9 +69,10 @@ impl SavedPlan {
         locate_details(&mut found, "warnings", &self.file);
         for warning in items(&mut found, "warnings").map(Value::take) {
             let mut warnings: Vec<Value> = items(&mut answer["plan"], "warnings").map(Value::take).collect();
+            // A new warning replaces its saved counterpart.
             warnings.retain(|saved| {
                 let is_same = saved["message"] == warning["message"] && saved["path"] == warning["path"];
-                // An emergency takes the place of the advice to submit the plan.
+                // A warning about an emergency approval replaces the saved advice to submit the plan.
                 !(is_same || is_about_approval(saved) && is_about_approval(&warning))
             });
             warnings.push(warning);
@@ -83,7 +84,7 @@ impl SavedPlan {
         answer
     }
 
-    /// The plan's route.
+    /// The API route of the plan that the server has stored.
     pub(super) fn path(&self) -> String {
         format!("/plans/{}", Client::segment(self.answer["plan"]["plan_hash"].as_str().unwrap_or_default()))
     }
@@ -101,6 +102,7 @@ fn checksum(content: &Value) -> String {
 /// Converts the plan of a deploy to a forma's response.
 pub(super) fn of_deploy(mut plan: Value, name: &str, deploy: &Deploy) -> Value {
     let file = deploy.template.name.as_str();
+    // The server does not know the template's file name, so add it to every source location.
     locate_details(&mut plan, "warnings", file);
     for meta in items(&mut plan, "refusals").filter_map(|refusal| refusal.get_mut("meta")) {
         locate_details(meta, "details", file);
@@ -111,6 +113,7 @@ pub(super) fn of_deploy(mut plan: Value, name: &str, deploy: &Deploy) -> Value {
             items(change, list).for_each(|item| locate(item.get_mut("place"), file));
         }
     }
+    // Find the changes to anything but resources, by comparing the template with the deployed one.
     let new = template_values::template_value(&deploy.template);
     let old = deploy.existing.as_ref().map_or(&Value::Null, |existing| &existing.template);
     let mut settings = differences("output", &old["outputs"], &new["outputs"]);
@@ -217,6 +220,7 @@ fn changed_parameters(deploy: &Deploy, template: &Value) -> Vec<Value> {
     stored.into_iter().flatten().filter_map(changed).collect()
 }
 
+/// A plan's entry for a change to something other than a resource. `kind` is `output`, for example.
 fn setting(kind: &str, name: &str, before: Option<&Value>, after: Option<&Value>) -> Value {
     let mut setting = json!(PropertyChange::plain(name, before, after));
     setting["kind"] = kind.into();
@@ -238,6 +242,7 @@ fn locate(place: Option<&mut Value>, file: &str) {
     }
 }
 
+/// The elements of the array `value[key]`; none if there is no such array.
 fn items<'v>(value: &'v mut Value, key: &str) -> impl Iterator<Item = &'v mut Value> + use<'v> {
     value.get_mut(key).and_then(Value::as_array_mut).into_iter().flatten()
 }

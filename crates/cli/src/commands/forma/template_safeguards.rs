@@ -1,4 +1,6 @@
-//! The deletion policies in the template that a `destroy` names. The server knows only those that were deployed.
+//! Stops a `destroy` that would delete an object which the named template file protects or retains.
+//!
+//! The server enforces only the deletion policies that were deployed, and the file may have newer ones.
 
 use super::template;
 use crate::commands::request::unreadable;
@@ -65,7 +67,8 @@ impl DeclaredResources {
         let mut ids = Vec::new();
         for (id, resource) in self.0.iter().filter(|(_, resource)| is_safeguarded(resource)) {
             let is_deployed = changes.iter().any(|change| change.logical_id == *id);
-            // A deploy may find the object of a new id by its alias, or by its name.
+            // An id that is not deployed may be a rename. Its object may then be that of its alias, or of any resource
+            // of its type that the file does not declare.
             let may_have_object = |change: &Change| {
                 if is_deployed {
                     return change.logical_id == *id;

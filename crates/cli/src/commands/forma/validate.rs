@@ -49,6 +49,8 @@ pub(in crate::commands) async fn check(
     }
 }
 
+/// Evaluates a forma (a Pkl file) and has the server validate the result. Returns the lookups, such as reads of data
+/// sources, that were not performed.
 async fn validate_forma(
     session: &Session,
     arguments: &Validate,
@@ -83,6 +85,7 @@ fn query(flag: &'static str, arguments: &Validate) -> Vec<(&'static str, &'stati
         .collect()
 }
 
+/// Has the server validate a template, and prints the warnings. An invalid template is an error.
 async fn validate_template(session: &Session, arguments: &Validate, file: &Path) -> Result<(), CommandError> {
     let source = template::read(file)?;
     let parameters = template_values::template_parameters(

@@ -78,7 +78,7 @@ impl StateEdit {
         }
     }
 
-    /// The edit as the body of a review.
+    /// The edit as the body of a request that submits it for review.
     fn proposal(&self) -> Value {
         match self {
             Self::Move(body) => serde_json::json!({ "state_move": body }),
@@ -138,6 +138,7 @@ impl PlanWorkflow<'_> {
         if let Some(supervision) = session.supervision() {
             return Box::pin(self.plan_for_assistant(session, supervision, request, &sources)).await;
         }
+        // A large forma's resources wait on disk between the requests, to save memory.
         let parked = if matches!(self.route, Route::Commands) {
             request.forma.as_mut().and_then(Parked::take)
         } else {
@@ -152,10 +153,12 @@ impl PlanWorkflow<'_> {
         {
             return self.finish(session, &request, started).await;
         }
+        // Request the plan and show it.
         let mut response = self.submit(session, &request, parked, &sources).await?;
         let mut planned = self.decode_result(&mut response)?;
         let submits_recording = self.submits && records_with_approval(&planned);
         let skips_deploy = self.is_needless_guarded_deploy(&planned);
+        // In these cases the advice to submit the plan for approval is pointless.
         if self.submits || skips_deploy {
             planned
                 .plan
@@ -164,7 +167,8 @@ impl PlanWorkflow<'_> {
         }
         check_only_is_supported(&request, &planned)?;
         let changed = self.show(&request, &planned, &sources)?;
-        // A rollback names its resources in a request of its own.
+        // Unless forced, reject a plan for which live objects could not be read. A rollback has its `--force` in its
+        // own request body, which `is_forced` does not see.
         let is_forced_rollback = self.verb == "rollback"
             && planned.plan.warnings.iter().any(|warning| warning.path == selection::FORCED);
         if !(is_forced_rollback || selection::is_forced(&request, &planned))
@@ -172,12 +176,14 @@ impl PlanWorkflow<'_> {
         {
             crate::commands::unread::reject_blind_plan(&planned.plan.warnings)?;
         }
-        // With `--yes`, the run reports them itself. Some of them stop only one step, so the user may still go on.
+        // Refusals are the errors that the run would end with. With `--yes`, the run reports them itself. Some stop
+        // only one step, so the user may still go on.
         let refused = if self.simulate || !self.yes {
             self.report_refusals(&request, &planned, &sources)
         } else {
             None
         };
+        // The text of the plan file is left out of machine output.
         if let Some(members) = response.as_object_mut() {
             members.shift_remove("plan_file");
         }
@@ -205,7 +211,7 @@ impl PlanWorkflow<'_> {
         if self.submits && refused.is_none() {
             self.report_unsubmitted(&planned)?;
             if self.verb == "apply" {
-                // The author may have reverted a change whose review is approved.
+                // Tell the server even so: the author may have reverted a change whose review is approved.
                 let review = self.review_request(session, request.clone(), parked, &planned)?;
                 let body = review.body.clone();
                 Box::pin(crate::commands::review::submit_unchanged(session, body, &review.query(), &sources))
@@ -225,7 +231,7 @@ impl PlanWorkflow<'_> {
             return self.report_undeployed(session, &response).await;
         }
         if !self.yes && matches!(self.route, Route::Commands) && changes_only_descriptions(&planned) {
-            // Scripts of the first release do this, and no object is at stake.
+            // Scripts for the first release change descriptions without `--yes`, and no object is affected.
             crate::ui::notice::warn(
                 "only a description changes, so it is stored without confirmation; any other change needs `--yes`",
             );
@@ -300,7 +306,7 @@ impl PlanWorkflow<'_> {
         Ok(())
     }
 
-    /// The request that submits the plan which was just made.
+    /// Builds the request that submits the plan for review, that is, for approval.
     pub(super) fn review_request(
         &self,
         session: &Session,
@@ -481,6 +487,7 @@ impl PlanWorkflow<'_> {
         StartedRequest { response: started, stacks }: StartedRequest,
     ) -> Result<Exit, CommandError> {
         let machine = self.is_machine();
+        // Without an id, there was nothing to do, and no operation was started.
         let Some(operation) = &started["command_id"].as_str().map(str::to_owned) else {
             decode::<FormaResult>(&started)?;
             self.print_outputs(session, request, &stacks, None).await;
@@ -500,6 +507,7 @@ impl PlanWorkflow<'_> {
         let Operation { operation, formation_id, .. } = session.client().get_operation(id).await?;
         let mut document =
             if machine { serde_json::to_value(&operation).unwrap_or_default() } else { Value::Null };
+        // With `--on-failure restore`, a second operation undoes the failed one. Follow that too.
         if operation.status != OperationStatus::Succeeded
             && let Some(exit) =
                 Box::pin(restore::follow(session, id, machine.then_some(&mut document))).await?
@@ -549,6 +557,7 @@ impl PlanWorkflow<'_> {
         parked: Option<&Parked>,
         sources: &Arc<SourceMap>,
     ) -> Result<Value, CommandError> {
+        // An outdated plan is made again only if the user has neither seen nor saved it.
         let is_fixed = request.simulate || request.plan_hash.is_some() || request.plan.is_some();
         let replans = if is_fixed || matches!(self.route, Route::Formation(_)) { NEVER } else { OUTDATED };
         loop {
@@ -580,8 +589,8 @@ impl PlanWorkflow<'_> {
         }
         let FormaDecisions { adopt, discard } = self.options.decisions;
         let outcomes = unknown_outcomes(adopt, discard, "LABEL=ID")?.map(|outcomes| outcomes.to_string());
-        // A server that would ignore the selection and apply everything does not know `take_over` either, and so
-        // rejects the request before it does anything.
+        // An older server would ignore the selection and apply everything. It does not know `take_over` either, so
+        // sending that parameter makes it reject the request before it does anything.
         let is_guarded = has_only(request) && !request.simulate && request.plan_hash.is_none()
             || selection::new_flags(request).next().is_some();
         let mut query = self.options.query();
@@ -605,7 +614,7 @@ impl PlanWorkflow<'_> {
             client.submit_command_with_query(request, &query).await
         };
         let answer = response_body(response, sources);
-        // An unknown `--refresh` is not an error of the other flags.
+        // An older server may have rejected `--refresh`. That must not be blamed on the selecting flags.
         if !self.options.refresh.reads_all() {
             return answer;
         }
@@ -680,7 +689,8 @@ fn needs_approval(planned: &FormaResult) -> bool {
     warnings.iter().any(|warning| warning.precise_code() == Some(ErrorCode::NeedsApproval.as_str()))
 }
 
-/// Whether a plan needs approval, and records an object that is already as declared. That is not shown as a change.
+/// Whether a plan needs approval and updates only the stored record of an object that already matches its declaration.
+/// That is not shown as a change.
 fn records_with_approval(planned: &FormaResult) -> bool {
     let changes = &planned.plan.changes;
     needs_approval(planned)
@@ -697,6 +707,7 @@ fn changes_only_descriptions(planned: &FormaResult) -> bool {
         && changes.iter().all(|change| change.effect.shown_action.is_unchanged())
 }
 
+/// Whether the request selects resources with `--only`.
 fn has_only(request: &FormaCommand) -> bool {
     request.forma.as_ref().is_some_and(|forma| forma["Selection"]["Only"].get(0).is_some())
 }

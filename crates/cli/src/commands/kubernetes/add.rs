@@ -18,6 +18,8 @@ use std::path::{Path, PathBuf};
 /// The directory for the classes of custom resources, in the project.
 const CLASSES: &str = "crds";
 
+/// Writes the table of the cluster's Kubernetes version, unless that is built in, and a Pkl class for each custom
+/// resource in the selected API groups. Then prints a summary.
 pub(crate) async fn add(arguments: &SchemaAdd) -> Result<Exit, CommandError> {
     let root = project()?;
     let is_wanted = |group: &str| {
@@ -52,6 +54,7 @@ pub(crate) async fn add(arguments: &SchemaAdd) -> Result<Exit, CommandError> {
         )));
     }
     let written = write(&files, arguments.yes)?;
+    // Refresh the project's copies of the schemas, which are generated from the table.
     schemas::restore(&context(), &Path::new(".").join(&root))?;
 
     if let Some(warning) = schema::untested(minor) {
@@ -97,7 +100,8 @@ pub(super) fn project() -> Result<PathBuf, CommandError> {
     }
 }
 
-/// The name of the source for messages, its minor version and its documents.
+/// Reads the OpenAPI documents from a file or from the cluster. Returns the source's name for messages, the minor
+/// version of Kubernetes, and the documents.
 async fn read(
     arguments: &SchemaAdd,
     is_wanted: &(dyn Fn(&str) -> bool + Sync),

@@ -51,7 +51,7 @@ pub(crate) fn chart(command: &Chart) -> Result<Exit, CommandError> {
     Ok(Exit::Done)
 }
 
-/// The keys of the charts that a word names, or of all.
+/// The lock keys of the charts that `word` names by key, `NAME` or `NAME@VERSION`; without a word, of all charts.
 fn selected(lock: &Lock, word: Option<&str>) -> Result<Vec<String>, CommandError> {
     let is_named = |(key, locked): &(&String, &LockedChart)| {
         let name = locked.chart.rsplit('/').next().unwrap_or_default();

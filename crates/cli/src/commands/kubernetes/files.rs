@@ -11,7 +11,7 @@ use std::path::Path;
 /// The maximum number of problems that an error lists.
 const MAX_PROBLEMS: usize = 50;
 
-/// The minor version that the arguments select.
+/// The minor version of Kubernetes that the arguments select, by default the newest built-in one.
 pub(super) fn minor(input: &ManifestFiles) -> Result<u32, CommandError> {
     let Some(version) = &input.kubernetes_version else { return Ok(*MINORS.end()) };
     schema::minor(version).ok_or_else(|| {

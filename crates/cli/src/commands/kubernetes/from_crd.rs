@@ -12,6 +12,8 @@ use std::fmt::Write as _;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+/// Writes Pkl modules for the CRDs among the manifests. Writes nothing if any CRD is invalid, or if a file that was not
+/// generated would be overwritten.
 pub(crate) fn from_crd(arguments: &SchemaFromCrd) -> Result<Exit, CommandError> {
     let minor = added_minor(arguments).map_or_else(|| files::minor(&arguments.input), Ok)?;
     let mut modules = BTreeMap::<PathBuf, String>::new();

@@ -45,6 +45,7 @@ impl GeneratedFile {
         }
         let Some((first, body)) = parts(&self.path) else { return Ok(FileStatus::Foreign) };
         let is_intact = has_checksum(&first, &body);
+        // `schema from-crd` writes the same classes under its own header, which has no checksum.
         Ok(if body == self.body && (is_intact || first == crd::HEADER.trim_end()) {
             FileStatus::Same
         } else if is_intact {
@@ -54,6 +55,7 @@ impl GeneratedFile {
         })
     }
 
+    /// Writes the file, with the header and the checksum of the body as its first line.
     pub(super) fn write(&self) -> Result<(), CommandError> {
         let Self { path, comment, body } = self;
         let text = format!("{comment} {HEADER}{}\n{body}", checksum(body));

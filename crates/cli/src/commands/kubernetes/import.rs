@@ -29,6 +29,8 @@ use serde_json::json;
 use std::fmt::Write as _;
 use std::path::Path;
 
+/// Converts the manifests to resources, generates and writes the Pkl code, and prints the next steps. The values of
+/// Secrets become variables, and stay out of the code.
 pub(crate) async fn import_manifests(arguments: &ImportManifests) -> Result<Exit, CommandError> {
     let minor = files::minor(&arguments.input)?;
     let destination = Destination::of_pkl(&arguments.output)?;
@@ -47,6 +49,7 @@ pub(crate) async fn import_manifests(arguments: &ImportManifests) -> Result<Exit
     }
     let count = resources.len();
     let mut declared = FoundStack { label: stack.as_str().into(), ..FoundStack::default() };
+    // `--yes` overwrites an existing forma, whose `protect`, `retain` and `ignoreChanges` must survive.
     let earlier = if arguments.yes { kept::earlier(&destination.main_file())? } else { None };
     if let Some(earlier) = &earlier {
         declared.safeguards = kept::carry_over(earlier, &stack, &mut resources);
@@ -67,6 +70,7 @@ pub(crate) async fn import_manifests(arguments: &ImportManifests) -> Result<Exit
     let written = write(&plugins, resources, target, &declared, minor, arguments.adopt);
     plugins.stop().await;
     let (Extracted { files, reports }, packages) = written?;
+    // The writer reports each value that it left out of the code. Only secrets may be left out.
     let (secrets, losses): (Vec<Report>, Vec<Report>) =
         reports.into_iter().partition(|report| matches!(report.loss, Loss::Secret { .. }));
     if !losses.is_empty() {

@@ -13,19 +13,21 @@ use std::path::Path;
 /// How the source of a forma sets the options that are kept.
 const OPTIONS: [&str; 4] = ["protect=", "retain=", "ignoreChanges{", "ignoreChanges="];
 
-/// The value of each variable without a default. In an imported forma those are the values of Secrets.
+/// The value of each variable without a default: `unused` in base64. In an imported forma those variables are the
+/// values of Secrets.
 const PLACEHOLDER: &str = "dW51c2Vk";
 
-/// The forma in a file, if there is one that may set a safeguard.
+/// Evaluates the existing forma in a file; `None` if its text sets none of the options that are kept.
 ///
 /// # Errors
-/// It cannot be evaluated, so overwriting it may lose one.
+/// It cannot be evaluated, so overwriting it may lose such an option.
 pub(super) fn earlier(file: &Path) -> Result<Option<Forma>, CommandError> {
     let source: String = text::read(file).unwrap_or_default().split_whitespace().collect();
     if !OPTIONS.iter().any(|option| source.contains(option)) {
         return Ok(None);
     }
     let context = context();
+    // The evaluation needs a value for each required variable, whether declared or read with `read("prop:…")`.
     let declared = parameters(&context, file)
         .into_iter()
         .filter(|parameter| parameter.default.is_none())

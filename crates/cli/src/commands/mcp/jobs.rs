@@ -1,4 +1,7 @@
 //! Runs the job of an MCP tool call with the code of the equivalent command.
+//!
+//! The caller is a coding assistant, so a source file is evaluated under *supervision*: checks that limit the targets
+//! (provider configurations) that it may use.
 
 use super::project;
 use crate::args::{self, Assignment, Command, Mcp, ParameterArgs, Static};
@@ -43,6 +46,7 @@ pub(super) fn schemas(root: &Path) -> Result<Value, CommandError> {
 }
 
 impl JobContext<'_> {
+    /// Runs a job that needs a session, and returns the body of its reply.
     pub(super) async fn run(&self, session: &mut Session, job: Job) -> Result<Value, CommandError> {
         match job {
             Job::Schemas | Job::Explain(_) => unreachable!("the worker answers these before it connects"),
@@ -67,7 +71,7 @@ impl JobContext<'_> {
                 {
                     return Ok(found);
                 }
-                // Whether it has ended or not, its state is the answer.
+                // Wait up to `seconds` for the operation, and return its state whether or not it has ended.
                 let _ = tokio::time::timeout(
                     Duration::from_secs(seconds),
                     lock_wait::has_ended(session.client(), &id),
@@ -103,6 +107,7 @@ impl JobContext<'_> {
         }
     }
 
+    /// Sends a GET request. A 403 gives null if the request is optional.
     async fn get(&self, session: &Session, request: &Get) -> Result<Value, CommandError> {
         let mut query: Vec<_> =
             request.query.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
@@ -119,7 +124,8 @@ impl JobContext<'_> {
         }
     }
 
-    /// Makes the session's requests pass the project's rules, and name the client.
+    /// Prepares the session for a plan or an apply: requires an environment if the project has any, and attaches the
+    /// project's plan rules and the MCP client's name to the requests.
     fn prepare_change(&self, session: &mut Session, file: Option<&Path>) -> Result<(), CommandError> {
         if let Some(project) = context().project()? {
             project.require_environment()?;
@@ -130,7 +136,8 @@ impl JobContext<'_> {
         Ok(())
     }
 
-    /// Limits what a source may reach while it is planned. Returns its path.
+    /// Checks that the source is in the project, and puts the session under supervision, which limits the targets that
+    /// the source may use. Returns the source's path.
     async fn supervise(
         &self,
         session: &mut Session,
@@ -166,6 +173,7 @@ impl JobContext<'_> {
             )?;
             let template = template_values::template_value(&text);
             let given = given.unwrap_or_default();
+            // Stored targets cost several requests, so they are fetched only if the check fails without them.
             let mut reach = Reach { stored: Vec::new(), ..reach.clone() };
             if reach.check_template(&template, &given).is_err() {
                 reach.stored = self.formation_targets(session, formation).await?;
@@ -216,7 +224,8 @@ impl JobContext<'_> {
         Ok(targets)
     }
 
-    /// The arguments of a command. Each of the assistant's values is joined to its flag, so none can be another flag.
+    /// Builds and parses the command line of `verb`. Each of the assistant's values is joined to its flag with `=`, so
+    /// none can be taken for another flag.
     fn parse(
         &self,
         verb: &str,
@@ -239,6 +248,8 @@ impl JobContext<'_> {
         }
     }
 
+    /// Plans an apply or a destroy with `--plan-out`. Returns the plan, with the command that applies its file and any
+    /// request that submits it for review.
     async fn plan(&self, session: &mut Session, job: PlanJob) -> Result<Value, CommandError> {
         let file = self.supervise(session, &job.source, job.formation.as_deref()).await?;
         self.prepare_change(session, Some(&file))?;
@@ -280,6 +291,7 @@ impl JobContext<'_> {
         Ok(json!(SavedPlan { answer, text, command, submission }))
     }
 
+    /// Returns the drift report, with the proposed source edits if a source is given.
     async fn drift(
         &self,
         session: &mut Session,
@@ -298,7 +310,7 @@ impl JobContext<'_> {
                 project.require_environment()?;
             }
         }
-        // Only now, because the supervision must know the targets of every environment.
+        // This comes after `supervise`, which must see the targets of every environment.
         environment_stacks::limit_requests(session, stack.as_deref()).await;
         let flags = stack.iter().map(|name| flag("stack", name)).collect();
         let mut command = self.parse("drift", file.as_deref().zip(source.as_ref()), flags)?;
@@ -349,6 +361,7 @@ fn check_variable_types(file: &Path, source: &Source) -> Result<(), CommandError
     })
 }
 
+/// The single word `--NAME=VALUE`.
 fn flag(name: &str, value: impl AsRef<std::ffi::OsStr>) -> OsString {
     let mut word = OsString::from(format!("--{name}="));
     word.push(value);

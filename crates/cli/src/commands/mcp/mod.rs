@@ -17,6 +17,7 @@ use formwork_mcp::{Backend as _, Get, Job, Options, Reach};
 use std::sync::Arc;
 use workers::Workers;
 
+/// Runs the server, or with `--worker` a single job.
 pub(super) fn run(global: &Global, arguments: &Mcp) -> Result<Exit, CommandError> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let runtime = runtime.map_err(CommandError::Runtime)?;
@@ -54,7 +55,8 @@ async fn serve(workers: Arc<Workers>, options: Options) -> Result<Exit, CommandE
     Ok(Exit::Interrupted)
 }
 
-/// Fails if `--trust` names no plugin. If they cannot be listed, the server starts, and its tools say why.
+/// Fails if `--trust` names no plugin that is built in, installed or declared by the project. If the plugins cannot be
+/// listed, the check passes, so that the server starts and its tools can report the reason.
 fn check_trusted_namespace(workers: &Workers, name: &str) -> Result<(), CommandError> {
     if Reach::limits(name) || crate::built_in::has_name_or_namespace(name) {
         return Ok(());

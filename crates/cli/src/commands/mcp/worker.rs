@@ -27,7 +27,7 @@ use std::time::Duration;
 
 /// The longest that an evaluation may take.
 const EVALUATION_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long the answer waits for the data directory to be released. It takes longer only while an operation runs.
+/// How long the reply waits for the data directory to be released. It takes longer only while an operation runs.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(super) async fn run(global: &Global, arguments: &Mcp) -> Result<(), CommandError> {
@@ -38,7 +38,8 @@ pub(super) async fn run(global: &Global, arguments: &Mcp) -> Result<(), CommandE
         .map_err(|_| CommandError::Argument("`--worker` is only for `formwork mcp` itself".to_owned()))?;
     std::thread::spawn(|| {
         let _ = io::copy(&mut io::stdin(), &mut io::sink());
-        // The server is gone. The journal has all that the next command needs to settle an operation.
+        // Standard input has closed, so the MCP server is gone. Exiting is safe: the next command can finish an
+        // interrupted operation from its journal.
         std::process::exit(1)
     });
     let root = std::env::current_dir()?;
@@ -51,25 +52,27 @@ pub(super) async fn run(global: &Global, arguments: &Mcp) -> Result<(), CommandE
 
     let scope = JobContext { arguments, root: &root, client: &client, warnings: &collector.warnings };
     let connected = match job {
-        Job::Explain(code) => return answer(explain::page_of(&code).map(Value::from), &collector),
-        Job::Schemas => return answer(jobs::schemas(&root), &collector),
+        Job::Explain(code) => return write_reply(explain::page_of(&code).map(Value::from), &collector),
+        Job::Schemas => return write_reply(jobs::schemas(&root), &collector),
         job => connect(global, arguments, &job).await.map(|session| (session, job)),
     };
     let (mut session, job) = match connected {
         Ok(connected) => connected,
-        Err(error) => return answer(Err(error), &collector),
+        Err(error) => return write_reply(Err(error), &collector),
     };
     let outcome = Box::pin(scope.run(&mut session, job)).await;
+    // Release the data directory before replying, unless an operation still runs. Then reply first, and wait after.
     let mut leaving = Box::pin(session.leave());
     let has_left = tokio::time::timeout(RELEASE_TIMEOUT, &mut leaving).await.is_ok();
-    let answered = answer(outcome.map_err(crate::commands::rules::explain_old_server), &collector);
+    let written = write_reply(outcome.map_err(crate::commands::rules::explain_old_server), &collector);
     if !has_left {
         leaving.await;
     }
-    answered
+    written
 }
 
-/// Only a job that the person has allowed resumes an interrupted operation.
+/// Opens a session with the least access that the job needs. Only a job that the person has allowed resumes an
+/// interrupted operation.
 async fn connect(global: &Global, arguments: &Mcp, job: &Job) -> Result<Session, CommandError> {
     let need = match job {
         Job::Validate(_) => Need::Check,
@@ -86,9 +89,10 @@ async fn connect(global: &Global, arguments: &Mcp, job: &Job) -> Result<Session,
     Ok(Session::connect(global, Need::Write).await?)
 }
 
-fn answer(outcome: Result<Value, CommandError>, collector: &Collector) -> Result<(), CommandError> {
-    let warnings = decoded(collector.warnings.take());
-    let errors = decoded(collector.errors.take());
+/// Writes the job's result and the collected warnings to stdout, as one line of JSON. Any collected error fails the job.
+fn write_reply(outcome: Result<Value, CommandError>, collector: &Collector) -> Result<(), CommandError> {
+    let warnings = without_encodings(collector.warnings.take());
+    let errors = without_encodings(collector.errors.take());
     let outcome = match outcome {
         _ if !errors.is_empty() => {
             let message = "A part of the forma cannot be evaluated for an assistant.";
@@ -100,7 +104,7 @@ fn answer(outcome: Result<Value, CommandError>, collector: &Collector) -> Result
         }
         Ok(body) => Ok(Reply { body, warnings }),
         Err(error) => {
-            let mut failed = failure(&error);
+            let mut failed = to_failure(&error);
             failed.warnings.extend(warnings);
             Err(failed)
         }
@@ -109,7 +113,8 @@ fn answer(outcome: Result<Value, CommandError>, collector: &Collector) -> Result
     Ok(writeln!(io::stdout(), "{line}")?)
 }
 
-fn failure(error: &CommandError) -> Failure {
+/// Converts a command's error to the MCP form, and notes whether only a person can resolve it.
+fn to_failure(error: &CommandError) -> Failure {
     let detail = machine::detail(error);
     let mut facts = detail.meta.as_ref().and_then(Value::as_object).cloned().unwrap_or_default();
     facts.retain(|name, _| !matches!(name.as_str(), "details" | "precise_code"));
@@ -120,13 +125,13 @@ fn failure(error: &CommandError) -> Failure {
         if diagnostics.errors().any(|error| error.detail == Some(DiagnosticDetail::DisallowedLookup)) {
             audience = Audience::Person;
         }
-        diagnostics.errors().map(explained).collect()
+        diagnostics.errors().map(to_detail).collect()
     } else {
         detail.known_meta().details
     };
     // A warning beside the errors often says how to correct them.
     let warnings = if let CommandError::Forma { diagnostics, .. } = error {
-        diagnostics.warnings().map(explained).collect()
+        diagnostics.warnings().map(to_detail).collect()
     } else {
         Vec::new()
     };
@@ -134,20 +139,20 @@ fn failure(error: &CommandError) -> Failure {
         code: detail.shown_code().to_owned(),
         message: without_encoding(&detail.message).into_owned(),
         hint: error.hint().map(|text| hint::with_profile(&text)),
-        errors: decoded(errors),
-        warnings: decoded(warnings),
+        errors: without_encodings(errors),
+        warnings: without_encodings(warnings),
         facts: (!facts.is_empty()).then(|| Box::new(facts.into())),
         audience,
     }
 }
 
-/// A diagnostic of this process, with a hint that explains the confinement if that is its cause.
-fn explained(diagnostic: &Diagnostic) -> Detail {
+/// Converts a diagnostic of this process for the reply, with a hint if the sandbox or its time limit is the cause.
+fn to_detail(diagnostic: &Diagnostic) -> Detail {
     let mut diagnostic = diagnostic.clone();
     if diagnostic.is_refusal() {
         diagnostic.hint = Some(CONFINED_HINT.to_owned());
     } else if diagnostic.detail == Some(DiagnosticDetail::TimeLimit) {
-        // They name a flag that does not raise this limit.
+        // The notes name a flag that does not raise this limit.
         diagnostic.notes.clear();
         diagnostic.hint =
             Some("look for a loop that never ends; the command line allows more time".to_owned());
@@ -155,8 +160,8 @@ fn explained(diagnostic: &Diagnostic) -> Detail {
     Detail::from(&diagnostic.to_released())
 }
 
-/// A message may quote a string in which references and secrets are encoded.
-fn decoded(mut details: Vec<Detail>) -> Vec<Detail> {
+/// Removes the internal encoding of references and secrets from messages, which may quote strings that contain them.
+fn without_encodings(mut details: Vec<Detail>) -> Vec<Detail> {
     for Detail { message, hint, notes, .. } in &mut details {
         for text in std::iter::once(message).chain(hint).chain(notes) {
             *text = without_encoding(text).into_owned();
@@ -165,7 +170,7 @@ fn decoded(mut details: Vec<Detail>) -> Vec<Detail> {
     details
 }
 
-/// Keeps the warnings for the answer. Every notice also goes to the log.
+/// Keeps the warnings for the reply. Every notice also goes to the log.
 #[derive(Clone, Default)]
 struct Collector {
     warnings: Warnings,
@@ -174,13 +179,14 @@ struct Collector {
 }
 
 impl Observer for Collector {
+    /// Collects warnings and errors for the reply, and prints every notice to stderr.
     fn notice(&self, notice: Notice<'_>) {
         match notice {
             Notice::Warnings { diagnostics, .. } => {
                 for diagnostic in diagnostics {
                     let is_fatal = diagnostic.detail == Some(DiagnosticDetail::RefusedOutputs);
                     let list = if is_fatal { &self.errors } else { &self.warnings };
-                    list.add([explained(diagnostic)]);
+                    list.add([to_detail(diagnostic)]);
                 }
             }
             Notice::WithoutState(reason) => {
@@ -199,7 +205,7 @@ impl Observer for Collector {
 
     /// Answers and ends the process, since nothing else can stop the evaluation.
     fn overrun(&self, overrun: Overrun) {
-        let _ = answer(Err(overrun.into()), self);
+        let _ = write_reply(Err(overrun.into()), self);
         std::process::exit(1)
     }
 }

@@ -14,6 +14,7 @@ use std::time::Duration;
 /// How often a server that is stopping checks whether its processes have ended.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
+/// The MCP server's child processes, which run in the project's directory `root`.
 pub(super) struct Workers {
     root: PathBuf,
     /// The processes. One that runs an operation stays after it has answered.
@@ -53,6 +54,7 @@ impl Workers {
 
     /// Starts a worker, sends it the request, and returns its line of output.
     fn ask(&self, request: &[u8]) -> io::Result<String> {
+        // The worker gets this process's own command line, with `--worker` added before any `--`.
         let mut words: Vec<_> = std::env::args_os().collect();
         words.insert(words.iter().position(|word| word == "--").unwrap_or(words.len()), "--worker".into());
         let mut command = Command::new(crate::built_in::program());
@@ -80,6 +82,7 @@ impl Workers {
 }
 
 impl Backend for Workers {
+    /// Runs a job in a new worker process, and blocks until it replies.
     fn run(&self, client: &str, job: Job) -> Result<Reply, Failure> {
         let request = serde_json::to_vec(&(client, job)).map_err(io::Error::from);
         let line = request.and_then(|request| self.ask(&request)).map_err(|error| {

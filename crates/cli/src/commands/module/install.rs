@@ -62,7 +62,7 @@ impl ModuleRequest {
         }
     }
 
-    /// The source as the lock has it, and its parts.
+    /// The source as the lock file records it, as text and parsed. A local path becomes relative to the project.
     pub(super) fn address(&self) -> Result<(String, Source), ModuleError> {
         let source: Source = self.source.parse()?;
         let Origin::Local(path) = &source.origin else { return Ok((self.source.clone(), source)) };
@@ -74,6 +74,7 @@ impl ModuleRequest {
         Ok((text, source))
     }
 
+    /// Fetches the module at the source `text`, with the versions and checksums of its lock entry, if any.
     async fn fetch(&self, text: &str) -> Result<Bundle, CommandError> {
         let url = |text: &String| {
             parse_url(text).ok_or_else(|| ProviderError::Source {
@@ -100,7 +101,7 @@ impl ModuleRequest {
     }
 }
 
-/// The user's logins for archives.
+/// The logins in the user's `.netrc`, for downloading archives. An unreadable file gives a warning and none.
 fn netrc(environment: &Environment) -> Netrc {
     let path = environment.path(name::NETRC).or_else(|| Some(environment.path(name::HOME)?.join(".netrc")));
     let Some(path) = path.filter(|path| path.is_file()) else { return Netrc::default() };
@@ -141,6 +142,7 @@ pub(crate) async fn ensure(request: ModuleRequest) -> Result<AddedModule, Comman
             .clone()
             .map(|files| LockedFiles { directories: files.directories, checksum: files.checksum }),
     };
+    // If the request has not changed since it was locked, the files must not have either.
     let is_same = |locked: &&LockedModule| {
         (&locked.source, &locked.constraint, &locked.local)
             == (&entry.source, &entry.constraint, &entry.local)
@@ -178,6 +180,7 @@ fn verify(bundle: &Bundle, entry: &LockedModule) -> Result<(), ModuleError> {
     Err(Cause::Changed { address: entry.source.clone(), found, locked: entry.checksum.clone() }.into())
 }
 
+/// Stores a fetched module among this machine's installed ones.
 fn install_bundle(name: String, entry: LockedModule, bundle: Bundle) -> Result<AddedModule, CommandError> {
     DataDir::locate(&Environment::from_process())?.prepare()?;
     let is_new = store()?.install(&bundle).map_err(ModuleError::from)?;

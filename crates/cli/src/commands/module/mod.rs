@@ -48,6 +48,7 @@ fn root_of(project: &CurrentProject) -> Result<&Path, ModuleError> {
     project.root.as_deref().ok_or(ModuleError::NoProject)
 }
 
+/// `module add`: installs a module, and locks it under the given name, its existing name or a default one.
 async fn add(project: &CurrentProject, arguments: &ModuleAdd) -> Result<(), CommandError> {
     let (source, version) = split_version(&arguments.source);
     let mut request = ModuleRequest {
@@ -78,6 +79,7 @@ async fn add(project: &CurrentProject, arguments: &ModuleAdd) -> Result<(), Comm
     install_and_lock(project, vec![(name, request)], &arguments.options, false).await
 }
 
+/// `module update`: installs and locks again the local modules whose files were edited.
 async fn update(project: &CurrentProject, options: &ModuleOptions) -> Result<(), CommandError> {
     let root = root_of(project)?;
     let edited = project.lock.modules().iter().filter(|(_, entry)| entry.is_edited(root));
@@ -86,6 +88,7 @@ async fn update(project: &CurrentProject, options: &ModuleOptions) -> Result<(),
     install_and_lock(project, requests.collect(), options, false).await
 }
 
+/// `module upgrade`: resolves one module (`NAME` or `NAME@VERSION`), or all, ignoring the locked versions.
 async fn upgrade(project: &CurrentProject, arguments: &ModuleUpgrade) -> Result<(), CommandError> {
     let root = root_of(project)?;
     let word = arguments.module.as_deref();
@@ -130,6 +133,7 @@ async fn install_and_lock(
     report::changed(project, &all, &advice, options.json)
 }
 
+/// `module install`: installs exactly the modules in the lock file.
 async fn restore(project: &CurrentProject, arguments: &ModuleInstall) -> Result<(), CommandError> {
     let root = root_of(project)?;
     let mut all = Vec::new();
@@ -137,7 +141,8 @@ async fn restore(project: &CurrentProject, arguments: &ModuleInstall) -> Result<
         all.push(install::restore(root, name, entry, arguments.registry.as_ref()).await?);
     }
     report::restored(&all, arguments.json)?;
-    // For editors. If a provider is missing too, its own install copies the schemas.
+    // Refresh the copies of schemas that editors use. This fails if a provider is missing too, whose own install will
+    // then copy them.
     let _ = formwork_client::project::schemas::restore(&crate::context::context(), root);
     Ok(())
 }
@@ -151,6 +156,7 @@ pub(crate) fn record(root: &Path, entries: &[(String, LockedModule)]) -> Result<
     let before = formwork_diagnostics::text::read(&path).map_err(SchemaError::reading(&path))?;
     let mut lock = Lock::read(root)?.unwrap_or_default();
     let is_imported = definition::imported_copies(&before).contains(PACKAGE);
+    // The package name for modules must not belong to a plugin or another dependency.
     if lock.entry(PACKAGE).is_some() || !is_imported && definition::declares(&before, PACKAGE) {
         return Err(ModuleError::PackageTaken.into());
     }
@@ -178,6 +184,7 @@ fn remove(project: &CurrentProject, word: &str) -> Result<(), CommandError> {
         "Removed the module `{word}`. Remove its import and its calls from your formae; the next apply deletes their \
          resources.\n"
     );
+    // The last module takes the `modules` dependency with it. If that edit is not possible, the user must make it.
     if lock.modules().is_empty() && !project::remove_dependency(root, PACKAGE)? {
         message += "Remove `modules` from the dependencies in PklProject, and run `formwork init`.\n";
         lock.write(root)?;
@@ -188,6 +195,7 @@ fn remove(project: &CurrentProject, word: &str) -> Result<(), CommandError> {
     Ok(json::print_text(&message)?)
 }
 
+/// Uninstalls from this machine the modules whose source is `word`, or whose checksum begins with it.
 fn uninstall(word: &str) -> Result<(), CommandError> {
     let store = install::store()?;
     let all = store.list();

@@ -132,6 +132,7 @@ fn usage(AddedModule { name, variables, .. }: &AddedModule) -> String {
     lines + "  }\n"
 }
 
+/// A locked module as JSON.
 fn describe(name: &str, entry: &LockedModule) -> Value {
     json!({
         "module": name,
@@ -142,6 +143,7 @@ fn describe(name: &str, entry: &LockedModule) -> Value {
     })
 }
 
+/// An installed module as JSON, with the member `changed`.
 fn document(added: &AddedModule, has_changed: bool) -> Value {
     let mut document = describe(&added.name, &added.entry);
     document["changed"] = has_changed.into();

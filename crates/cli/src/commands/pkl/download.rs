@@ -28,6 +28,7 @@ pub(super) fn run(arguments: &PklDownload) -> Result<(), PklError> {
             failures.push((uri.id, error));
         }
     }
+    // A single failure is reported as itself, and several as a list.
     match <[_; 1]>::try_from(failures) {
         Ok([(_, error)]) => Err(error),
         Err(failures) if failures.is_empty() => Ok(()),

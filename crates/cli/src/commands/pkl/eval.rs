@@ -22,6 +22,7 @@ pub(super) fn run(arguments: &PklEval) -> Result<(), PklError> {
         }
         None => write_outputs(arguments, &host, &modules, &timings)?,
     }
+    // Save the parsed modules in the cache, for the next run.
     host.keep_trees();
     timings.total();
     host.end();
@@ -63,6 +64,7 @@ fn write_files(host: &Host, modules: &[Module], mut files: Files, timings: &Timi
     Ok(())
 }
 
+/// Loads a module and runs `work` on it, recording the time of both phases.
 fn evaluate_timed<T: Send>(
     host: &Host,
     module: &Module,

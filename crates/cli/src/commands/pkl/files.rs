@@ -32,7 +32,8 @@ impl Files {
             targets.push((path, bytes));
         }
         for (path, bytes) in targets {
-            put(&path, bytes).map_err(|source| PklError::Write { path: path.clone(), source })?;
+            write_with_parents(&path, bytes)
+                .map_err(|source| PklError::Write { path: path.clone(), source })?;
             write_stdout("", format!("{}\n", display_path(&path)).as_bytes())?;
             self.written.insert(path, module.to_owned());
         }
@@ -82,7 +83,7 @@ impl Files {
     }
 }
 
-fn put(path: &Path, bytes: &[u8]) -> io::Result<()> {
+fn write_with_parents(path: &Path, bytes: &[u8]) -> io::Result<()> {
     path.parent().map_or(Ok(()), fs::create_dir_all)?;
     fs::write(path, bytes)
 }

@@ -107,6 +107,8 @@ fn expand_placeholders(
     Ok(filled)
 }
 
+/// Writes one module's output to a file. The first write to a path truncates it; later ones append, after the
+/// separator. `begun` records the paths so far, and whether each has content.
 fn append(
     path: &Path,
     bytes: &[u8],

@@ -57,11 +57,13 @@ impl Import<'_> {
         let declared: BTreeMap<_, _> = declared
             .map(|resource| ((resource.type_name.as_str(), resource.label.as_str()), resource))
             .collect();
+        // A module call whose label is its Terraform address adopts all objects below that address at once.
         let calls = declared
             .keys()
             .filter(|(type_name, label)| *type_name == MODULE_TYPE && call_of(label) == Some(*label));
         let calls: BTreeSet<&str> = calls.map(|(_, label)| *label).collect();
         let mut adoptions = self.of_calls(&calls)?;
+        // Every other object needs a resource with its type, and with its address as the label.
         let mut missing = Vec::new();
         for (instance, type_name) in self.input.state.instances.iter().zip(&self.providers.types) {
             let is_in_call = call_of(&instance.address).is_some_and(|call| calls.contains(call));
@@ -105,6 +107,7 @@ impl Import<'_> {
                 note(&format!("warning: `{address}` is not declared there, so it is not imported"));
             }
         }
+        // An object that Terraform would never destroy must not become deletable through the import.
         let loses_safeguard = |adoption: &&Adoption| {
             let resource = declared[&(adoption.type_name.as_str(), adoption.label.as_str())];
             adoption.instance.deletion_policy() == DeletionPolicy::Retain
@@ -121,6 +124,7 @@ impl Import<'_> {
             )));
         }
         let Input { total, built_in, .. } = &self.input;
+        // Objects of Terraform's built-in types are adopted only as part of a module call.
         let in_calls = built_in
             .iter()
             .filter(|address| call_of(address).is_some_and(|call| calls.contains(call)))
@@ -143,7 +147,8 @@ impl Import<'_> {
         }
     }
 
-    /// The adoptions of the calls that have their addresses as labels.
+    /// One adoption for each module call, holding that call's part of the Terraform state. Fails if `--exclude` names
+    /// the call or an object in it.
     fn of_calls(&self, calls: &BTreeSet<&str>) -> Result<Vec<Adoption>, CommandError> {
         if calls.is_empty() {
             return Ok(Vec::new());

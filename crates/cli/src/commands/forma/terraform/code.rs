@@ -15,7 +15,8 @@ pub(super) fn with_imports(main: &Path) -> String {
     format!("{own}\n{}", others.join("\n"))
 }
 
-/// A generated forma in which a target's working directory, if it is `directory`, is given by its relative path.
+/// Rewrites generated code so that it works in any checkout: a target's working directory that is the absolute path
+/// `directory` becomes the path `relative`, resolved against the project.
 pub(super) fn with_relative_directory(code: &str, directory: &Path, relative: &str) -> String {
     let quoted = |path: &str| Value::from(path).to_string();
     let absolute = quoted(&directory.to_string_lossy());

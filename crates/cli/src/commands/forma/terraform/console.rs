@@ -49,7 +49,7 @@ pub(super) fn ask(
     questions.iter().enumerate().map(answer).collect()
 }
 
-/// Reads one element of the console's list: JSON in which `urlencode` has left nothing that a string would escape.
+/// Parses one line of the console's list. The value is URL-encoded JSON, so the quoted string contains no escapes.
 fn parse(line: &str) -> ConsoleAnswer {
     if line.contains("(sensitive") || line.contains("(ephemeral") {
         return ConsoleAnswer::Secret;
@@ -70,6 +70,7 @@ fn run(root: &Root, input: &Input, questions: &BTreeSet<String>) -> io::Result<S
     link_files(&input.directory, copy)?;
     fs::write(copy.join("main.tf"), configuration(&root.configuration, questions)?)?;
     fs::write(copy.join(VARIABLES), serde_json::to_string(root.variables.expose())?)?;
+    // Put the state where the local backend expects that of the workspace.
     let is_default = input.workspace == DEFAULT_WORKSPACE;
     let name = Path::new(&input.workspace).file_name().unwrap_or_default();
     let states = if is_default { copy.to_owned() } else { copy.join(WORKSPACES).join(name) };
@@ -77,11 +78,13 @@ fn run(root: &Root, input: &Input, questions: &BTreeSet<String>) -> io::Result<S
     fs::write(states.join(STATE), input.text.expose())?;
     let locals: Vec<String> = (0..questions.len()).map(|at| format!("local.formwork_value_{at}")).collect();
     fs::write(copy.join(QUESTION), format!("[{}]\n", locals.join(", ")))?;
+    // Use the program that the user names, or else the first that is installed.
     let named = std::env::var_os("FORMWORK_TERRAFORM").filter(|path| !path.is_empty());
     for program in named.map_or_else(|| vec!["tofu".into(), "terraform".into()], |path| vec![path]) {
         let mut chdir = OsString::from("-chdir=");
         chdir.push(copy);
         let mut command = Command::new(program);
+        // Drop the user's settings for extra arguments, the data directory, logging and state encryption.
         for (name, _) in std::env::vars_os() {
             let is_own = ["TF_CLI_ARGS", "TF_DATA_DIR", "TF_LOG", "TF_ENCRYPTION"]
                 .iter()
@@ -107,7 +110,7 @@ fn run(root: &Root, input: &Input, questions: &BTreeSet<String>) -> io::Result<S
                 printed.lines().map(|line| if line.contains(&*name) { "" } else { line }).collect();
             return Ok(lines.join("\n"));
         }
-        // The details may quote a value.
+        // Report only the error's summary line, since its details may quote a secret value.
         let errors = String::from_utf8_lossy(&ran.stderr);
         let summary = errors
             .lines()
@@ -134,6 +137,7 @@ fn link_files(directory: &Path, copy: &Path) -> io::Result<()> {
     }
     fs::create_dir_all(copy.join(".terraform/modules"))?;
     symlink(directory.join(".terraform/providers"), copy.join(".terraform/providers"))?;
+    // Terraform's list of installed modules has relative paths, which must still lead into the original directory.
     let Ok(list) = text::read(directory.join(INSTALLED_MODULES)) else { return Ok(()) };
     let mut list: Value = serde_json::from_str(&list)?;
     let modules = list.get_mut("Modules").and_then(Value::as_array_mut).into_iter().flatten();
@@ -162,13 +166,13 @@ fn configuration(original: &Configuration, questions: &BTreeSet<String>) -> io::
     for (at, question) in questions.iter().enumerate() {
         let _ = writeln!(text, "formwork_value_{at} = try(urlencode(jsonencode(\n{question}\n)), \"\")");
     }
-    // The error would quote the configuration.
+    // The parser's error is dropped, since it would quote the configuration.
     let mut whole = parse_body(&(text + "}\n")).map_err(|_| io::Error::other("its question is malformed"))?;
     InRootModule.visit_body_mut(&mut whole);
     Ok(whole.to_string())
 }
 
-/// Makes `abspath` start at the root module, which `path.cwd` is, and not at its copy.
+/// Rewrites each `abspath` call to resolve against the original root module (`path.cwd`), not its temporary copy.
 struct InRootModule;
 
 impl VisitMut for InRootModule {

@@ -93,6 +93,7 @@ struct Import<'a> {
     root: Option<Root>,
 }
 
+/// Prints a message on stderr.
 fn note(message: &str) {
     say(format_args!("{}", text::lines(message)));
 }
@@ -102,6 +103,7 @@ fn counted(count: usize, noun: &str) -> String {
 }
 
 impl Import<'_> {
+    /// Writes `main.pkl` unless it exists, then adopts the objects that it declares.
     async fn run(&self) -> Result<Exit, CommandError> {
         let is_new = self.main.symlink_metadata().is_err();
         let lookups =
@@ -145,6 +147,7 @@ impl Import<'_> {
             ));
             return adopted.map(|exit| if exit == Exit::Changes { Exit::Done } else { exit });
         }
+        // From here on, the forma may be applied like any other.
         unfinished_import::end(&self.main)?;
         note(&format!("\n{} Planning {}:", tally.summary(&self.arguments.stack), self.main.display()));
         let planned =
@@ -164,6 +167,7 @@ impl Import<'_> {
         body.project_id.clone_from(&arguments.project_id);
         body.outputs = state.outputs.clone().into_iter().collect();
         let instances = state.instances.iter().zip(state.dependencies()).zip(&self.providers.types);
+        // Each instance is sent with its members that other instances declare, and with its words that are no secret.
         let additions =
             self.providers.delegated(state)?.into_iter().zip(public_words::of(arguments, &self.input));
         for (((instance, dependencies), type_name), (delegated, public)) in instances.zip(additions) {
@@ -218,6 +222,7 @@ impl Import<'_> {
         Ok(relative.trim_end_matches('/').to_owned())
     }
 
+    /// Writes `main.pkl`, after marking the import as unfinished so that an ordinary `apply` rejects the file.
     fn write_main(&self, text: &str) -> Result<(), CommandError> {
         unfinished_import::begin(&self.main)?;
         formwork_files::rewrite(&self.main, text.as_bytes())
@@ -226,6 +231,7 @@ impl Import<'_> {
         Ok(())
     }
 
+    /// The request that applies `forma`.
     fn command(&self, forma: &Forma) -> FormaCommand {
         FormaCommand {
             forma: Some(wire::write(forma)),
@@ -235,6 +241,7 @@ impl Import<'_> {
         }
     }
 
+    /// The workflow that shows the plan, asks for confirmation and adopts. With `simulate`, it stops after the plan.
     fn work(&self, simulate: bool) -> Result<PlanWorkflow<'static>, CommandError> {
         static DECISIONS: FormaDecisions = FormaDecisions { adopt: Vec::new(), discard: Vec::new() };
         static OUTPUT: FormaOutput = FormaOutput {

@@ -16,7 +16,7 @@ const COPIES: &str = ".terraform/providers";
 pub(super) struct VersionChooser {
     /// The lock of the project that is imported into; empty for a new one.
     pub(super) lock: Lock,
-    /// The entries for the providers that it lacks.
+    /// The lock entries to add, for the providers that `lock` lacks.
     pub(super) pins: Vec<(String, LockedPlugin)>,
 }
 
@@ -25,7 +25,8 @@ impl VersionChooser {
         Ok(Self { lock: Lock::read(project)?.unwrap_or_default(), pins: Vec::new() })
     }
 
-    /// Returns a provider's plugin. `directory` is that of the root module.
+    /// Chooses a provider's version, installs it if necessary, and opens it as a plugin. `directory` is that of the
+    /// root module.
     pub(super) async fn plugin(
         &mut self,
         source: &str,
@@ -35,6 +36,7 @@ impl VersionChooser {
         let address = source.parse::<Address>().map_err(ProviderError::from)?;
         let mut installed = provider::all_installed()?;
         installed.retain(|provider| provider.address.is_same_provider(&address));
+        // `theirs` is the version that Terraform uses.
         let theirs = match TerraformLock::read(&directory.join(TERRAFORM_LOCK)) {
             Ok(lock) => lock.find(&address.short()).map(|pin| pin.version.clone()),
             // An installed version serves without that file.
@@ -45,6 +47,7 @@ impl VersionChooser {
             Err(error) => return Err(ProviderError::from(error).into()),
         };
         let wanted = RequiredProvider { source, address, theirs, directory, sources };
+        // The version in this project's lock file takes precedence over Terraform's.
         let is_locked = |provider: &&InstalledProvider| {
             self.lock.version(provider.plugin()) == Some(provider.index.manifest.version.as_str())
         };
@@ -52,6 +55,7 @@ impl VersionChooser {
             Some(locked) => locked.clone(),
             None => wanted.choose_version(&installed).await?,
         };
+        // A provider that is older than Terraform's must not read its state. A newer one only gets a warning.
         let plugin = chosen.plugin();
         if let Some(theirs) = wanted.theirs.as_ref().filter(|theirs| **theirs != chosen.version) {
             let short = wanted.address.short();

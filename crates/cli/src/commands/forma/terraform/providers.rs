@@ -22,6 +22,7 @@ pub(super) struct Providers {
 }
 
 impl Providers {
+    /// Finds or installs the provider of each instance in the state, and looks up Formwork's name for its type.
     pub(super) async fn of(input: &Input, arguments: &ImportTerraform) -> Result<Self, CommandError> {
         let sources = &arguments.sources;
         let mut versions = VersionChooser::new(&arguments.out)?;
@@ -60,7 +61,7 @@ impl Providers {
         &self.versions.pins
     }
 
-    /// For each instance, its members that other instances declare.
+    /// For each instance, the names of its attributes and blocks that other instances manage as resources of their own.
     pub(super) fn delegated(&self, state: &StateFile) -> Result<Vec<Vec<String>>, CommandError> {
         let mut schemas = BTreeMap::new();
         for (instance, type_name) in state.instances.iter().zip(&self.types) {
@@ -90,6 +91,7 @@ impl Providers {
         if let Some(known) = self.plugins.keys().find(is_same) {
             return Ok(known.clone());
         }
+        // Use the full address under which `terraform init` has downloaded the provider, if it has.
         let copies =
             ["registry.opentofu.org", "registry.terraform.io"].map(|host| format!("{host}/{source}"));
         let copy =

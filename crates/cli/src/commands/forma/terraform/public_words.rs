@@ -1,7 +1,7 @@
 //! Finds out which words of a state's sensitive strings are public.
 //!
-//! A state marks a whole string, such as a URL with a password, and does not say whether its user and host came from a
-//! sensitive variable. The configuration beside the state does.
+//! A Terraform state marks a whole string as sensitive, such as a URL with a password. It does not say whether the
+//! URL's user and host also came from a sensitive variable, so this module looks for them in the configuration.
 
 use super::root::{Root, installed_module};
 use super::source::Input;
@@ -19,12 +19,14 @@ pub(super) fn of<'i>(arguments: &ImportTerraform, input: &'i Input) -> Vec<BTree
             let root = Root::read(arguments, input).ok()?;
             return Some(public_words(&root.configuration, root.variables.expose()));
         }
+        // Converts `module.net.module.subnets` to `net.subnets`, the key in Terraform's list of installed modules.
         let key = module.split('.').skip(1).step_by(2).collect::<Vec<_>>().join(".");
         let directory = input.directory.join(installed_module(&input.directory, &key, "Dir")?);
         let configuration = Configuration::read(&directory).ok()?;
         Some(public_words(&configuration, &assigned_values(&configuration, &|_| None, &[]).ok()?))
     };
     let instances = &input.state.instances;
+    // Port numbers count as public in every module.
     let ports = instances.iter().filter_map(|instance| instance.json.expose()["attributes"]["port"].as_u64());
     let ports: BTreeSet<String> = ports.map(|port| port.to_string()).collect();
     let mut by_module = BTreeMap::new();

@@ -44,6 +44,7 @@ pub(super) struct Root {
     pub(super) locked: BTreeMap<String, LockedModule>,
 }
 
+/// The error for a Terraform configuration that cannot be read.
 fn unusable(problem: impl std::fmt::Display) -> CommandError {
     CommandError::Unavailable(format!("cannot read the configuration: {problem}; nothing was imported"))
 }
@@ -69,6 +70,8 @@ fn dialect_of(directory: &Path) -> Dialect {
 }
 
 impl Root {
+    /// Parses the configuration and resolves its variables, from `TF_VAR_*`, the automatic files and `--var-file`.
+    /// Classes and modules stay empty until [`Self::install`].
     pub(super) fn read(arguments: &ImportTerraform, input: &Input) -> Result<Self, CommandError> {
         let configuration =
             Configuration::read_as(&input.directory, dialect_of(&input.directory)).map_err(unusable)?;
@@ -99,12 +102,13 @@ impl Root {
         })
     }
 
-    /// Whether it has the `provider` block of a configuration.
+    /// Whether the root module has a `provider` block for the provider configuration `name`.
     pub(super) fn has_block(&self, name: &str) -> bool {
         self.configuration.of_kind("provider").any(|block| provider_of(&self.configuration, block) == name)
     }
 
-    /// Whether a module call may get a path that starts at its directory. A state does not show the files that a module reads.
+    /// Whether a module call may be passed a path relative to `directory`, the root module's. This is guessed from the
+    /// code, since a state does not show the files that a module reads.
     pub(super) fn passes_paths(&self, directory: &Path) -> bool {
         let passes = |declared: &TopLevelBlock| {
             let mut arguments =
@@ -121,7 +125,8 @@ impl Root {
             && self.configuration.of_kind("module").chain(self.configuration.of_kind("locals")).any(passes)
     }
 
-    /// The warnings for the calls whose modules read the name of the workspace, if that is not the one that Formwork gives them.
+    /// A warning for each called module that reads the workspace's name, unless the state is of the default workspace.
+    /// Formwork always gives modules the default name.
     pub(super) fn workspace_warnings(&self, input: &Input) -> Vec<Warning> {
         if input.workspace == DEFAULT_WORKSPACE {
             return Vec::new();
@@ -168,6 +173,7 @@ impl Root {
 
     /// The values of the secret properties that a forma's text declares.
     pub(super) fn secrets(&self, code: &str) -> Vec<Assignment> {
+        // A secret property is the line after a `@….Sensitive` annotation.
         let lines: Vec<&str> = code.lines().map(str::trim).collect();
         let marked =
             lines.windows(2).filter(|pair| pair[0].starts_with('@') && pair[0].ends_with(".Sensitive"));
@@ -192,6 +198,7 @@ impl Root {
         providers: &mut Providers,
     ) -> Result<(), CommandError> {
         let configuration = self.configuration.clone();
+        // First the module calls. Each source and version is fetched once.
         let mut fetched: BTreeMap<(String, Option<String>), AddedModule> = BTreeMap::new();
         let values = self.variables.expose().as_object().into_iter().flatten();
         let inputs: Inputs = values.map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
@@ -212,6 +219,8 @@ impl Root {
             }
             let AddedModule { name, variables, outputs, providers: required, .. } = fetched[&key].clone();
             let passed = providers_of_call(&configuration, declared);
+            // Pair each provider that the module requires with a configuration of the root module: the one that the
+            // call passes, or else the provider's default one.
             let mut pairs = Vec::new();
             for provider in required {
                 let source = providers.add(&provider.source, input, &arguments.sources).await?;
@@ -225,6 +234,7 @@ impl Root {
             }
             self.modules.insert(call.name, Module { name, variables, outputs, providers: pairs });
         }
+        // Then the root module's own resources and data sources.
         let required = configuration.providers().map_err(unusable)?;
         let data_sources =
             configuration.of_kind("data").filter(|declared| !declared.label(0).is_some_and(is_remote_state));
@@ -254,6 +264,7 @@ impl Root {
         Ok(())
     }
 
+    /// Records a provider configuration of the root module, such as `aws` or `aws.west`, unless it is known.
     fn add_config(&mut self, name: &str, source: &str) {
         let alias = name.split_once('.').map(|(_, alias)| alias.to_owned());
         let config = ProviderConfig { source: source.to_owned(), module: String::new(), alias };
@@ -302,6 +313,7 @@ impl Root {
         let added = module::ensure(request).await.inspect_err(|_| {
             note(&format!("{}:{}: cannot install the module of this call.", call.file, call.line));
         })?;
+        // Try `NAME`, `NAME2` and so on, until one is unused or already belongs to this source and version.
         let names = std::iter::once(added.name.clone())
             .chain((2..u32::MAX).map(|number| format!("{}{number}", added.name)));
         let mut free = names.filter(|name| {

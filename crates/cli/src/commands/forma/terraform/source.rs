@@ -30,6 +30,8 @@ pub(super) struct Input {
 }
 
 impl Input {
+    /// Reads the state from a file, a directory or standard input, and drops the excluded and built-in objects. Also
+    /// finds the directory and the workspace that Terraform used.
     pub(super) fn read(arguments: &ImportTerraform) -> Result<Self, CommandError> {
         let is_piped = arguments.state == Path::new("-");
         let path =

@@ -56,11 +56,13 @@ pub(super) async fn choose(
         let has_keys = !block.attributes.is_empty() || !block.blocks.is_empty();
         let has_block = root.is_some_and(|root| root.has_block(&name));
         let namespace = &plugin.settings.namespace;
+        // The labels of this plugin's existing targets.
         let own: Vec<&str> = existing
             .iter()
             .filter(|target| target.namespace == *namespace)
             .map(|target| &*target.label)
             .collect();
+        // A new target is labelled `STACK-PROVIDER[-ALIAS]`, so an earlier import's target has this label too.
         let words = name
             .split(|letter: char| !letter.is_alphanumeric() && letter != '_')
             .filter(|word| !word.is_empty());
@@ -83,6 +85,7 @@ pub(super) async fn choose(
         }
         let how =
             format!("`--config {name}.KEY=VALUE`, or name an existing target with `--target {name}=TARGET`");
+        // A new target is needed. The settings of a non-default configuration must come from a block or from flags.
         if has_keys && !has_block && !config.is_default() && !flags.settings.contains_key(&*name) {
             return Err(CommandError::Argument(format!(
                 "a state does not hold the configuration of the provider `{name}`. Pass {how}"
@@ -190,6 +193,7 @@ fn settings(name: &str, given: &[(&str, &str)], block: &Block) -> Result<Map<Str
             serde_json::from_str(text)
                 .map_err(|_| invalid("expected JSON, such as `true`, `5` or `{\"key\": \"value\"}`"))?
         };
+        // A repeatable block takes a list, so wrap a single object in one.
         let is_repeated = block
             .blocks
             .get(key)
@@ -205,7 +209,8 @@ fn settings(name: &str, given: &[(&str, &str)], block: &Block) -> Result<Map<Str
     given.iter().map(setting).collect()
 }
 
-/// Whether an attribute names a file relative to the directory in which Terraform ran.
+/// Guesses whether an attribute, at any depth, names a file relative to the directory in which Terraform ran. It goes
+/// by the attribute's name, and for most names also checks that the file exists.
 fn has_relative_path(key: &str, value: &Value, directory: &Path) -> bool {
     match value {
         Value::String(text) if !text.is_empty() && Path::new(text).is_relative() => {

@@ -73,7 +73,7 @@ fn summarise_warnings(warnings: &[Warning]) -> Option<String> {
     })
 }
 
-/// The files of a draft under names that nothing else has. The forma is the first.
+/// The files of a draft under temporary names, with their imports of each other adjusted. The forma is the first.
 fn trial_files(draft: &Draft) -> Vec<Part> {
     let forma = (MAIN, &draft.text);
     let files = std::iter::once(forma).chain(draft.parts.iter().map(|part| (part.name.as_str(), &part.text)));
@@ -149,6 +149,8 @@ impl Import<'_> {
         if !root.locked.is_empty() {
             module::record(&arguments.out, &Vec::from_iter(root.locked.clone()))?;
         }
+        // Improve the draft until nothing more is learnt. Its questions are expressions for Terraform's console to
+        // evaluate, and its refusals are code that cannot be translated.
         for _ in 0..MAX_DRAFTS {
             if !draft.questions.is_empty() {
                 lessons.answers.extend(console::ask(root, &self.input, &draft.questions));
@@ -180,6 +182,7 @@ impl Import<'_> {
         for name in taken_files.iter().filter(|name| is_translation(&arguments.out.join(name))) {
             note(&format!("`{name}` is from an earlier import, and this one does not use it."));
         }
+        // With refusals the files are still written, so that the user can complete them.
         if draft.refusals.is_empty() {
             return Ok(summarise_warnings(&draft.warnings));
         }
@@ -229,6 +232,7 @@ impl Import<'_> {
             .chain(&state.data)
             .map(|instance| call_of(&instance.address).unwrap_or(&instance.address));
         let own: BTreeSet<&str> = addresses.collect();
+        // A module call in the configuration is expected even if the state has no objects in it.
         let calls = |label: &str| {
             let name = label.strip_prefix("module.").and_then(|rest| rest.split('[').next());
             self.root.as_ref().zip(name).is_some_and(|(root, name)| root.modules.contains_key(name))
@@ -246,6 +250,7 @@ impl Import<'_> {
         }
     }
 
+    /// Chooses the target of each provider configuration, and describes it for the translator.
     async fn targets(&self, root: &Root) -> Result<BTreeMap<String, Target>, CommandError> {
         let chosen =
             targets::choose(self.session, self.arguments, &self.input, &self.providers, Some(root)).await?;
@@ -263,10 +268,11 @@ impl Import<'_> {
         chosen.labels.iter().map(to_target).collect()
     }
 
-    /// Evaluates a draft, and returns whether the next one will be better. An error that it cannot repair is shown later,
-    /// when `main.pkl` is evaluated.
+    /// Evaluates a draft, records its errors and differences in `lessons`, and returns whether the next draft will be
+    /// better. An error that cannot be repaired is shown later, when `main.pkl` is evaluated.
     ///
-    /// A lookup that fails stops the import. Values in its place would outlive the missing credentials that caused it.
+    /// A lookup (the read of a data source) that fails stops the import. Replacing it with literal values would make
+    /// a passing problem, such as missing credentials, permanent.
     fn learn(
         &self,
         root: &Root,
@@ -291,6 +297,7 @@ impl Import<'_> {
         let CommandError::Forma { diagnostics, .. } = &error else {
             return if draft.has_lookups() { Err(error) } else { Ok(false) };
         };
+        // Map each error to its file and line in the draft.
         let places = diagnostics.errors().filter_map(|error| error.place.as_ref());
         let lines: Vec<(String, usize)> = places
             .filter_map(|place| Some((place.file.rsplit_once(DRAFT)?.1.to_owned(), place.line as usize)))

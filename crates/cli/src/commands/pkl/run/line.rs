@@ -24,6 +24,7 @@ pub(super) fn read<'c>(command: &'c Command, words: &[String]) -> Result<Line<'c
         let message = error.render().to_string();
         if error.use_stderr() { EarlyExit::UsageError(message) } else { EarlyExit::Help(message) }
     })?;
+    // Walk down the chain of invoked subcommands.
     let named = std::iter::successors(Some((command, &matches)), |(command, matches)| {
         let (name, below) = matches.subcommand()?;
         Some((command.subcommands.iter().find(|other| other.name == name)?, below))
@@ -35,10 +36,12 @@ pub(super) fn read<'c>(command: &'c Command, words: &[String]) -> Result<Line<'c
         .collect())
 }
 
+/// The name of the flag that turns a switch off.
 fn negation(option: &CommandOption) -> String {
     format!("no-{}", option.name)
 }
 
+/// The values given for an option, as text; empty if it was not given.
 fn raw_values(option: &CommandOption, matches: &ArgMatches) -> Vec<String> {
     match option.kind {
         OptionKind::Switch if matches.get_flag(&option.name) => vec!["true".to_owned()],
@@ -72,7 +75,8 @@ fn check(command: &Command) -> Result<(), String> {
     let arguments: Vec<_> =
         command.options.iter().filter(|option| option.kind == OptionKind::Argument).collect();
     for (position, pair) in arguments.windows(2).enumerate() {
-        // A list may come before one last argument, as in `cp`.
+        // A list, or an optional argument before a required one, is ambiguous. But a list may come before one last
+        // required argument, as in `cp`.
         let is_before_last = position + 2 == arguments.len() && pair[0].is_multiple && pair[1].is_required;
         if (pair[0].is_multiple || !pair[0].is_required && pair[1].is_required) && !is_before_last {
             return unfit(format!(
