@@ -80,10 +80,12 @@ impl Observer for TerminalObserver {
         log::install(level);
     }
 
+    /// Decides, by the command's policy or a prompt, whether an interrupted rollback may delete objects.
     fn decide_rollback(&self) -> RollbackChoice {
         self.0.decide()
     }
 
+    /// The same for an interrupted restore, which undoes a failed apply.
     fn decide_restore(&self) -> RollbackChoice {
         self.0.decide_restore()
     }

@@ -33,7 +33,8 @@ pub(crate) enum Exit {
 }
 
 impl Exit {
-    /// The exit code. If the binary is run as `soat`, every failure is 1.
+    /// The exit code. `soat` says that the binary was run under the name of that compatible CLI, where most failures
+    /// are 1.
     pub(crate) fn number(self, soat: bool) -> u8 {
         match self {
             Self::Done => 0,
@@ -60,6 +61,7 @@ impl Exit {
         }
     }
 
+    /// The variant with the exit code that the registry of error codes gives `code`.
     fn for_registered(code: ErrorCode) -> Self {
         let others = [Self::Usage, Self::Drifted, Self::Conflict, Self::Unauthorised];
         others.into_iter().find(|exit| exit.number(false) == code.exit_code()).unwrap_or(Self::Failed)
@@ -81,6 +83,7 @@ pub(crate) fn has_failed_removal(error: &ErrorDetail) -> bool {
 
 /// Prints a usage error or a help text, and returns its exit code.
 pub(crate) fn usage(error: &clap::Error) -> ExitCode {
+    // A usage error of a `pkl` command exits with 1, not 2.
     let exit = match (error.use_stderr(), crate::args::calls_pkl(std::env::args_os())) {
         (false, _) => Exit::Done,
         (true, true) => Exit::Failed,

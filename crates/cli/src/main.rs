@@ -30,6 +30,7 @@ use ui::activity::{self, Phase};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
+    // The binary also runs as its own child process, for a built-in plugin or to extract text from a file.
     if let Some(exit) = built_in::serve_if_asked() {
         return exit;
     }
@@ -45,7 +46,7 @@ fn main() -> ExitCode {
         let _phase = activity::enter(Phase::Properties);
         context::select_project(Some(file), scan("environment").as_deref());
         if context::context().project().is_err() {
-            // The flag may turn out to be a property's.
+            // `--environment` may turn out to set a property of the forma, so try without it.
             context::select_project(Some(file), None);
         }
         formwork_client::forma::parameters(&context::context(), file)

@@ -31,7 +31,8 @@ impl Variables<'_> {
     }
 }
 
-/// The parameters of a request; `None` if none were given at all.
+/// The parameters of a request, from the `--parameter` flags in `given` or the JSON object of `--parameters` in `bag`.
+/// `None` if there are neither.
 ///
 /// # Errors
 /// [`ParameterError`].
@@ -71,6 +72,7 @@ fn parameter(text: &str, variables: &Variables<'_>) -> Result<(String, Option<St
     if name.trim().is_empty() {
         return Err(ParameterError::EmptyName);
     }
+    // `NAME` and `NAME=@VAR` read a variable that may be unset. With `NAME=$VAR` it must be set.
     let value = match value {
         None => variables.get(name).map(str::to_owned),
         Some(value) => match (value.strip_prefix('@'), shell_variable(value)) {

@@ -1,8 +1,10 @@
 //! Decides what a command does when it finds an interrupted rollback that would delete objects (INV-35).
 //!
-//! `--yes` confirms a command's own plan, which never has those deletes. The objects may hold data by now, and the command
-//! may be the very one that is to save them. So only a person at a terminal and `cancel --yes` agree to the deletes.
-//! `apply --yes --on-failure restore` also agrees to those of a failed apply's restore: it asks for the same.
+//! `--yes` confirms only a command's own plan, which never includes those deletes. The objects may hold data by now,
+//! and the command may be meant to save them. So only a person at a terminal, or `cancel --yes`, agrees to the deletes.
+//!
+//! A *restore* undoes a failed apply. `apply --yes --on-failure restore` also agrees to the deletes of an interrupted
+//! restore, since it asks for the same treatment of its own failure.
 
 use crate::args::{Command, Import, Review, State, Static};
 use crate::ui::prompt::{answers_yes, is_attended};
@@ -24,8 +26,8 @@ impl RollbackPolicy {
     pub(crate) const UNCONFIRMED: Self =
         Self { asks: true, otherwise: RollbackChoice::Postpone, restores: false };
 
-    /// A command that goes ahead without a prompt keeps the objects. It may need the operation's locks, and it must not
-    /// report success for objects that the rollback could still delete.
+    /// Chooses a command's policy. One that goes ahead without a prompt keeps the objects: it may need the interrupted
+    /// operation's locks, and it must not report success for objects that the rollback could still delete.
     pub(crate) fn of(command: &Command) -> Self {
         let Command::Static(command) = command else { return Self::UNCONFIRMED };
         let is_confirmed = match command {

@@ -125,7 +125,7 @@ async fn follow_deploy(
     json::print(&payload)?;
     let outcome: Outcome = decode(&payload)?;
     if !outcome.failed() {
-        // A deploy that succeeded still exits with 1 if it could not remove an old object.
+        // A deploy that succeeded still exits with 1 if it could not delete a resource that the template has dropped.
         let Some(error) = outcome.error.filter(has_failed_removal) else { return Ok(Exit::Done) };
         say(format_args!("{command}: {}: {}", clean(&error.code), text::lines(&error.message)));
         return Ok(Exit::Failed);

@@ -37,6 +37,7 @@ pub(crate) fn template(arguments: &TemplateArgs) -> Result<Option<SourceText>, C
     Ok(source)
 }
 
+/// Reads the template from `--template`, a file or standard input; `None` if the flags name none.
 fn read_template(arguments: &TemplateArgs) -> Result<Option<SourceText>, CommandError> {
     if let Some(text) = &arguments.template {
         return Ok(Some(SourceText { name: "--template".to_owned(), text: text.clone() }));
@@ -119,7 +120,7 @@ pub(crate) fn list_flag(flag: &str, text: &str) -> Result<Value, CommandError> {
     crate::args::list_of(text).map_or_else(|| json_flag(flag, text), Ok)
 }
 
-/// A body under construction: members that are not given are left out.
+/// A builder for the JSON body of a request. Members whose value is `None` are left out.
 #[derive(Default)]
 pub(crate) struct Body(Map<String, Value>);
 

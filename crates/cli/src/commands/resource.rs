@@ -10,6 +10,7 @@ use formwork_api::{Client, HttpMethod};
 use formwork_platform::ActionMethod;
 use serde_json::Value;
 
+/// Sends the request for one action on a platform object, such as an AI agent, and prints the response.
 pub(crate) async fn run(session: &Session, call: ResourceCall) -> Result<Exit, CommandError> {
     let path = &call.collection();
     let item = |id: &str| format!("{path}/{}", Client::segment(id));
@@ -31,6 +32,7 @@ pub(crate) async fn run(session: &Session, call: ResourceCall) -> Result<Exit, C
         ResourceAction::Related { id, path, query } => {
             let query: Vec<_> = query.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
             let path = format!("{}/{path}", item(&id));
+            // Under the compatible program name `soat`, scripts expect each message to have a `document_id`.
             if called_as_soat() && call.route.type_name == "conversation" {
                 return messages_as_documents(session, &path, &query).await;
             }
@@ -59,7 +61,8 @@ pub(crate) async fn run(session: &Session, call: ResourceCall) -> Result<Exit, C
     }
 }
 
-/// Prints a page of messages, each with the id under which `get-document` shows its text. A fork shares those ids.
+/// Prints a page of messages, each with the `document_id` under which `get-document` shows its text. A message that was
+/// copied into a forked conversation has the id of its original.
 async fn messages_as_documents(
     session: &Session,
     path: &str,

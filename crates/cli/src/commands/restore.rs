@@ -24,6 +24,7 @@ pub(super) async fn follow(
     document: Option<&mut Value>,
 ) -> Result<Option<Exit>, CommandError> {
     let Some(mut report) = report_of(session, apply).await? else { return Ok(None) };
+    // The restore has not been planned yet. Wait for that, unless the user leaves.
     if report.status == "pending" {
         let mut stopping = session.listen();
         tokio::select! {
@@ -68,6 +69,7 @@ async fn started(session: &Session, apply: &str) -> Result<RestoreReport, Comman
     }
 }
 
+/// Fetches the report on the restore of the operation `apply`; `None` if it has no restore.
 async fn report_of(session: &Session, apply: &str) -> Result<Option<RestoreReport>, CommandError> {
     let path = format!("/operations/{}", Client::segment(apply));
     let operation =

@@ -100,6 +100,7 @@ fn requirement(scope: &StateScope, stack: &str, allow_self: bool, approvers: Opt
     body
 }
 
+/// Fetches a stack's requirement for approval, if it has one.
 async fn stored_requirement(
     session: &Session,
     scope: &StateScope,
@@ -147,6 +148,7 @@ fn project_query(scope: &StateScope) -> Vec<(&'static str, &str)> {
     Vec::from_iter(scope.project_id.as_deref().map(|id| ("project_id", id)))
 }
 
+/// The API path of a review, followed by `rest`.
 fn path(review: &ReviewId, rest: &str) -> String {
     format!("/reviews/{}{rest}", Client::segment(&review.id))
 }
@@ -174,6 +176,7 @@ pub(super) async fn send(
     Ok(response)
 }
 
+/// Posts a review, with the value of `--review-source` added to its body.
 async fn post_review(
     session: &Session,
     mut body: Value,
@@ -194,6 +197,7 @@ pub(super) fn is_unknown_field(error: &CommandError, field: &str) -> bool {
     error.body.known_meta().unknown_fields.is_some_and(|fields| fields.iter().any(|name| name == field))
 }
 
+/// Turns a server's rejection of an unknown field into advice to upgrade it. Other errors stay as they are.
 fn explain_old_server(error: CommandError) -> CommandError {
     for (field, flag) in [(SOURCE, "--review-source"), ("approvers", "--approvers")] {
         if is_unknown_field(&error, field) {
@@ -215,7 +219,7 @@ pub(super) async fn submit_unchanged(
     body[UNCHANGED] = true.into();
     match post_review(session, body, query, sources).await {
         Ok(response) => report_superseded(&decode::<SupersededReviews>(&response)?.supersedes),
-        // Such a server lets no submission outdate a review.
+        // An older server never outdates a review by a later submission, so there is nothing to tell it.
         Err(error) if is_unknown_field(&error, UNCHANGED) && session.review_source().is_none() => {}
         Err(error) => return Err(explain_old_server(error)),
     }
@@ -284,7 +288,7 @@ fn check_environment(review: &Review, verb: &str) -> Result<(), CommandError> {
     let Some(selected) = context.environment() else { return Ok(()) };
     let (made, advice) = match review.environment.as_deref() {
         Some(made) if made == selected => return Ok(()),
-        // A requirement belongs to a name, in any environment.
+        // A requirement belongs to a stack's name, so it can be lifted from any environment.
         None if review.command == "review lift" => return Ok(()),
         Some(made) => (format!("the environment `{made}`"), format!("pass `--environment {made}`")),
         None => {
@@ -351,6 +355,7 @@ async fn check_approved(
     }
 }
 
+/// Asks the server to apply a review, with the `--adopt` and `--discard` decisions. `flags` are more query parameters.
 async fn post_apply(
     session: &Session,
     id: &ReviewId,
@@ -364,6 +369,7 @@ async fn post_apply(
     send_request(session, HttpMethod::Post, &path(id, "/apply"), &query, None, &Arc::default()).await
 }
 
+/// Prints a review with its plan, warnings and drift.
 fn show(output: &FormaOutput, response: &Value, all_properties: bool) -> Result<(), CommandError> {
     let review: Review = decode(response)?;
     let planned = review.answer.as_ref().map(decode::<FormaResult>).transpose()?;
@@ -388,6 +394,7 @@ async fn decide(session: &Session, verdict: &Verdict, verb: &str) -> Result<(), 
     print_decoded(&verdict.review.output, &response, |review| json::print_text(&shown::heading(&review)))
 }
 
+/// `review apply`: starts an approved review's plan, waiting for its locks, and follows the operation.
 async fn apply(session: &Session, id: &ReviewId, decisions: &FormaDecisions) -> Result<Exit, CommandError> {
     fetch_and_check_environment(session, id, "apply").await?;
     let send = async || post_apply(session, id, decisions, &[]).await;
@@ -414,6 +421,7 @@ pub(super) async fn follow_applied(
     let Operation { operation, formation_id, .. } = session.client().get_operation(apply).await?;
     let mut document = json!(operation);
     let for_machine = (id.output.output_consumer == args::Consumer::Machine).then_some(&mut document);
+    // With `--on-failure restore`, a second operation undoes the failed one. Follow that too.
     if operation.status != OperationStatus::Succeeded
         && let Some(exit) = Box::pin(super::restore::follow(session, apply, for_machine)).await?
     {

@@ -34,16 +34,19 @@ pub(crate) async fn diff(
     Ok(Exit::Done)
 }
 
+/// Fetches the template of one revision, with its credentials masked.
 async fn template(session: &Session, formation: &FormationId, number: u64) -> Result<Value, CommandError> {
     let path = revision(formation, number);
     let answer = session.client().request(HttpMethod::Get, &path, &[], None).await?.body.unwrap_or_default();
     Ok(decode::<formwork_api::FormationRevision>(&answer)?.template.unwrap_or_default())
 }
 
+/// The API path of a revision.
 fn revision(formation: &FormationId, number: u64) -> String {
     format!("{}/revisions/{number}", path(formation))
 }
 
+/// The unified diff between the templates of the revisions `from` and `to`, as indented JSON.
 fn unified(from: u64, old: &Value, to: u64, new: &Value) -> String {
     let lines = |template: &Value| format!("{}\n", json::pretty(template));
     let old = lines(old);

@@ -9,6 +9,7 @@ use crate::ui::{json, text};
 use formwork_api::{ApiError, ErrorDetail, Events, TransportError};
 use serde_json::{Value, json};
 
+/// Sends the request and prints the response. A streamed one is printed as a line of JSON for each frame.
 pub(crate) async fn run(session: &Session, call: RoutedCall) -> Result<Exit, CommandError> {
     let body = call.body.map_err(CommandError::Argument)?;
     let query = borrowed(&call.query);

@@ -45,7 +45,7 @@ pub(super) fn of_project(file: Option<&Path>) -> Result<BTreeMap<String, String>
     Ok(project_rules::of_command(context().project()?, file)?)
 }
 
-/// Explains the error of a server that does not know rules, `--parallelism` or `--on-failure restore`.
+/// Turns a server's rejection of a newer option, such as rules or `--parallelism`, into advice to upgrade it.
 pub(super) fn explain_old_server(error: CommandError) -> CommandError {
     let (CommandError::Api { error: refused, .. } | CommandError::Refused { error: refused, .. }) = &error
     else {
@@ -104,6 +104,7 @@ pub(super) async fn run(session: &Session, command: &Rules) -> Result<Exit, Comm
     Ok(Exit::Done)
 }
 
+/// Prints the rules that the server stores and those of the project, with where each comes from.
 async fn list(session: &Session, scope: &StateScope) -> Result<(), CommandError> {
     let stored = stored(session, scope).await?;
     let own = of_project(None)?;
@@ -128,6 +129,8 @@ async fn list(session: &Session, scope: &StateScope) -> Result<(), CommandError>
     print_output(&scope.output, &document, || json::print_text(&shown))
 }
 
+/// Has the server run rules against the plans of past operations, and prints what they would have stopped. Without
+/// `files`, tests the project's rules.
 async fn test(
     session: &Session,
     scope: &StateScope,
@@ -201,6 +204,7 @@ fn report(test: &RuleTest) -> String {
     text
 }
 
+/// Fetches the rules that the server stores.
 async fn stored(session: &Session, scope: &StateScope) -> Result<Vec<Rule>, CommandError> {
     Ok(decode(
         &send_request(session, HttpMethod::Get, "/rules", &project_query(scope), None, &Arc::default())

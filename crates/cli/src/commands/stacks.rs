@@ -84,6 +84,7 @@ pub(super) async fn formations(
     }
 }
 
+/// The names of the stacks; `None` if the caller may not list them.
 async fn labels(session: &Session, project: Option<&str>) -> Result<Option<Vec<String>>, CommandError> {
     let stacks: Option<Vec<FormaStack>> = list_if_permitted(session, "/stacks", project, &[]).await?;
     Ok(stacks.map(|stacks| stacks.into_iter().map(|stack| stack.label).collect()))
@@ -154,6 +155,7 @@ pub(super) async fn resolve(session: &Session, command: &mut Static) -> Result<(
         Static::Destroy(arguments) => {
             let Some(name) = arguments.stack.take() else { return Ok(()) };
             let project = arguments.project_id.as_deref();
+            // Together with a file, `--stack` names a formation. Alone, it may name either.
             let is_formation = arguments.forma.file.is_some()
                 || formation_name::id_of(session, &name, project).await?.is_some();
             if is_formation && arguments.forma.file.is_none() && exists(session, &name, project).await? {
@@ -192,7 +194,8 @@ pub(super) async fn resolve(session: &Session, command: &mut Static) -> Result<(
     Ok(())
 }
 
-/// Guards a `destroy --stack NAME` whose flag has set a property of the default forma.
+/// Guards against a misread `destroy --stack NAME`. If `main.pkl` has a property `stack`, the flag sets that property
+/// and selects nothing, so this warns or fails where the user may have meant the stack or formation `NAME`.
 ///
 /// # Errors
 /// A stack or a formation has this name, and the forma would not destroy it.
@@ -237,6 +240,7 @@ pub(super) async fn check_property(
 async fn resolve_drift(session: &Session, drift: &mut Drift) -> Result<(), CommandError> {
     drift.take_file();
     let project = drift.project_id.as_deref();
+    // `None` without a file, and `Some(false)` for a template.
     let is_forma =
         drift.file.as_ref().map(|file| file.extension().is_some_and(|extension| extension == "pkl"));
     let id = if let Some(name) = &drift.formation_name {
@@ -293,6 +297,7 @@ pub(super) async fn note_unknown_target(session: &Session, name: &str, project: 
     }
 }
 
+/// Prints a note, with the nearest known name, if `name` is not among `known`.
 fn note(noun: &str, name: &str, known: &[String]) {
     if known.iter().any(|label| label == name) || name.starts_with('$') {
         return;

@@ -25,6 +25,7 @@ pub(super) fn template_parameters(
     if !is_given && !Variables::are_in_environment() {
         return Ok(from_flags);
     }
+    // Variable files and the environment contribute only the parameters that the template declares.
     let document = template_value(template);
     let declared = document["parameters"].as_object().into_iter().flat_map(Map::keys).cloned().collect();
     let variables = Variables::read(&context(), &paths, declared)?;

@@ -14,6 +14,7 @@ const MAX_LISTED: usize = 20;
 /// The maximum number of types that an error suggests.
 const MAX_SUGGESTED: usize = 5;
 
+/// Lists the packages if there is no query, describes a type if the query identifies one, and else lists the matches.
 pub(super) fn run(arguments: &Types) -> Result<Exit, CommandError> {
     let directory =
         std::env::current_dir().map_err(|source| CommandError::Read { path: ".".into(), source })?;
@@ -90,12 +91,14 @@ fn print(arguments: &Types, document: &Value, text: &str) -> Result<Exit, Comman
     Ok(Exit::Done)
 }
 
+/// The first few matches as a quoted list, for an error message.
 fn names(matches: &Matches<'_>) -> String {
     let names: Vec<String> =
         matches.entries.iter().take(MAX_SUGGESTED).map(|entry| entry.familiar_name()).collect();
     format!("`{}`", names.join("`, `"))
 }
 
+/// The error for a query that matches nothing, with the nearest types.
 fn no_match(query: &str, nearest: &Matches<'_>) -> CommandError {
     let near =
         if nearest.entries.is_empty() { String::new() } else { format!(" The nearest: {}.", names(nearest)) };
@@ -105,6 +108,7 @@ fn no_match(query: &str, nearest: &Matches<'_>) -> CommandError {
     ))
 }
 
+/// Words the reason that a type, or the `--path` in it, cannot be described.
 fn failure(type_name: &str, error: DescribeError) -> CommandError {
     match error {
         DescribeError::UnknownType => {

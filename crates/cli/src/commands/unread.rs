@@ -35,6 +35,7 @@ impl Gaps {
 
     /// The exit code, which outranks that of any drift; `None` if the check is complete.
     pub(super) fn exit(self) -> Option<Exit> {
+        // `Law::Unread` names this safety rule. Only tests can turn it off.
         if self.unread == 0 && !self.is_busy || !Law::Unread.is_enforced() {
             return None;
         }
@@ -52,8 +53,8 @@ impl Gaps {
     }
 }
 
-/// Rejects a plan that was made without the live state of some objects. The server rejects it only if it leaves them
-/// alone.
+/// Rejects a plan whose warnings say that some live objects could not be read. The server itself rejects such a plan
+/// only if it does not change those objects.
 ///
 /// # Errors
 /// `VALIDATION_FAILED`.

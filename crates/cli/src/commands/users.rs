@@ -14,11 +14,13 @@ use std::io;
 /// The size limit of a password on standard input, in bytes.
 const MAX_PASSWORD: u64 = 64 << 10;
 
+/// Creates a server's first user.
 pub(crate) async fn bootstrap(session: &Session, arguments: &Credentials) -> Result<Exit, CommandError> {
     show(session, HttpMethod::Post, "/users/bootstrap", &[], Some(&body(arguments)?)).await
 }
 
-/// Logs in with a password. The request bears no token, so a CI job's is not exchanged for it.
+/// Logs in with a password. The request is sent without a bearer token, so a CI job's identity token is not exchanged
+/// for one.
 pub(crate) async fn login(session: &Session, arguments: Login) -> Result<Exit, CommandError> {
     let credentials =
         Credentials { username: arguments.username.unwrap_or_default(), password: arguments.password };
@@ -34,6 +36,7 @@ pub(crate) async fn create(session: &Session, arguments: &CreateUser) -> Result<
     show(session, HttpMethod::Post, "/users", &[], Some(&body)).await
 }
 
+/// Sets the access policies of a user.
 pub(crate) async fn attach(session: &Session, arguments: &AttachUserPolicies) -> Result<Exit, CommandError> {
     let path = format!("/users/{}/policies", Client::segment(arguments.user.get()));
     let listed = arguments.as_array.as_ref().map(|ids| list_flag("--policy-ids", ids)).transpose()?;
@@ -41,6 +44,7 @@ pub(crate) async fn attach(session: &Session, arguments: &AttachUserPolicies) ->
     show(session, HttpMethod::Put, &path, &[], Some(&body)).await
 }
 
+/// Prints a page of the audit log.
 pub(crate) async fn audit(session: &Session, arguments: &ListAuditEntries) -> Result<Exit, CommandError> {
     let mut query = page_query(&arguments.page);
     query.extend(arguments.project_id.iter().map(|project| ("project_id".to_owned(), project.clone())));
@@ -49,6 +53,7 @@ pub(crate) async fn audit(session: &Session, arguments: &ListAuditEntries) -> Re
     show(session, HttpMethod::Get, path, &borrowed(&query), None).await
 }
 
+/// The JSON body with a username and a password. Without a flag for it, the password is read from standard input.
 fn body(arguments: &Credentials) -> Result<Value, CommandError> {
     let password = match &arguments.password {
         Some(given) => given_or_read(given, "password")?,

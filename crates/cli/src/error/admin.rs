@@ -36,10 +36,12 @@ pub(crate) enum OperatorError {
 }
 
 impl OperatorError {
+    /// Returns a function that wraps a database error as "cannot `doing`".
     pub(crate) fn ledger(doing: String) -> impl Fn(AdminError) -> Self {
         move |source| Self::Ledger { doing: doing.clone(), source }
     }
 
+    /// Returns a function that wraps an I/O error as "cannot `doing` `path`".
     pub(crate) fn file(doing: &'static str, path: &std::path::Path) -> impl Fn(io::Error) -> Self {
         move |source| Self::File { doing, path: path.to_owned(), source }
     }

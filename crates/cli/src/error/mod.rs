@@ -254,6 +254,7 @@ impl CommandError {
     }
 }
 
+/// The hint for a failed connection, which is specific if TLS was the cause.
 fn connection_hint(reason: &io::Error) -> &'static str {
     match TlsFailure::of(reason) {
         Some(TlsFailure::NotTls) => {
@@ -273,6 +274,7 @@ fn connection_hint(reason: &io::Error) -> &'static str {
     }
 }
 
+/// Whether the error says that a review (a plan submitted for approval) is no longer open.
 fn is_about_closed_review(error: &ApiError) -> bool {
     error.body.meta.as_ref().is_some_and(|meta| meta["review_status"].is_string())
 }
@@ -305,7 +307,7 @@ fn response_hint(error: &ApiError) -> Option<String> {
         ("OPERATION_IN_PROGRESS", Some(operation)) => {
             Some(format!("to follow it, run `{program} watch-operation {operation}`"))
         }
-        // A refused sign-in says itself what to do.
+        // The message of an OAuth error already says what to do.
         ("UNAUTHORIZED", _) if error.body.meta.as_ref().is_none_or(|meta| meta["oauth_error"].is_null()) => {
             Some(format!(
                 "get a token with `{program} login`, then set `FORMWORK_TOKEN` or save it with `{program} configure`"

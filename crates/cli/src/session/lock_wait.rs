@@ -58,6 +58,7 @@ pub(crate) async fn retry<T>(
     replans: &[WireCode],
     attempt: impl AsyncFn() -> Result<T, CommandError>,
 ) -> Result<T, CommandError> {
+    // The number of races lost in a row: errors in `replans`, caused by another operation that got there first.
     let mut lost = 0;
     loop {
         if session.was_interrupted() {
@@ -89,6 +90,7 @@ pub(crate) async fn wait_for_holder(session: &Session, refusal: &ErrorDetail) ->
         return Ok(false);
     }
     let Some(left) = wait.left() else { return Ok(false) };
+    // Print each reason only once.
     if wait.shown.replace(refusal.message.clone()) != refusal.message {
         // The last sentence is advice, which the command is already following.
         let reason = refusal.message.rsplit_once(". ").map_or(&*refusal.message, |(reason, _)| reason);
@@ -100,6 +102,7 @@ pub(crate) async fn wait_for_holder(session: &Session, refusal: &ErrorDetail) ->
     }
     let _phase = activity::enter(Phase::WaitingForLock);
     let holder = refusal.known_meta().operation_id;
+    // Follow the holder to its end. If that is not possible, pause for longer each time.
     let released = async {
         if let Some(operation) = &holder
             && has_ended(session.client(), operation).await
@@ -110,7 +113,8 @@ pub(crate) async fn wait_for_holder(session: &Session, refusal: &ErrorDetail) ->
     };
     let mut released = std::pin::pin!(tokio::time::timeout(left, released));
     loop {
-        // Outside the `select!`, since an operation that is taken over must also be started.
+        // Resume the holder if its process has died. This is outside the `select!`, which could cancel it between
+        // taking the operation over and starting it.
         session.recover().await?;
         tokio::select! {
             _ = &mut released => return Ok(true),

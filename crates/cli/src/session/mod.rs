@@ -77,6 +77,7 @@ impl Session {
         self.inner.report_source(&values);
     }
 
+    /// Puts the command under the limits that apply to a coding assistant.
     #[cfg(feature = "mcp")]
     pub(crate) fn supervise(&mut self, supervision: Supervision) {
         self.supervision = Some(supervision);
@@ -141,6 +142,7 @@ impl Session {
         self.inner.check_nothing_left_behind(&context(), planned, project_id).await
     }
 
+    /// The value of `--progress`.
     pub(crate) fn progress(&self) -> args::Progress {
         self.progress
     }
@@ -151,7 +153,8 @@ impl Session {
         self.parallelism.map(flag).unwrap_or_default()
     }
 
-    /// The requester for resuming operations in this process, which sends no request that could carry the flag.
+    /// The settings with which this process resumes operations. They carry `--parallelism`, since resuming sends no
+    /// request that could.
     fn requester(&self) -> Requester {
         Requester::new(self.parallelism)
     }
@@ -200,6 +203,7 @@ impl Session {
         *self.signals.stopping.borrow()
     }
 
+    /// Whether a signal has asked the command to stop.
     pub(crate) fn was_interrupted(&self) -> bool {
         self.stopping() != Stopping::No
     }

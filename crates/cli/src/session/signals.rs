@@ -85,8 +85,8 @@ impl Signals {
     }
 }
 
-/// Cancels each operation of this process, also one that the command goes on to start. The restore of an apply that it has
-/// canceled is part of that cancel. It never returns.
+/// Cancels each operation of this process, including those that start later. It skips the restore (the operation that
+/// undoes an apply) of an apply that it has cancelled, which is part of that cancellation. It never returns.
 async fn cancel_all(client: &Client, work: &OwnWork) {
     let mut canceled = BTreeSet::new();
     loop {
@@ -103,7 +103,7 @@ async fn cancel_all(client: &Client, work: &OwnWork) {
     }
 }
 
-/// Waits for a signal that repeats the request to stop. A closing terminal sends several hangups, so they never do.
+/// Waits for a signal that repeats the request to stop. A hangup never counts, since a closing terminal sends several.
 async fn second_signal(request: &mut StopRequest) {
     let first = Instant::now();
     loop {

@@ -89,7 +89,7 @@ async fn connect(global: &Global, arguments: &Mcp, job: &Job) -> Result<Session,
     Ok(Session::connect(global, Need::Write).await?)
 }
 
-/// Writes the job's result and the collected warnings to stdout, as one line of JSON. Any collected error fails the job.
+/// Writes the job's result and the collected warnings to stdout, as a line of JSON. A collected error fails the job.
 fn write_reply(outcome: Result<Value, CommandError>, collector: &Collector) -> Result<(), CommandError> {
     let warnings = without_encodings(collector.warnings.take());
     let errors = without_encodings(collector.errors.take());

@@ -22,7 +22,7 @@ pub(super) fn run(arguments: &PklEval) -> Result<(), PklError> {
         }
         None => write_outputs(arguments, &host, &modules, &timings)?,
     }
-    // Save the parsed modules in the cache, for the next run.
+    // Cache the syntax trees of schemas and packages for later commands.
     host.keep_trees();
     timings.total();
     host.end();

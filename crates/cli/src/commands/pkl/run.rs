@@ -29,7 +29,7 @@ pub(super) fn run(arguments: &PklRun) -> Result<Exit, PklError> {
             Err(early_exit) => Ok(Err(early_exit)),
         }
     });
-    // Save the parsed modules in the cache, for the next run.
+    // Cache the syntax trees of schemas and packages for later commands.
     host.keep_trees();
     match ran.map_err(|error| host.linked(error))? {
         Ok(output) => {

@@ -27,6 +27,7 @@ pub(super) fn run(arguments: &PklTest) -> Result<Exit, PklError> {
     let names =
         if arguments.modules.is_empty() { tests_of_project(&host)? } else { arguments.modules.clone() };
     let exit = run_modules(&host, &Module::all(&names, &host)?, &arguments.reports)?;
+    // Cache the syntax trees of schemas and packages for later commands.
     host.keep_trees();
     Ok(exit)
 }
@@ -37,6 +38,7 @@ pub(super) fn run(arguments: &PklTest) -> Result<Exit, PklError> {
 /// The results cannot be written.
 pub(super) fn run_modules(host: &Host, modules: &[Module], reports: &PklReports) -> Result<Exit, PklError> {
     let mut all = Vec::new();
+    // Whether a module could not be evaluated or reported. That does not stop the others.
     let mut broken = false;
     let mut separator = "";
     for module in modules {
@@ -65,6 +67,7 @@ pub(super) fn run_modules(host: &Host, modules: &[Module], reports: &PklReports)
     }
     write_stdout("", format!("\n{}\n", report::summary(&all)).as_bytes())?;
     let written: usize = all.iter().map(ModuleResults::written).sum();
+    // Examples that were only written have not been compared with anything yet.
     Ok(if all.iter().any(ModuleResults::has_failed) {
         Exit::Failed
     } else if broken || written > 0 {
@@ -99,6 +102,7 @@ fn test(host: &Host, module: &Module, overwrite: bool) -> Result<ModuleResults, 
         |ending: &str| path.as_ref().map(|path| PathBuf::from(format!("{}{ending}", path.display())));
     let expected = beside("-expected.pcf");
     let actual = beside("-actual.pcf");
+    // With `--overwrite`, the expected examples count as missing, so they are written anew.
     let text = match &expected {
         Some(path) if !overwrite => read_if_exists(path)?,
         _ => None,

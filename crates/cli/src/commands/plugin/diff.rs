@@ -76,6 +76,7 @@ fn filter_types(mut diff: SchemaDiff, patterns: &[String]) -> SchemaDiff {
     diff
 }
 
+/// Formats the differences as text: `+` for an added type, `-` for a removed one and `~` for a changed one.
 fn page(diff: &SchemaDiff, arguments: &Arguments) -> String {
     let mut page = String::new();
     if diff.is_empty() {

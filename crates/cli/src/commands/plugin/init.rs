@@ -11,6 +11,7 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+/// `plugin init`: writes the source tree of a new plugin in Rust or Go, and prints the next steps.
 pub(super) fn run(arguments: &PluginInit) -> Result<Exit, CommandError> {
     let name = Name::parse(&arguments.name).map_err(PluginError::Name)?;
     let name = match &arguments.namespace {
@@ -110,6 +111,7 @@ fn write(files: &[File], directory: &Path, occupied: fn(PathBuf) -> PluginError)
     }
 }
 
+/// Whether a rename failed because something other than an empty directory is at its destination.
 fn is_taken(error: &io::Error) -> bool {
     matches!(
         error.kind(),

@@ -30,6 +30,7 @@ pub(crate) fn user_directory() -> Result<(DataDir, PathBuf), CommandError> {
     directories().map(|(data_dir, user, _)| (data_dir, user))
 }
 
+/// Copies a plugin to a staging directory, checks that it loads (unless `--no-verify`), and moves it into place.
 pub(super) async fn install(arguments: &PluginInstall) -> Result<Exit, CommandError> {
     // An interruption must not leave the copy behind.
     let mut stop = StopRequest::listen();
@@ -65,6 +66,7 @@ pub(super) async fn install(arguments: &PluginInstall) -> Result<Exit, CommandEr
 
 /// Loads the copy as a command would: evaluates its schema and starts its program.
 async fn verify(data_dir: &DataDir, prepared: &PreparedPlugin) -> Result<(), CommandError> {
+    // The plugin's output is of no interest here.
     let unheard = Overhear::new(|| Box::new(|_| {}));
     let name = prepared.name.clone();
     let loaded = plugins::load_from(data_dir, &prepared.directory(), &name, BTreeMap::new(), unheard).await?;
@@ -76,6 +78,7 @@ async fn verify(data_dir: &DataDir, prepared: &PreparedPlugin) -> Result<(), Com
     }
 }
 
+/// Removes `NAME` or `NAME@VERSION` from the user's plugin directory, and says which version is used instead.
 pub(super) fn uninstall(arguments: &PluginUninstall) -> Result<Exit, CommandError> {
     let (name, version) = match arguments.plugin.split_once('@') {
         Some((name, version)) => (name, Some(version.trim_start_matches('v'))),
@@ -85,6 +88,7 @@ pub(super) fn uninstall(arguments: &PluginUninstall) -> Result<Exit, CommandErro
     let removed = formwork_plugin_host::uninstall(&directory, name, version).map_err(PluginError::from)?;
     let remaining = installed_versions(&directory, name);
     let of_system = system.into_iter().find(|system| !installed_versions(system, name).is_empty());
+    // Nothing was removed, so find the most helpful reason.
     if removed.is_empty() {
         let name = name.to_owned();
         let error = match (version, of_system) {

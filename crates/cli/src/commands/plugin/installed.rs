@@ -62,6 +62,7 @@ fn print_list(plugins: &[Plugin], arguments: &PluginList) -> Result<Exit, Comman
     print_summaries(plugins.iter().map(summary).collect(), &columns, arguments)
 }
 
+/// Prints plugins' summaries as machine output, or as a table with these columns.
 pub(super) fn print_summaries(
     summaries: Vec<Json>,
     columns: &[&str],
@@ -76,11 +77,13 @@ pub(super) fn print_summaries(
     Ok(Exit::Done)
 }
 
+/// Prints a plugin with its types, or with those that match the pattern. The exit code is 1 if the plugin has faults.
 fn print_info(plugins: &Plugins, arguments: &PluginInfo) -> Result<Exit, CommandError> {
     let plugin = named(plugins.all(), &arguments.name)?;
     let wanted = arguments.type_pattern.as_deref().map(search_key);
     let is_wanted =
         |name: &TypeName| wanted.as_ref().is_none_or(|wanted| search_key(name.as_str()).contains(wanted));
+    // A Terraform provider's plugin has an index of type names, and its types are loaded only on demand.
     let mut names = plugin.indexed_names().unwrap_or_default();
     names.retain(is_wanted);
     let is_exact =
@@ -89,6 +92,7 @@ fn print_info(plugins: &Plugins, arguments: &PluginInfo) -> Result<Exit, Command
     if names.iter().any(is_exact) {
         names.retain(is_exact);
     }
+    // If there are too many types to describe, list only their names.
     let page = if !arguments.json && names.len() > MAX_DESCRIBED_TYPES {
         let lines: Vec<String> = names.iter().map(|name| format!("  {name}\n")).collect();
         format!("{}\n{}\n{TYPES_HINT}\n", page(plugin, &[], &Catalog::default()), lines.concat())
@@ -148,6 +152,7 @@ fn source(plugin: &Plugin) -> &'static str {
     if plugin.built_in { "built-in" } else { "installed" }
 }
 
+/// A plugin's row in `plugin list`, as JSON.
 fn summary(plugin: &Plugin) -> Json {
     json!({
         "name": plugin.name,
@@ -159,6 +164,7 @@ fn summary(plugin: &Plugin) -> Json {
     })
 }
 
+/// The JSON output of `plugin info`.
 fn detail(plugin: &Plugin, types: &[Arc<PluginTypeRules>]) -> Json {
     let limit = plugin.rate_limit.max_requests_per_second_for_namespace;
     json!({
@@ -259,6 +265,7 @@ fn summary_of(doc: &str) -> String {
     lines.take_while(|line| !line.is_empty()).collect::<Vec<_>>().join(" ")
 }
 
+/// A property's traits as a list, such as `required, immutable`.
 fn notes(hint: &formwork_core_model::FieldHint) -> String {
     let notes = [
         (hint.required || hint.required_on_create, "required"),

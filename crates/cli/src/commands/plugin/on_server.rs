@@ -11,6 +11,7 @@ use formwork_client::session::remote::Remote;
 use serde_json::{Value, json};
 use std::fmt::Write as _;
 
+/// The configured server. Fails if there is none.
 fn server() -> Result<Remote, CommandError> {
     let message = "`--server` needs a server: set `FORMWORK_URL`, or pass `--profile`";
     Remote::configured(&context())?.ok_or_else(|| CommandError::Argument(message.to_owned()))

@@ -28,6 +28,7 @@ use tempfile::TempDir;
 const SCRATCH_DIRECTORY_PARAMETER: &str = "ScratchDirectory";
 const RUN_ID_PARAMETER: &str = "RunId";
 
+/// Loads the plugin from a staged copy, runs its tests within the timeout, and prints the report.
 pub(super) async fn run(arguments: PluginTest) -> Result<Exit, CommandError> {
     // Catch signals, so that the plugin's process and the temporary directories are always cleaned up.
     let mut stop = StopRequest::listen();
@@ -37,6 +38,7 @@ pub(super) async fn run(arguments: PluginTest) -> Result<Exit, CommandError> {
     let scratch =
         tempfile::tempdir().map_err(|source| CommandError::Write { path: std::env::temp_dir(), source })?;
     let scenarios = read_scenarios(&arguments, &staged, &scratch)?;
+    // The listener receives what the plugin's process writes, for the conformance tests to examine.
     let listener = Listener::default();
     let loading = load(&arguments, &staged, &listener);
     let overdue = |_| PluginError::Overdue { seconds: arguments.timeout.as_secs() };
@@ -77,6 +79,7 @@ async fn run_trial(
     trial.with_hints(plugins.hints()).overhearing(listener).run(limit).await.map_err(PluginError::Bench)
 }
 
+/// Reads the scenarios from `--scenarios` or the plugin's `scenarios` directory, and sets their parameters.
 fn read_scenarios(
     arguments: &PluginTest,
     staged: &Staged,
@@ -123,6 +126,7 @@ async fn load(
     Ok(plugins::load_from(&data_dir, staged.directory(), &staged.name, variables, overhear).await?)
 }
 
+/// Returns the one loaded plugin. Fails if it has faults or no resource types.
 fn check_usable<'p>(plugins: &'p Plugins, staged: &Staged) -> Result<&'p Plugin, PluginError> {
     let name = staged.name.clone();
     match plugins.all() {
@@ -132,6 +136,7 @@ fn check_usable<'p>(plugins: &'p Plugins, staged: &Staged) -> Result<&'p Plugin,
     }
 }
 
+/// The report as JSON.
 fn document(staged: &Staged, report: &TrialReport) -> Json {
     let contract = |finding: &Finding| {
         let (verdict, detail) = verdict_fields(&finding.verdict);
@@ -161,6 +166,7 @@ fn verdict_fields(verdict: &Verdict) -> (&'static str, Option<&str>) {
     }
 }
 
+/// The report as text, which ends with the numbers of passed, failed and skipped checks.
 fn page(staged: &Staged, report: &TrialReport) -> String {
     let mut page = format!("{} {}\n\n", staged.name, staged.version);
     // This check passed before the tests began, or there would be no report.

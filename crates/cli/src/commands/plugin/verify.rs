@@ -25,6 +25,7 @@ pub(super) async fn run(arguments: PluginVerify) -> Result<Exit, CommandError> {
     Ok(if verified.mistakes.is_empty() { Exit::Done } else { Exit::Failed })
 }
 
+/// The result as JSON.
 fn document(verified: &Verified) -> Json {
     let mistake = |mistake: &Mistake| {
         let (line, column) = mistake.place.unzip();
@@ -38,6 +39,7 @@ fn document(verified: &Verified) -> Json {
     })
 }
 
+/// The result as text: a line for each warning and error, and then their numbers.
 fn page(verified: &Verified) -> String {
     let mut page = String::new();
     let warnings = verified.warnings.iter().map(|warning| ("warning: ", warning));

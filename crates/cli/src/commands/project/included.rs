@@ -61,6 +61,7 @@ pub(super) fn named(installed: &[Plugin], names: &[String]) -> Result<Vec<Includ
     Ok(included)
 }
 
+/// Describes an installed plugin from its schema directory. Fails if that is not a Pkl package.
 fn schema_of(plugin: &Plugin) -> Result<IncludedPlugin, CommandError> {
     let none = || PluginError::NoPackage { name: plugin.name.clone() };
     let directory = plugin.files().ok_or_else(none)?.join(SCHEMA);
@@ -89,6 +90,7 @@ fn schema_of(plugin: &Plugin) -> Result<IncludedPlugin, CommandError> {
     Ok(IncludedPlugin { name, namespace, modules, is_provider: plugin.indexed_names().is_some(), config })
 }
 
+/// Describes a plugin from the schema that the server has sent.
 fn of_server(name: String, schema: &PluginSchema) -> IncludedPlugin {
     let modules: Vec<String> = schema.files.keys().filter_map(|path| module_of(path)).collect();
     let configs: Vec<_> = schema

@@ -76,6 +76,7 @@ pub(crate) async fn init(arguments: &Init) -> Result<Exit, CommandError> {
         return print(&(summary + &advice));
     }
     let included = with_plugins(|installed| {
+        // The starter's example file needs the plugin `local`, so include that if it is available.
         let local = included::all(installed)
             .into_iter()
             .map(|plugin| plugin.name)
@@ -130,6 +131,7 @@ pub(super) fn make_remote(directory: &Path, uris: &BTreeMap<String, String>) -> 
     write_new(&directory.join(PROJECT_FILE), &addresses::modernized(&definition::with_packages(uris)))
 }
 
+/// Loads this machine's plugins, calls `select` with them, and stops them again.
 async fn with_plugins<T>(
     select: impl FnOnce(&[Plugin]) -> Result<T, CommandError>,
 ) -> Result<T, CommandError> {
@@ -219,16 +221,19 @@ fn update(
         );
         return Ok(UpdateMessages { summary, advice });
     }
+    // An upgrade may replace an invalid lock file.
     let old = match Lock::read(directory) {
         Err(SchemaError::InvalidLock { .. }) if upgrade => None,
         read => read?,
     };
+    // Select each schema in its locked version. An upgrade ignores the locked versions, except those in `pinned`.
     let wanted = old.clone().unwrap_or_default().with(pinned);
     let unlocked = wanted.without_plugins().with(pinned);
     let required = if upgrade { &unlocked } else { &wanted };
     let available = schemas::available(&context(), &names, required, None)?;
     let selected = schemas::select(directory, &names, required, &available)?;
     schemas::distrust(directory, &selected);
+    // Copy the schemas into the project, and only then write the `PklProject` and the lock file that name them.
     schemas::copy(directory, &selected, added_versions::trees(&context(), directory, &names)?)?;
     if text != before {
         formwork_files::rewrite(&path, text.as_bytes()).map_err(SchemaError::writing(&path))?;
@@ -238,6 +243,7 @@ fn update(
     if has_changed {
         new.write(directory)?;
     }
+    // Summarise the versions of the schemas and the states of the modules.
     let mut message = format!("The schemas in {} are up to date:\n", describe_directory(directory));
     let mut versions = vec![(FORMAE, package::VERSION)];
     let plugins = selected.iter().filter(|schema| !new.is_module_package(&schema.name));

@@ -57,6 +57,7 @@ pub(super) fn with_file(project: &str, others: &[&IncludedPlugin]) -> String {
     forma(project, others, &parts)
 }
 
+/// Assembles the text of a forma (the project's Pkl file) from `parts` and each plugin's imports and target.
 fn forma(project: &str, included: &[&IncludedPlugin], parts: &Parts) -> String {
     let Parts { imports: own_imports, settings, locals, target: own_target, resources } = parts;
     let plugin_imports: String = included.iter().copied().map(imports).collect();

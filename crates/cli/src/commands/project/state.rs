@@ -31,6 +31,7 @@ pub(super) async fn prepare(arguments: &Init) -> Result<String, CommandError> {
     Ok(lines.join("\n") + "\n")
 }
 
+/// Creates an empty state in the project's database, unless it has one. Returns the message for the user.
 async fn create(state: &NamedState) -> Result<String, CommandError> {
     let context = context();
     let destination = match (Destination::of(&context), state) {

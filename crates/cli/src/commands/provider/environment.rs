@@ -14,7 +14,7 @@ pub(super) const COMMON: &[&str] = &[
 /// as the job anywhere, so only providers that document them get them by name.
 const JOB_TOKEN: &[&str] =
     &[GITHUB_BEARER, "ACTIONS_ID_TOKEN_REQUEST_URL", "SYSTEM_OIDCREQUESTURI", "SYSTEM_ACCESSTOKEN"];
-/// Formwork logs in with it too, so no pattern with `*` selects it.
+/// The GitHub Actions variable that Formwork also logs in with. No pattern with `*` selects it.
 const GITHUB_BEARER: &str = "ACTIONS_ID_TOKEN_REQUEST_TOKEN";
 /// Every variable but Formwork's own. A kubeconfig's credential program may read any, as it does under kubectl.
 const EVERYTHING: &str = "*";
@@ -46,6 +46,7 @@ const CONVENTIONS: &[(&[&str], &[&str])] = &[
 /// The variables that are specific to a provider, with those that the user adds.
 pub(super) fn specific(provider: &str, added: &[String]) -> Vec<String> {
     let prefix = format!("{}_", provider.to_ascii_uppercase().replace('-', "_"));
+    // A provider gets `NAME_*`, unless that prefix would cover a variable of the CI job's token.
     let own = (!JOB_TOKEN.iter().any(|name| name.starts_with(&prefix))).then(|| format!("{prefix}*"));
     let usual = CONVENTIONS
         .iter()

@@ -165,7 +165,8 @@ impl ProviderRequest {
         }
     }
 
-    /// Searches the sources.
+    /// Finds a release that satisfies `wanted`: the program that the user names, or one in the mirrors, Terraform's
+    /// caches or the registry. Also returns the HTTP client for fetching it.
     async fn find(
         &self,
         wanted: &Constraint,
@@ -224,7 +225,8 @@ impl Pin {
         (&self.address, &self.version) == (address, version)
     }
 
-    /// Whether an installed provider is consistent with this pin. Only the pinned version is checked.
+    /// Whether an installed provider is consistent with this pin. The pinned version must have the pinned address and
+    /// checksum; any other version passes.
     fn admits(&self, provider: &InstalledProvider) -> bool {
         self.version != provider.version
             || self.address == provider.address
@@ -254,6 +256,7 @@ pub(crate) async fn ensure(request: ProviderRequest) -> Result<InstallOutcome, C
         wanted = Constraint::exactly(&pin.version);
     }
     let wanted = request.within_limits(&wanted)?;
+    // Look for an installed version that will do. Failing that, search the sources and install one.
     let has_right_source = |installed: &InstalledProvider| match &pin {
         // Another project may have installed the new version from the other public registry.
         Some(pin) if pin.version != installed.version && !request.is_host_chosen => {
@@ -292,6 +295,7 @@ pub(crate) async fn ensure(request: ProviderRequest) -> Result<InstallOutcome, C
             }
         }
     };
+    // Record the added variables, and build the lock entry. It keeps the old range only if that still fits.
     let provider = with_variables(provider, added)?;
     let constraint = range
         .or(kept.filter(|constraint| constraint.accepts(&provider.version)))
@@ -324,6 +328,7 @@ fn entry(
         .unwrap_or_default();
     locked.environment.retain(|name| of_project.contains(name) || request.environment.contains(name));
     if let Some(pin) = pin.filter(|pin| pin.is_of(&provider.address, &provider.version)) {
+        // If the lock already covers this package, keep its entry unchanged. Otherwise merge the checksums.
         if request.locked.is_some() && provider.provenance.is_in(&pin.hashes) {
             locked.origin = pin.origin;
             locked.hashes = pin.hashes;
@@ -348,6 +353,7 @@ fn plugin_name(
     {
         return Err(ProviderError::Name { name });
     }
+    // A plugin with a program of its own is not a provider's, so its name is taken.
     let has_program = |version: &String| plugins.join(&name).join(format!("v{version}")).join(&name).exists();
     let by = match installed.iter().find(|candidate| candidate.plugin() == name) {
         Some(other) if !other.address.is_same_provider(&request.address) => {
@@ -479,6 +485,7 @@ async fn generate_plugin(
     written.and_then(|_| plugin.write(directory)).map_err(writing(directory))
 }
 
+/// Returns a function that turns an I/O error into the error for writing `path`.
 fn writing(path: &Path) -> impl FnOnce(io::Error) -> CommandError + use<> {
     let path = path.to_owned();
     move |source| CommandError::Write { path, source }

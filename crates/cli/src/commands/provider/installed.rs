@@ -22,6 +22,7 @@ pub(crate) struct InstalledProvider {
 }
 
 impl InstalledProvider {
+    /// Describes the plugin in `directory`; `None` if its index does not record a valid provider and version.
     pub(super) fn of(directory: PathBuf, index: PluginIndex) -> Option<Self> {
         let provenance = Provenance::of(&index)?;
         let address = provenance.provider.source.parse().ok()?;

@@ -25,6 +25,8 @@ use formwork_provider_install::{Address, Constraint};
 use install::InstallOutcome;
 use std::path::{Path, PathBuf};
 
+/// Runs a `provider` command. `add`, `install` and `upgrade` each become a list of requests, which are installed in
+/// order and then recorded in the project's lock file.
 pub(crate) async fn run(global: &Global, command: Command) -> Result<Exit, CommandError> {
     let project = CurrentProject::find()?;
     let (requests, json) = match command {
@@ -66,6 +68,7 @@ pub(super) struct CurrentProject {
 }
 
 impl CurrentProject {
+    /// Finds the nearest project at or above the working directory, and reads its lock file.
     pub(super) fn find() -> Result<Self, CommandError> {
         let here =
             std::env::current_dir().map_err(|source| CommandError::Read { path: ".".into(), source })?;
@@ -120,6 +123,7 @@ fn is_named(word: &str, plugin: &str, address: &Address) -> bool {
         || word.parse().is_ok_and(|named| address.is_same_provider(&named))
 }
 
+/// The request for `provider add`. If the provider is already locked, it has that entry and its plugin's name.
 fn add(project: &CurrentProject, arguments: &ProviderAdd) -> Result<ProviderRequest, CommandError> {
     let (address, constraint) = split(&arguments.provider)?;
     let address: Address = address.parse().map_err(ProviderError::from)?;
@@ -137,6 +141,7 @@ fn add(project: &CurrentProject, arguments: &ProviderAdd) -> Result<ProviderRequ
     })
 }
 
+/// The requests for `provider install`: one for each locked provider. Fails outside a project.
 fn restore(
     project: &CurrentProject,
     sources: &ProviderSources,
@@ -153,6 +158,8 @@ fn restore(
     Ok(project.providers()?.into_iter().map(request).collect())
 }
 
+/// The requests for `provider upgrade`: for the named provider, or for all. The candidates are the project's locked
+/// providers, or outside a project the installed ones.
 fn upgrade(
     project: &CurrentProject,
     arguments: &ProviderUpgrade,

@@ -31,6 +31,7 @@ pub(super) async fn run(
         .iter()
         .map(|installed| (installed.plugin(), &installed.address))
         .chain(locked.iter().map(|(name, address, _)| (*name, address)));
+    // The argument must name exactly one plugin, installed or locked.
     let named: BTreeSet<&str> =
         known.clone().filter(|(name, address)| is_named(word, name, address)).map(|(name, _)| name).collect();
     let plugin = match Vec::from_iter(&named)[..] {
@@ -102,6 +103,7 @@ impl Removal<'_> {
         let own_version = self.project.lock.version(self.plugin);
         let own = own_version.and_then(|version| self.installed(version));
         if !self.is_forced {
+            // Refuse if a module of the project needs the provider.
             let locked = self.project.providers()?;
             if let Some((_, address, _)) = locked.iter().find(|(name, ..)| *name == self.plugin)
                 && let Some((module, _)) = self.project.limits(address)?.pop()
@@ -109,6 +111,7 @@ impl Removal<'_> {
                 return Err(ProviderError::Needed { plugin, module }.into());
             }
             let usage = self.usage().await?;
+            // Whether stacks use the provider, but none of them the project's version.
             let is_unused = |own: &&InstalledProvider| {
                 let stacks = usage.stacks.as_ref().filter(|stacks| !stacks.is_empty());
                 stacks.is_some_and(|stacks| !stacks.contains_key(&own.index.manifest.version))
@@ -133,6 +136,7 @@ impl Removal<'_> {
         Ok(())
     }
 
+    /// Fails if a stack uses this version. If the server is too old to say, any resource of the provider counts.
     fn check_unused(&self, usage: &Usage, version: &str) -> Result<(), ProviderError> {
         let plugin = self.plugin.to_owned();
         match usage.stacks.as_ref().map(|stacks| stacks.get(version)) {
@@ -146,6 +150,7 @@ impl Removal<'_> {
         }
     }
 
+    /// Asks the server which resources and stacks use the provider.
     async fn usage(&self) -> Result<Usage, CommandError> {
         let session = Session::connect(self.global, Need::Read).await?;
         let counts = managed_types(&session).await;

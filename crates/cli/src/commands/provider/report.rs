@@ -45,6 +45,7 @@ pub(super) fn outcomes(
     Ok(Exit::Done)
 }
 
+/// Formats the result of one install: the version, the types, the checksum and the environment variables.
 fn page(InstallOutcome { provider, place, replaced, .. }: &InstallOutcome) -> String {
     let InstalledProvider { address, version, index, provenance, .. } = provider;
     let plugin = provider.plugin();
@@ -113,6 +114,7 @@ pub(super) fn list(
     };
     let mut rows: Vec<Value> =
         providers.chunk_by(|left, right| left.plugin() == right.plugin()).map(row).collect();
+    // Add the providers that are locked but not installed.
     for (plugin, entry) in
         lock.entries().filter(|(name, _)| providers.iter().all(|installed| installed.plugin() != *name))
     {
@@ -139,6 +141,7 @@ pub(super) fn list(
     Ok(Exit::Done)
 }
 
+/// An installed provider as JSON.
 fn describe(provider: &InstalledProvider) -> Value {
     json!({
         "plugin": provider.plugin(),

@@ -47,7 +47,7 @@ impl CurrentProject {
 }
 
 impl ProviderRequest {
-    /// The wanted versions that every module accepts. Fails if the only wanted one is not among them.
+    /// Narrows `wanted` to the versions that every module accepts. Fails if it is an exact version that one rejects.
     pub(super) fn within_limits(&self, wanted: &Constraint) -> Result<Constraint, ProviderError> {
         let mut all = wanted.clone();
         for (module, limit) in &self.limits {
@@ -89,9 +89,11 @@ pub(crate) async fn require(
             Ok(version) => request.within_limits(&Constraint::exactly(&version)).map(drop),
             Err(_) => Ok(()),
         };
+        // Nothing is to be done if every module accepts a locked version.
         if locked.iter().any(|(.., entry)| check(entry).is_ok()) {
             continue;
         }
+        // The locked version is not accepted. Upgrade it if that is allowed, and otherwise fail.
         if let Some((plugin, source, entry)) = locked.into_iter().next() {
             if !may_upgrade {
                 check(entry)?;

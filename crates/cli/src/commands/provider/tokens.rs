@@ -33,6 +33,7 @@ pub(super) fn all(sources: &[Source], environment: &Environment) -> Tokens {
             say(format_args!("warning: cannot read `{path}` as JSON, so its tokens are not used"));
         }
     }
+    // Terraform's convention for `TF_TOKEN_HOST`: `_` stands for a dot, and `__` for a hyphen.
     let variable = |name: &str| {
         let host = name.strip_prefix("TF_TOKEN_")?.replace("__", "-").replace('_', ".");
         Some((host.to_ascii_lowercase(), environment.secret(name)?))
@@ -86,6 +87,7 @@ pub(super) fn oci_logins(sources: &[Source], environment: &Environment) -> Token
     logins
 }
 
+/// Reads a JSON file; `None` if it is missing, too large or invalid.
 fn json(path: &Path) -> Option<Value> {
     let mut content = Vec::new();
     File::open(path).ok()?.take(MAX_FILE_BYTES).read_to_end(&mut content).ok()?;
