@@ -123,6 +123,7 @@ pub(super) async fn logout(session: &Session) -> Result<Exit, CommandError> {
     // The file is absent if there is no home directory.
     let path = file(environment).ok();
     let mut saved = path.as_deref().map(read).transpose()?.unwrap_or_default();
+    // The profile is changed only if it holds the token that is in use.
     let entry = saved.get_mut(profile).and_then(Value::as_object_mut);
     let entry =
         entry.filter(|entry| entry.get("token").and_then(Value::as_str) == Some(token.expose().as_str()));

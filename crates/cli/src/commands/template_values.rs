@@ -29,6 +29,7 @@ pub(super) fn template_parameters(
     let document = template_value(template);
     let declared = document["parameters"].as_object().into_iter().flat_map(Map::keys).cloned().collect();
     let variables = Variables::read(&context(), &paths, declared)?;
+    // Fail if a sandbox hides an environment variable, so that a parameter would silently get its default.
     variables.check_none_withheld(property, |_| false)?;
     if !document.is_null() {
         variables.warn_of_unused(&context(), "the template has no such parameter", |_| false);

@@ -1,4 +1,6 @@
 //! The report of `drift --absorb`: the edits to the source, and the changes that the user must make by hand.
+//!
+//! To *absorb* drift is to write a change that was made outside Formwork into the source.
 
 use super::diff::hunks;
 use super::style::Styles;
@@ -55,6 +57,7 @@ pub(crate) fn print_sharing(absorbed: &Absorbed<'_>, applied: &[String], changed
     }
 }
 
+/// Formats one drifted property or deleted object. If it cannot be absorbed, the reason and the advice follow.
 fn format_outcome(outcome: &ChangeOutcome<'_>, style: Styles) -> String {
     let ChangeOutcome { change, place, refusal } = outcome;
     let symbol = match (refusal, change.property) {
@@ -78,6 +81,7 @@ fn format_outcome(outcome: &ChangeOutcome<'_>, style: Styles) -> String {
     text
 }
 
+/// The advice for a change that cannot be absorbed.
 fn advice(ChangeOutcome { change, .. }: &ChangeOutcome<'_>, refusal: &Refusal) -> &'static str {
     let stays = change.property.is_some_and(|property| change.wanted(&Path::of([&property.name])).is_some());
     match refusal.fragment {
@@ -87,7 +91,8 @@ fn advice(ChangeOutcome { change, .. }: &ChangeOutcome<'_>, refusal: &Refusal) -
     }
 }
 
-/// The edits of a file, each with the lines that it removes and adds. `masked` marks one with a secret blanked in them.
+/// The edits of a file as JSON, each with the lines that it removes and adds. `masked` is set if a secret is blanked
+/// out in those lines.
 #[cfg(feature = "mcp")]
 pub(crate) fn edits(file: &formwork_absorb::EditedFile) -> Vec<Value> {
     let diff = similar::TextDiff::configure()

@@ -17,6 +17,7 @@ const MAX_SHOWN_ERROR: usize = 1_000;
 #[derive(Default)]
 pub(crate) struct Transcript {
     text: String,
+    /// Whether the printed text ends without a line break.
     is_in_line: bool,
 }
 

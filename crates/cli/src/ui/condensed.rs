@@ -87,6 +87,7 @@ fn parts<'v>(entry: Entry<'v>) -> Vec<Part<'v>> {
         return keys.map(|key| (step_to(key), was.get(key), is.get(key))).collect();
     }
     let (Some(was), Some(is)) = (old.as_array(), new.as_array()) else { return Vec::new() };
+    // Lists are compared element by element only if they have objects with the same names in the same order.
     let corresponds = |(old, new): (&Value, &Value)| {
         members(old).is_some() && members(new).is_some() && old["name"] == new["name"]
     };
@@ -103,6 +104,7 @@ fn parts<'v>(entry: Entry<'v>) -> Vec<Part<'v>> {
     was.iter().zip(is).enumerate().map(element).collect()
 }
 
+/// The path segment for a key: `.key`, or `["key"]` if it needs quotes or contains a dot.
 fn step_to(key: &str) -> String {
     match literal::key(key) {
         quoted if quoted.starts_with('"') => format!("[{quoted}]"),
@@ -115,7 +117,7 @@ fn step_to(key: &str) -> String {
 pub(super) struct SharedDifferences(Vec<String>);
 
 impl SharedDifferences {
-    /// Finds them among the fields of each update. `None` if the updates are short enough as they are.
+    /// Finds the one-line differences that several updates share. `None` if the plan is too short to be condensed.
     pub(super) fn among(updates: &[&[FieldDifference]]) -> Option<Self> {
         let all = || updates.iter().copied().flatten();
         let lines: usize = all().map(|field| field.lines.len() + FRAME_LINES).sum();

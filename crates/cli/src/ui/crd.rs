@@ -29,6 +29,7 @@ pub(super) fn summarise(resource_type: &str, properties: &mut Vec<PropertyChange
     if added.len() + removed.len() + changed <= FEW_FIELDS {
         return None;
     }
+    // Keep the `spec` as a change only if it still differs without its schemas.
     if spec.before.as_ref().zip(spec.after.as_ref()).is_some_and(|(was, is)| same(was, is)) {
         properties.remove(at);
     } else {
@@ -53,7 +54,8 @@ fn only_in<'a>(own: &'a Fields, other: &Fields) -> BTreeSet<&'a str> {
     own.keys().filter(|path| !other.contains_key(*path)).map(String::as_str).collect()
 }
 
-/// The outermost of the removed fields. They matter most, since the server prunes their values.
+/// Lists the first few outermost removed fields, in brackets. Removals matter most, since the Kubernetes API server
+/// prunes those fields' values.
 fn named(removed: &BTreeSet<&str>) -> String {
     let is_outermost = |path: &&str| path.rsplit_once('.').is_none_or(|(outer, _)| !removed.contains(outer));
     let mut names: Vec<&str> = removed.iter().copied().filter(is_outermost).take(MAX_NAMED + 1).collect();
@@ -77,6 +79,7 @@ fn take_fields(spec: &mut Value) -> Fields {
     fields
 }
 
+/// Adds the field at `path`, and recursively the fields nested in its schema.
 fn collect(path: String, mut schema: Value, fields: &mut Fields) {
     let mut inner = Map::new();
     take_properties(&mut schema, &mut inner);

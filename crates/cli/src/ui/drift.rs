@@ -107,6 +107,7 @@ fn padded(text: &str, width: usize) -> String {
     format!("{text}{}", " ".repeat(width.saturating_sub(columns(text))))
 }
 
+/// The numbers of changed, gone and unreadable resources, and of those that were checked.
 fn summary(stacks: &[DriftReport]) -> String {
     let count = |status: &str| {
         stacks.iter().flat_map(|stack| &stack.resources).filter(|resource| resource.status == status).count()
@@ -144,6 +145,7 @@ fn changes(text: &mut String, changes: &[DriftedProperty], values: Values, style
         let mut lines = differences(&name, both, width);
         excerpt::limit(&mut lines, 0, excerpt::PROPERTY);
         for line in &lines {
+            // A line with a property's name gets the source location. The further indented ones below it get a colour.
             let _ = if line.text.starts_with("       ") {
                 writeln!(text, "{}", line.text.style(line.tone.style(style)))
             } else {
@@ -162,12 +164,14 @@ fn differences(name: &str, both: [Option<&Value>; 2], width: usize) -> Vec<Line>
         let note = literal::lookalikes(&was, &is).map(|note| format!("   {note}")).unwrap_or_default();
         return vec![Line::new(Tone::Plain, format!("      {}  {was} → {is}{note}", padded(name, width)))];
     }
+    // Both values are masked, so they are equal if only a secret has changed.
     if both[0] == both[1] {
         return vec![Line::new(
             Tone::Plain,
             format!("      {}  (a secret in it changed)", padded(name, width)),
         )];
     }
+    // Descend into objects, and into short lists of the same length. Anything else is compared as a whole.
     let parts: Vec<(String, [Option<&Value>; 2])> = match both {
         _ if both.iter().flatten().any(|value| **value == mask()) => Vec::new(),
         [Some(Value::Object(was)), Some(Value::Object(is))] => {

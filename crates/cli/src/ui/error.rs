@@ -79,6 +79,7 @@ pub(crate) fn print_syntax(name: &str, source: &str, diagnostics: &[pkl_parser::
     }
 }
 
+/// Prints an error response: its details with their source lines, then the rest as text, or as JSON for a script.
 fn print_response(error: &ApiError, source: Option<&SourceText>) {
     let details = error.body.known_meta().details;
     print_details(&details, Severity::Error, source);
@@ -115,6 +116,7 @@ fn print_facts(error: &ApiError) {
     }
 }
 
+/// A JSON value as comma-separated text, without quotes or brackets.
 fn in_words(value: &Value) -> String {
     let parts: Vec<String> = match value {
         Value::String(text) => return text.clone(),
@@ -135,7 +137,7 @@ fn undeleted(error: &ApiError) -> &[Value] {
     error.body.meta.as_ref().and_then(|meta| meta["failures"].as_array()).map_or(&[], Vec::as_slice)
 }
 
-/// Prints what a rejection says apart from its details.
+/// Prints a rejection's code and message, unless its details have said it all, and the resources that it lists.
 fn print_summary(error: &ApiError) {
     let meta = error.body.known_meta();
     if meta.details.is_empty() {
@@ -228,6 +230,7 @@ fn diagnostic(detail: &Detail, severity: Severity, source: Option<&SourceText>) 
     diagnostic.place = location(detail).and_then(|location| place(&location, source));
     diagnostic.hint = detail.hint.as_deref().map(crate::ui::hint::with_profile);
     diagnostic.set_released_notes(detail.notes.iter().cloned());
+    // Some notes only carry a source line for the excerpt, and are not shown as notes.
     diagnostic.notes.retain(|note| formwork_api::SourceLine::of_note(note).is_none());
     for RelatedPlace { message, place: location } in &detail.related {
         diagnostic = diagnostic.related(message.as_str(), place(location, source));

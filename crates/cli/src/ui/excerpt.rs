@@ -64,6 +64,7 @@ pub(super) fn limit(lines: &mut Vec<Line>, first: usize, room: SizeLimit) {
         bytes <= room.bytes
     });
     let kept = first + fitting.count().max(1);
+    // A note in place of a single line would save nothing.
     if kept + 1 >= lines.len() {
         return;
     }

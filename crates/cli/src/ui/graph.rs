@@ -19,6 +19,7 @@ fn name(node: &GraphNode) -> &str {
     node.id.as_deref().unwrap_or(&node.logical_id)
 }
 
+/// The index of the node that an edge refers to as `called`.
 fn number(graph: &Graph, called: &str) -> usize {
     graph.nodes.iter().position(|node| name(node) == called).unwrap_or_default()
 }

@@ -59,6 +59,7 @@ pub(crate) fn with_profile(hint: &str) -> String {
     with_flags(hint, &profile_flag(), environment_flag())
 }
 
+/// Inserts the `profile` and `environment` flags into each command between backticks that uses them.
 fn with_flags(hint: &str, profile: &str, environment: &str) -> String {
     let extended = |code: &str| {
         let (program, rest) = code.split_once(' ')?;
@@ -80,6 +81,7 @@ pub(crate) fn as_given(flags: &str) -> String {
     respelled(flags, &line)
 }
 
+/// Rewrites each `--NAME` in `flags` to `--formwork-NAME` if the command line `line` has that spelling.
 fn respelled(flags: &str, line: &[String]) -> String {
     let given = line.iter().filter_map(|word| word.split('=').next()?.strip_prefix("--formwork-"));
     let given: Vec<&str> = given.collect();

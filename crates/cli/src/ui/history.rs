@@ -42,6 +42,7 @@ pub(crate) fn list(found: &CommandStatuses, about: &[Provenance]) -> String {
     shown
 }
 
+/// The name to show for an operation. A rollback, a rotation and a restore each get their own.
 fn command<'a>(command: &'a CommandStatus, about: &Provenance) -> &'a str {
     if about.rollback_to.is_some() {
         if about.emergency.is_some() { "rollback (emergency)" } else { "rollback" }
@@ -136,6 +137,7 @@ pub(crate) fn unfinished(command: &CommandStatus) -> String {
     format!("\nNot completed:\n{}", table::of(["Operation", "Label", "Stack", "State", "Reason"], rows, ""))
 }
 
+/// A value on one line, with its secrets masked, cut to `VALUE_WIDTH`.
 fn value(value: &Value) -> String {
     text::fitted(&literal::inline(&literal::with_secrets(value)), VALUE_WIDTH)
 }
@@ -151,6 +153,7 @@ pub(crate) fn blame(blame: &Blame) -> String {
     for property in &blame.properties {
         let _ = writeln!(shown, "\n{} = {}", clean(&property.path), value(&property.value));
         shown += &origin(blame, property);
+        // Drift is listed under the property that contains it. The rest follows at the end.
         let is_within = |path: &str| {
             path.strip_prefix(&property.pointer).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
         };
@@ -176,6 +179,7 @@ pub(crate) fn blame(blame: &Blame) -> String {
     shown
 }
 
+/// The lines that say which operation set a property, and which value it had before.
 fn origin(blame: &Blame, property: &BlamedProperty) -> String {
     let Some(operation) =
         blame.operations.iter().find(|operation| Some(&operation.id) == property.operation_id.as_ref())

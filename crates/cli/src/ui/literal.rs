@@ -27,18 +27,18 @@ pub(super) fn holds_secret(value: &Value) -> bool {
 
 /// Converts a value to the notation of plans, with masks shown as secrets.
 pub(crate) fn with_secrets(value: &Value) -> Value {
-    fn unmask(value: &mut Value) {
+    fn replace_masks(value: &mut Value) {
         match value {
             _ if *value == formwork_core_model::mask() => {
                 *value = serde_json::json!({ PropertyChange::SECRET: 0 });
             }
-            Value::Array(items) => items.iter_mut().for_each(unmask),
-            Value::Object(members) => members.values_mut().for_each(unmask),
+            Value::Array(items) => items.iter_mut().for_each(replace_masks),
+            Value::Object(members) => members.values_mut().for_each(replace_masks),
             _ => {}
         }
     }
     let mut value = PropertyChange::plain("", None, Some(value)).after.unwrap_or_default();
-    unmask(&mut value);
+    replace_masks(&mut value);
     value
 }
 
@@ -105,6 +105,7 @@ pub(super) fn block(lead: &str, value: &Value, room: usize, extent: Extent) -> V
     }
     let room = room.saturating_sub(2);
     let lines = |text: &str| text.split('\n').map(line).collect();
+    // Break a list into elements, an object into members, and a string into lines.
     let (open, inner, close): (_, Vec<String>, _) = match (value, members(value)) {
         (Value::Array(items), _) => {
             ("[", items.iter().flat_map(|item| block("", item, room, extent)).collect(), "]")
@@ -169,6 +170,7 @@ pub(super) fn reference(name: &str) -> String {
     name.split('"').map(escaped).collect::<Vec<_>>().join("\"")
 }
 
+/// Escapes quotes, backslashes and every character for which [`is_hidden`] holds.
 fn escaped(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for letter in text.chars() {

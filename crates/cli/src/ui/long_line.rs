@@ -1,5 +1,5 @@
 //! Makes long lines readable: finds the parts in which two differ, and breaks JSON into lines. The strings are
-//! [`Marked`], and a marker counts as one character.
+//! [`Marked`]: they may have markers for secret or unknown parts, and a marker counts as one character.
 
 use super::partial_text::{FENCE, Marked};
 use std::collections::HashMap;
@@ -81,6 +81,8 @@ fn differences(old: &Characters<'_>, new: &Characters<'_>) -> Vec<[(usize, usize
     let equal_from = |(from, to): (usize, usize), end: (usize, usize)| {
         (from..end.0).zip(to..end.1).take_while(|(left, right)| old.at(*left) == new.at(*right)).count()
     };
+    // Each pair is a position in the old and in the new line. Skip the common start and ending, then alternate between
+    // a difference and the equal run after it.
     let start = equal_from((0, 0), (old.count(), new.count()));
     let backwards = (start..old.count()).rev().zip((start..new.count()).rev());
     let ending = backwards.take_while(|(left, right)| old.at(*left) == new.at(*right)).count();
@@ -99,7 +101,7 @@ fn differences(old: &Characters<'_>, new: &Characters<'_>) -> Vec<[(usize, usize
     found
 }
 
-/// The nearest places from which both lines are equal again.
+/// The nearest positions after `at` from which both lines have `ANCHOR` equal characters again.
 fn next_anchor(
     old: &Characters<'_>,
     new: &Characters<'_>,
@@ -135,6 +137,7 @@ pub(super) fn json_lines(text: &str) -> Option<String> {
     if !text.starts_with(['{', '[']) || text.strip_suffix('\n').unwrap_or(text).contains('\n') {
         return None;
     }
+    // Check that it is JSON, with a digit in place of each marker.
     let filled: String =
         Marked::pieces(text).map(|(is_marker, piece)| if is_marker { "0" } else { piece }).collect();
     serde_json::from_str::<serde::de::IgnoredAny>(&filled).ok()?;
@@ -149,6 +152,7 @@ pub(super) fn json_lines(text: &str) -> Option<String> {
         let closes = is_syntax && matches!(letter, '}' | ']');
         let follows_opening = is_syntax && matches!(previous, '{' | '[');
         depth -= usize::from(closes);
+        // Break after an opening bracket or a comma, and before a closing bracket. `{}` and `[]` stay on one line.
         if closes != follows_opening || is_syntax && previous == ',' {
             lines.push('\n');
             lines.push_str(&"  ".repeat(depth.min(MAX_INDENT_DEPTH)));

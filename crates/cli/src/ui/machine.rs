@@ -51,6 +51,7 @@ fn format(command: &Command) -> Option<Machine> {
     Some(output.output_schema)
 }
 
+/// The output flags of a command, if it has any.
 fn output(command: &Command) -> Option<&FormaOutput> {
     let Command::Static(command) = command else { return None };
     match command {
@@ -128,6 +129,7 @@ fn details(found: &Diagnostics) -> serde_json::Value {
     serde_json::json!({ "details": details })
 }
 
+/// An error's message followed by those of its causes, separated by colons.
 fn with_causes(error: &CommandError) -> String {
     let mut message = error.to_string().trim_end().to_owned();
     let mut cause = error.source();

@@ -86,6 +86,7 @@ pub(crate) fn print(notice: Notice<'_>) {
     say(format_args!("{line}"));
 }
 
+/// Lists the objects that undoing an interrupted operation would delete. `undoing` is `rollback` or `restore`.
 fn pending_deletes(operation: &str, undoing: &str, deletes: &[RollbackDelete]) -> String {
     let mut lines = vec![format!("operation {operation} was interrupted, and its {undoing} would delete:")];
     for RollbackDelete { stack, type_name, label, native_id } in deletes {

@@ -25,6 +25,7 @@ pub(crate) fn render_applied(stack: &StackOutputs) -> String {
     format!("\n{}\n{lines}", heading.style(Styles::new().strong))
 }
 
+/// The aligned names and values of a stack's outputs. The secret ones come last, masked.
 fn lines(stack: &StackOutputs, indent: usize, extent: Extent) -> String {
     let names: Vec<String> =
         stack.outputs.keys().chain(&stack.secret).map(|name| literal::name(name)).collect();

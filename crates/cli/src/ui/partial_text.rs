@@ -14,7 +14,7 @@ pub(super) const MARKER: char = '‹';
 /// Stands before and after each marker in a [`Marked`] string.
 pub(super) const FENCE: char = '\u{fdd0}';
 
-/// A property with its partly known strings in the place of their placeholders.
+/// A copy of a property in which each placeholder of a partly known string is replaced with that string's parts.
 pub(super) fn merged(property: &PropertyChange) -> PropertyChange {
     let mut merged = property.clone();
     for (pointer, parts) in std::mem::take(&mut merged.partial_texts) {
@@ -24,6 +24,7 @@ pub(super) fn merged(property: &PropertyChange) -> PropertyChange {
         match parts.as_array().map(Vec::as_slice) {
             // An unchanged secret must stay equal to its old value.
             _ if property.before.as_ref().is_some_and(|before| has(before, placeholder)) => {}
+            // A string with a single part stays a placeholder, which gains its reference or the fact that it is secret.
             Some([only]) if only["unknown"].is_string() => {
                 *placeholder = json!({ PropertyChange::UNKNOWN: [only["unknown"]] });
             }
@@ -39,6 +40,7 @@ pub(super) fn merged(property: &PropertyChange) -> PropertyChange {
     merged
 }
 
+/// Whether `part` occurs in `value`, at any depth.
 fn has(value: &Value, part: &Value) -> bool {
     match value {
         _ if value == part => true,

@@ -85,6 +85,7 @@ pub(crate) fn print_summary(planned: &Plan) {
     super::write(format_args!("{}", Summary::of(planned).closing(Styles::new())));
 }
 
+/// Prints a plan without its summary, flushing the text whenever it grows long. Returns whether it changes anything.
 fn print_in_parts(planned: &Plan, options: Options<'_>, coverage: Coverage) -> bool {
     let write_if_long = |text: &mut String| {
         if text.len() > LONG_TEXT {
@@ -171,7 +172,7 @@ impl Change<'_> {
         settings
     }
 
-    /// Where a move comes from, in words.
+    /// The stack, label and target that a moved resource had before, in words.
     fn origin(&self) -> String {
         let old = |what: &&str| {
             let name = self.0.details.moved_from.get(*what)?;
@@ -265,6 +266,7 @@ fn render_in_parts(
         is_cut: false,
         is_spaced: true,
     };
+    // Many long updates of Kubernetes objects are condensed. `shared` is `None` if the plan is short enough without.
     let briefs: Vec<Option<CondensedUpdate<'_>>> =
         shown.iter().map(|change| if options.all_properties { None } else { change.brief() }).collect();
     let shared = SharedDifferences::among(
@@ -272,8 +274,8 @@ fn render_in_parts(
     );
     for (change, brief) in shown.iter().zip(&briefs) {
         match brief.as_ref().zip(shared.as_ref()) {
-            Some((brief, shared)) => page.condensed(change, brief, shared),
-            None => page.change(change, summary.target_change(change.0)),
+            Some((brief, shared)) => page.write_condensed(change, brief, shared),
+            None => page.write_change(change, summary.target_change(change.0)),
         }
         drain(&mut page.text);
     }
@@ -282,8 +284,9 @@ fn render_in_parts(
         page.is_spaced = true;
     }
     for setting in &summary.settings {
-        page.setting(setting);
+        page.write_setting(setting);
     }
+    // The hooks and the lookups follow the changes, and then the notes on the plan as a whole.
     let mut text = page.text
         + &super::hooks::render(&planned.hooks)
         + &super::lookups::render(&planned.lookups, options.all_properties);
@@ -375,6 +378,7 @@ struct PlanText<'a> {
 }
 
 impl PlanText<'_> {
+    /// The type and label of a change, with its stack if the plan has several.
     fn name_of(&self, change: &Change<'_>) -> String {
         let mut title = format!("{}  {}", change.0.resource_type, change.0.logical_id);
         if self.names_stacks
@@ -385,8 +389,8 @@ impl PlanText<'_> {
         title
     }
 
-    /// The target of a change unless that goes without saying, and the object that it removes. A label says neither,
-    /// since the author chooses it.
+    /// The end of a change's title: its target, unless that is obvious, and the id of the object that it removes. The
+    /// label cannot be relied on for either, since the author chooses it.
     fn target_and_id(&self, change: &Change<'_>) -> String {
         let action = change.action();
         let details = &change.0.details;
@@ -410,47 +414,52 @@ impl PlanText<'_> {
         text
     }
 
-    /// An update in its short form.
-    fn condensed(&mut self, change: &Change<'_>, brief: &CondensedUpdate<'_>, shared: &SharedDifferences) {
+    /// Writes an update in its short form, with numbered marks for the differences that it shares with others.
+    fn write_condensed(
+        &mut self,
+        change: &Change<'_>,
+        brief: &CondensedUpdate<'_>,
+        shared: &SharedDifferences,
+    ) {
         let (marks, lines) = shared.split(&brief.fields, INDENT);
         let title = format!("{}{}   {marks}", self.name_of(change), self.target_and_id(change));
-        self.title(&ShownAction::Update, title.trim_end(), change.0.place.as_ref());
+        self.write_title(&ShownAction::Update, title.trim_end(), change.0.place.as_ref());
         for cause in &brief.causes {
-            self.note(cause, self.style.quiet);
+            self.write_note(cause, self.style.quiet);
         }
         self.is_cut |= brief.summary.is_some() || lines.iter().any(excerpt::is_cut);
         for Line { tone, text, .. } in lines {
             let _ = writeln!(self.text, "{}", text.style(tone.style(self.style)));
         }
         if let Some(summary) = &brief.summary {
-            self.note(summary, Style::new());
+            self.write_note(summary, Style::new());
         }
         let settings = change.settings();
         let settings = settings.iter().map(|setting| (format!("({})", clean(&setting.name)), setting));
-        self.properties(&settings.collect::<Vec<_>>(), false);
+        self.write_properties(&settings.collect::<Vec<_>>(), false);
         for warning in &change.0.details.warnings {
-            self.note(&format!("warning: {warning}"), self.style.warning);
+            self.write_note(&format!("warning: {warning}"), self.style.warning);
         }
         self.is_spaced = false;
     }
 
     /// Writes a change in its full form.
-    fn change(&mut self, change: &Change<'_>, target_change: Option<TargetChange<'_>>) {
+    fn write_change(&mut self, change: &Change<'_>, target_change: Option<TargetChange<'_>>) {
         let action = change.action();
         let mut title = self.name_of(change);
         if action == ShownAction::Move {
             let _ = write!(title, "   from {}; nothing changes at the provider", change.origin());
-            self.title(&action, &title, None);
+            self.write_title(&action, &title, None);
             self.is_spaced = false;
             return;
         }
         title += &self.target_and_id(change);
-        self.title(&action, &title, change.0.place.as_ref());
+        self.write_title(&action, &title, change.0.place.as_ref());
         let length = self.text.len();
         if matches!(action, ShownAction::ReplaceCleanup | ShownAction::ReplaceRetained) {
             // The label refers to the replacement, so the old object is identified by its id.
             let id = object_id::short(change.0.physical_resource_id.as_deref().unwrap_or_default());
-            self.note(&id, self.style.quiet);
+            self.write_note(&id, self.style.quiet);
         }
         let mut properties = Vec::new();
         if action != ShownAction::Create || self.lists_creates {
@@ -461,20 +470,21 @@ impl PlanText<'_> {
         let mut causes = change.causes(&properties);
         if let Some(TargetChange { old, new }) = target_change {
             let label = &change.0.logical_id;
-            // The planner takes it for another resource. Its cause is a part of the plan's hash, and has no kind of its own.
+            // The planner sees the resource at its old target as no longer declared, which would mislead. That cause is
+            // matched by its text: it is a part of the plan's hash, and has no kind of its own.
             let undeclared = format!("`{label}` is no longer declared");
             causes.retain(|cause| *cause != undeclared);
-            self.note(
+            self.write_note(
                 &format!("the target of `{label}` changed from `{old}` to `{new}`"),
                 self.style.warning,
             );
-            self.note(
+            self.write_note(
                 &format!("to keep it, set its `target` to `{old}`; a resource without `target` gets the first target"),
                 self.style.warning,
             );
         }
         for cause in causes {
-            self.note(cause, self.style.quiet);
+            self.write_note(cause, self.style.quiet);
         }
         let summary = match self.extent {
             Extent::Excerpt => super::crd::summarise(&change.0.resource_type, &mut properties),
@@ -483,22 +493,22 @@ impl PlanText<'_> {
         let named = properties.iter().map(|property| (literal::name(&property.name), property));
         let settings = change.settings();
         let settings = settings.iter().map(|setting| (format!("({})", clean(&setting.name)), setting));
-        self.properties(&named.chain(settings).collect::<Vec<_>>(), action == ShownAction::Create);
+        self.write_properties(&named.chain(settings).collect::<Vec<_>>(), action == ShownAction::Create);
         if let Some(summary) = summary {
-            self.note(&summary, Style::new());
+            self.write_note(&summary, Style::new());
             self.is_cut = true;
         }
         for inner in &change.0.details.inner_changes {
-            self.inner_change(inner);
+            self.write_inner_change(inner);
         }
         for warning in &change.0.details.warnings {
-            self.note(&format!("warning: {warning}"), self.style.warning);
+            self.write_note(&format!("warning: {warning}"), self.style.warning);
         }
         self.is_spaced = self.text.len() > length;
     }
 
-    /// The change of an object in a module: a change like any other, further indented.
-    fn inner_change(&mut self, change: &InnerChange) {
+    /// Writes the change of an object inside a Terraform module, like any other change but further indented.
+    fn write_inner_change(&mut self, change: &InnerChange) {
         let mut title = change.address.clone();
         if let Some(old) = &change.moved_from {
             let _ = write!(title, "   from {old}");
@@ -506,17 +516,18 @@ impl PlanText<'_> {
         if let Some(id) = &change.id {
             let _ = write!(title, "   id {id}");
         }
+        // Write into an empty buffer, so that the lines can be indented afterwards.
         let outer = std::mem::take(&mut self.text);
         self.is_spaced = false;
         let action = ShownAction::from(change.action.as_str());
         if action == ShownAction::Forget {
             title.push_str("   leaves the state; the object is kept");
         }
-        self.title(&action, &title, None);
+        self.write_title(&action, &title, None);
         let is_new = action == ShownAction::Create;
         if !is_new || self.lists_creates {
             let named = change.properties.iter().map(|property| (literal::name(&property.name), property));
-            self.properties(&named.collect::<Vec<_>>(), is_new || change.action == INVOKE);
+            self.write_properties(&named.collect::<Vec<_>>(), is_new || change.action == INVOKE);
         }
         let inner = std::mem::replace(&mut self.text, outer);
         for line in inner.lines() {
@@ -524,7 +535,8 @@ impl PlanText<'_> {
         }
     }
 
-    fn setting(&mut self, SettingChange { kind, stack, effect, change, .. }: &SettingChange) {
+    /// Writes a change to something other than a resource, such as a stack's description or policy.
+    fn write_setting(&mut self, SettingChange { kind, stack, effect, change, .. }: &SettingChange) {
         let action = match (&change.before, &change.after) {
             (None, _) => ShownAction::Create,
             (_, None) => ShownAction::Delete,
@@ -539,17 +551,18 @@ impl PlanText<'_> {
             (None, Some(stack)) => write!(title, "   of stack {stack}"),
             (None, None) => Ok(()),
         };
-        self.title(&action, &title, change.place.as_ref());
+        self.write_title(&action, &title, change.place.as_ref());
         // For a policy that is added or removed, the effect makes the value redundant.
         self.is_spaced = effect.is_none() || action == ShownAction::Update;
         if self.is_spaced {
             let mut change = change.clone();
             change.place = None;
-            self.properties(&[("value".to_owned(), &change)], action == ShownAction::Create);
+            self.write_properties(&[("value".to_owned(), &change)], action == ShownAction::Create);
         }
     }
 
-    fn title(&mut self, action: &ShownAction, title: &str, place: Option<&SourcePlace>) {
+    /// Writes the first line of a change: the action's symbol, the title and the source location.
+    fn write_title(&mut self, action: &ShownAction, title: &str, place: Option<&SourcePlace>) {
         let other = if action.as_str() == INVOKE { "!" } else { "?" };
         let symbol =
             ACTIONS.iter().find(|(known, ..)| known == action).map_or(other, |(_, symbol, _)| *symbol);
@@ -566,12 +579,13 @@ impl PlanText<'_> {
         let _ = writeln!(self.text, "  {} {title}{place}", symbol.style(tone));
     }
 
-    fn note(&mut self, note: &str, tone: Style) {
+    /// Writes an indented line below a title.
+    fn write_note(&mut self, note: &str, tone: Style) {
         let _ = writeln!(self.text, "{:INDENT$}{}", "", clean(note).style(tone));
     }
 
     /// Writes the differences of properties. If several are only known after the apply, they share one line.
-    fn properties(&mut self, properties: &[(String, &PropertyChange)], is_new: bool) {
+    fn write_properties(&mut self, properties: &[(String, &PropertyChange)], is_new: bool) {
         let unknown: Vec<&str> = properties
             .iter()
             .filter(|(_, property)| is_computed(property))
@@ -607,7 +621,7 @@ impl PlanText<'_> {
                 Extent::Whole => unknown.join(", "),
                 Extent::Excerpt => listed(&unknown, UNKNOWN_NAMES_WIDTH),
             };
-            self.note(&format!("{names}  (known after apply)"), Style::new());
+            self.write_note(&format!("{names}  (known after apply)"), Style::new());
         }
     }
 
@@ -633,6 +647,7 @@ fn is_computed(property: &PropertyChange) -> bool {
         && property.after.as_ref().is_some_and(is_bare)
 }
 
+/// The suffix that marks a property whose change replaces the object; empty for any other.
 fn forces_replacement(property: &PropertyChange) -> String {
     match property.forces_replacement.as_slice() {
         [] => String::new(),

@@ -101,6 +101,7 @@ pub(super) struct TargetChange<'a> {
 }
 
 impl<'a> Summary<'a> {
+    /// Collects the settings, the stacks and the creates that the summary needs from a plan.
     pub(super) fn of(planned: &'a Plan) -> Self {
         let changed = || planned.changes.iter().filter(|change| !change.effect.shown_action.is_unchanged());
         let mut settings: Vec<&SettingChange> =
@@ -175,7 +176,7 @@ impl<'a> Summary<'a> {
         text
     }
 
-    /// One stack is named in the title, several at each change.
+    /// `noun`, followed by the stack's name if the plan changes only one. Several are named at each change instead.
     fn title(&self, noun: &str) -> String {
         match self.stacks.first() {
             Some(stack) if self.stacks.len() == 1 => format!("{noun} for stack {}", clean(stack)),
@@ -183,6 +184,7 @@ impl<'a> Summary<'a> {
         }
     }
 
+    /// A title followed by the counts of changes.
     fn line(&self, title: &str, style: Styles) -> String {
         let counts = self.counts(style.error);
         let gap = if counts.is_empty() { "" } else { "   " };
@@ -239,6 +241,7 @@ impl<'a> Summary<'a> {
         lines
     }
 
+    /// The objects that the plan puts at risk, including those inside modules, grouped by risk and sorted by name.
     fn objects_at_risk(&self) -> BTreeMap<Risk, Vec<ObjectAtRisk<'a>>> {
         let mut found: BTreeMap<Risk, Vec<ObjectAtRisk<'a>>> = BTreeMap::new();
         for change in &self.planned.changes {
@@ -338,6 +341,7 @@ fn is_bookkeeping(setting: &SettingChange) -> bool {
         }
 }
 
+/// One object's line: its type, its name and its plugin's warnings.
 fn named(object: &ObjectAtRisk<'_>) -> String {
     let mut line = format!("{}  {}", object.type_name, object.name);
     if !object.warnings.is_empty() {
@@ -346,7 +350,8 @@ fn named(object: &ObjectAtRisk<'_>) -> String {
     line
 }
 
-/// At most `most` lines, which the types share. The types that a plugin warns of come first, since they may hold data.
+/// Lists objects grouped by type, on at most `most` lines. The types that a plugin warns of come first, since they may
+/// hold data.
 fn by_type(objects: &[ObjectAtRisk<'_>], most: usize) -> Vec<String> {
     let mut ordered: Vec<&ObjectAtRisk<'_>> = objects.iter().collect();
     ordered.sort_by_key(|object| object.warnings.is_empty());
@@ -354,6 +359,7 @@ fn by_type(objects: &[ObjectAtRisk<'_>], most: usize) -> Vec<String> {
     for object in ordered {
         types.entry(object.type_name).or_default().push(&object.name);
     }
+    // If not every type gets a line, keep one to count the others.
     let shown = if types.len() > most { most.saturating_sub(1) } else { most };
     let needs: Vec<usize> = types.values().take(shown).map(|names| wrapped(names, shown).len()).collect();
     let mut lines = Vec::new();

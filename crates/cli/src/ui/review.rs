@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 /// The most columns of a message in a list.
 const MESSAGE_WIDTH: usize = 50;
 
+/// A page of reviews as a table, with a hint if there are more.
 pub(crate) fn list(page: Page<Review>) -> String {
     let columns = ["Id", "Status", "Command", "Stacks", "Changes", "Submitted", "By", "Commit", "Message"];
     let next = page.offset + page.data.len() as u64;

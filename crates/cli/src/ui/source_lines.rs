@@ -1,5 +1,7 @@
-//! Puts the lines that the server has masked into a template that the client has masked. The client hides all
-//! properties of the types that it does not know.
+//! Restores the parts of a template that are safe to quote in an error.
+//!
+//! The client masks every property of the types that it does not know. The server knows those types, so it sends the
+//! lines of an error with its own, narrower masking, and they are laid over the client's masks.
 
 use formwork_api::{Detail, SourceLine};
 use formwork_core_model::{SourceFile, SourceMap};

@@ -12,6 +12,7 @@ pub(crate) fn print(seen: &SyncReport) {
     super::write(format_args!("{}", render(seen, Styles::new())));
 }
 
+/// The counts, the drifted resources of each stack, and a warning for each stack or target that was not checked.
 fn render(seen: &SyncReport, style: Styles) -> String {
     let mut text = String::new();
     let counts = [

@@ -31,6 +31,7 @@ pub(crate) fn of<const N: usize>(
     if rows.is_empty() { format!("{nothing}\n") } else { of_rows(&columns, &rows, room()) }
 }
 
+/// The width of the terminal; `None` if stdout is not one.
 fn room() -> Option<usize> {
     text::terminal_width(std::io::stdout())
 }

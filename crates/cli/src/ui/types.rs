@@ -90,6 +90,7 @@ pub(crate) fn description(found: &Description<'_>, unused_package: Option<&str>)
     text::lines(&page)
 }
 
+/// The first line of a type's page: its Terraform name if it has one, its kind and its name.
 fn heading(found: &Description<'_>) -> String {
     let Some(entry) = found.entry else { return format!("{}\n", found.class) };
     let kind = match entry.kind {
@@ -103,6 +104,7 @@ fn heading(found: &Description<'_>) -> String {
     }
 }
 
+/// The section that lists the properties, nested blocks included, with their notes and descriptions.
 fn properties(found: &Description<'_>) -> String {
     let mut rows = Vec::new();
     flatten(&found.properties, 2, &mut rows);
@@ -149,6 +151,7 @@ fn flatten<'d>(
     }
 }
 
+/// A property as `name: Type = default`, on one line.
 fn declaration(property: &PropertyDescription) -> String {
     let default = property.default.as_ref().map(|source| format!(" = {source}")).unwrap_or_default();
     let whole = format!("{}: {}{default}", property.name, property.type_text);

@@ -85,7 +85,7 @@ pub(crate) fn created(name: &str, value: &Value, indent: usize, width: usize) ->
 /// The lines of a property of a new resource.
 pub(super) fn added(name: &str, value: &Value, indent: usize, width: usize, extent: Extent) -> Vec<Line> {
     let mut lines = DiffWriter { all: Vec::new(), extent };
-    lines.all(
+    lines.push_all(
         Tone::Plain,
         indent,
         "",
@@ -98,7 +98,7 @@ pub(super) fn added(name: &str, value: &Value, indent: usize, width: usize, exte
 /// The lines of a property that changes; the first has its name.
 pub(super) fn changed(entry: Entry<'_>, indent: usize, width: usize, extent: Extent) -> Vec<Line> {
     let mut lines = DiffWriter { all: Vec::new(), extent };
-    lines.entry(entry, indent, width);
+    lines.write_entry(entry, indent, width);
     lines.limit(0, excerpt::PROPERTY);
     lines.all
 }
@@ -116,7 +116,8 @@ fn differs_only_in_white_space(old: &Value, new: &Value) -> bool {
     was.eq(is) && parsed(old).is_some_and(|value| Some(value) == parsed(new))
 }
 
-/// Runs of equal and of differing items, as ranges of the old and the new list.
+/// Splits two lists into runs of equal and of differing items. Each run is whether it is equal, and its ranges in the
+/// old and the new list.
 fn runs<T: std::hash::Hash + Ord>(old: &[T], new: &[T]) -> Vec<(bool, Range<usize>, Range<usize>)> {
     let found = capture_diff_slices_deadline(Algorithm::Myers, old, new, Some(Instant::now() + DIFF_TIMEOUT));
     // Only the lengths are used: after compaction, the library's index of the untouched side can be off.
@@ -148,12 +149,13 @@ struct DiffWriter {
 }
 
 impl DiffWriter {
+    /// Adds one indented line. In an excerpt, a long line loses its middle.
     fn push(&mut self, tone: Tone, indent: usize, text: &str) {
         let line = Line::new(tone, format!("{:indent$}{text}", "").trim_end_matches(' ').to_owned());
         self.all.push(if self.extent == Extent::Excerpt { excerpt::shortened(line) } else { line });
     }
 
-    /// Counts the lines from the index `first` on that do not fit.
+    /// In an excerpt, replaces the lines from the index `first` on that do not fit with a note.
     fn limit(&mut self, first: usize, room: excerpt::SizeLimit) {
         if self.extent == Extent::Excerpt {
             excerpt::limit(&mut self.all, first, room);
@@ -179,13 +181,15 @@ impl DiffWriter {
         Some([lines(old)?, lines(new)?])
     }
 
-    fn all(&mut self, tone: Tone, indent: usize, sign: &str, lines: impl IntoIterator<Item = String>) {
+    /// Adds lines, each prefixed with `sign`.
+    fn push_all(&mut self, tone: Tone, indent: usize, sign: &str, lines: impl IntoIterator<Item = String>) {
         for line in lines {
             self.push(tone, indent, &format!("{sign}{line}"));
         }
     }
 
-    fn unchanged(&mut self, indent: usize, count: usize, noun: &str) {
+    /// Adds a note such as `(3 unchanged lines)`, unless `count` is 0. `noun` is empty, or begins with a space.
+    fn write_unchanged(&mut self, indent: usize, count: usize, noun: &str) {
         if count > 0 {
             let plural = if count == 1 || noun.is_empty() { "" } else { "s" };
             self.push(Tone::Unchanged, indent + 2, &format!("({count} unchanged{noun}{plural})"));
@@ -195,19 +199,26 @@ impl DiffWriter {
         }
     }
 
-    /// Removed lines, then added ones.
-    fn swap(&mut self, indent: usize, old: Vec<String>, new: Vec<String>) {
+    /// Adds the removed lines, then the added ones, and a note if they differ only in characters that look alike.
+    fn write_swap(&mut self, indent: usize, old: Vec<String>, new: Vec<String>) {
         let note = lookalikes(&old.join("\n"), &new.join("\n"));
         let room = if old.is_empty() || new.is_empty() { excerpt::VALUE } else { excerpt::SIDE };
         for (tone, sign, lines) in [(Tone::Removed, "- ", old), (Tone::Added, "+ ", new)] {
             let first = self.all.len();
-            self.all(tone, indent, sign, lines);
+            self.push_all(tone, indent, sign, lines);
             self.limit(first, room);
         }
-        self.all(Tone::Unchanged, indent, "  ", note);
+        self.push_all(Tone::Unchanged, indent, "  ", note);
     }
 
-    fn entry(&mut self, Entry { name, before, after, unordered }: Entry<'_>, indent: usize, width: usize) {
+    /// Writes the difference of a named value: part by part if it is nested, as `old → new` if that fits on one line,
+    /// and otherwise as removed and added lines.
+    fn write_entry(
+        &mut self,
+        Entry { name, before, after, unordered }: Entry<'_>,
+        indent: usize,
+        width: usize,
+    ) {
         let lead = padded(name, width);
         let secret = serde_json::json!({ PropertyChange::SECRET: null });
         // The old value may have the same secret in it, not yet marked as one.
@@ -223,7 +234,7 @@ impl DiffWriter {
             }
             (Some(old), Some(new)) if self.is_nested(old, new) => {
                 self.push(Tone::Plain, indent, &heading);
-                return self.nested(old, new, unordered, indent + 2);
+                return self.write_nested(old, new, unordered, indent + 2);
             }
             _ => {}
         }
@@ -242,67 +253,72 @@ impl DiffWriter {
         let room = WIDTH.saturating_sub(indent + 4);
         let [old, new] = [before, after]
             .map(|value| value.map(|present| block("", present, room, self.extent)).unwrap_or_default());
-        self.swap(indent + 2, old, new);
+        self.write_swap(indent + 2, old, new);
     }
 
-    fn nested(&mut self, old: &Value, new: &Value, unordered: bool, indent: usize) {
+    /// Writes the difference of two objects, lists or strings, part by part.
+    fn write_nested(&mut self, old: &Value, new: &Value, unordered: bool, indent: usize) {
         match (old, new) {
-            (Value::Object(was), Value::Object(is)) if members(new).is_some() => self.object(was, is, indent),
-            (Value::Array(old), Value::Array(new)) if unordered => self.set(old, new, indent),
-            (Value::Array(old), Value::Array(new)) => self.list(old, new, indent),
-            _ => self.strings(old, new, indent),
+            (Value::Object(was), Value::Object(is)) if members(new).is_some() => {
+                self.write_object(was, is, indent)
+            }
+            (Value::Array(old), Value::Array(new)) if unordered => self.write_set(old, new, indent),
+            (Value::Array(old), Value::Array(new)) => self.write_list(old, new, indent),
+            _ => self.write_strings(old, new, indent),
         }
     }
 
-    fn strings(&mut self, old: &Value, new: &Value, indent: usize) {
+    /// Writes the difference of two long strings: by line if they are JSON or have several lines, else by character.
+    fn write_strings(&mut self, old: &Value, new: &Value, indent: usize) {
         let first = self.all.len();
         let [was, is] = [old, new].map(|value| Marked::of(value).unwrap_or_default());
         let json = if self.extent == Extent::Excerpt { Self::as_json(old, new) } else { None };
         match json {
             Some([was, is]) => {
                 self.push(Tone::Unchanged, indent + 2, JSON_NOTE);
-                self.text(&was, &is, indent);
+                self.write_text(&was, &is, indent);
             }
-            None if is_multiline(old) || is_multiline(new) => self.text(&was, &is, indent),
-            None => self.characters(&was, &is, indent),
+            None if is_multiline(old) || is_multiline(new) => self.write_text(&was, &is, indent),
+            None => self.write_characters(&was, &is, indent),
         }
         self.limit(first, excerpt::VALUE);
     }
 
     /// The differences between two long texts, each with the characters around it.
-    fn characters(&mut self, old: &str, new: &str, indent: usize) {
+    fn write_characters(&mut self, old: &str, new: &str, indent: usize) {
         let stretches = long_line::stretches(old, new);
         let last = stretches.len().saturating_sub(1);
         for (at, stretch) in stretches.into_iter().enumerate() {
             match stretch {
-                Stretch::Same(count) => self.unchanged(indent, count, " character"),
+                Stretch::Same(count) => self.write_unchanged(indent, count, " character"),
                 Stretch::Different(old, new) => {
                     let [head, tail] = [at > 0, at < last].map(|is_cut| if is_cut { "…" } else { "" });
                     let [old, new] =
                         [old, new].map(|text| vec![format!("{head}{}{tail}", literal::quoted(text))]);
-                    self.swap(indent, old, new);
+                    self.write_swap(indent, old, new);
                 }
             }
         }
     }
 
     /// Lines that take the place of others. Long ones are compared by character.
-    fn changed_lines(&mut self, removed: &[&str], added: &[&str], indent: usize) {
+    fn write_changed_lines(&mut self, removed: &[&str], added: &[&str], indent: usize) {
         let has_long = |lines: &[&str]| lines.iter().any(|line| line.len() > LONG);
         if self.extent == Extent::Whole || !has_long(removed) || !has_long(added) {
             let [old, new] =
                 [removed, added].map(|lines| lines.iter().map(|line| shown_line(line)).collect());
-            self.swap(indent, old, new);
+            self.write_swap(indent, old, new);
         } else if removed.len() == added.len() && removed.len() > 1 {
             for (old, new) in removed.chunks(1).zip(added.chunks(1)) {
-                self.changed_lines(old, new, indent);
+                self.write_changed_lines(old, new, indent);
             }
         } else {
-            self.characters(&removed.concat(), &added.concat(), indent);
+            self.write_characters(&removed.concat(), &added.concat(), indent);
         }
     }
 
-    fn object(&mut self, old: &Map<String, Value>, new: &Map<String, Value>, indent: usize) {
+    /// Writes the members that differ, then those that are removed or added, and the number of unchanged ones.
+    fn write_object(&mut self, old: &Map<String, Value>, new: &Map<String, Value>, indent: usize) {
         let room = WIDTH.saturating_sub(indent + 2);
         let extent = self.extent;
         let only = |own: &Map<String, Value>, other: &Map<String, Value>| -> Vec<String> {
@@ -318,43 +334,46 @@ impl DiffWriter {
             .collect();
         let width = name_width(changed.iter().map(|(name, ..)| name.as_str()));
         for (name, before, after) in &changed {
-            self.entry(
+            self.write_entry(
                 Entry { name, before: Some(before), after: Some(after), unordered: false },
                 indent + 2,
                 width,
             );
         }
-        self.swap(indent, only(old, new), only(new, old));
-        self.unchanged(indent, shared().count() - changed.len(), "");
+        self.write_swap(indent, only(old, new), only(new, old));
+        self.write_unchanged(indent, shared().count() - changed.len(), "");
     }
 
-    fn list(&mut self, old: &[Value], new: &[Value], indent: usize) {
+    /// Writes the difference of two lists whose order matters.
+    fn write_list(&mut self, old: &[Value], new: &[Value], indent: usize) {
         let [old_keys, new_keys] = [old, new].map(|items| items.iter().map(canonical).collect::<Vec<_>>());
         for (is_equal, removed, added) in runs(&old_keys, &new_keys) {
             if is_equal {
-                self.unchanged(indent, removed.len(), "");
+                self.write_unchanged(indent, removed.len(), "");
             } else {
                 let added: Vec<_> = added.map(|at| (at, &new[at])).collect();
-                self.elements(&old[removed].iter().collect::<Vec<_>>(), &added, indent);
+                self.write_elements(&old[removed].iter().collect::<Vec<_>>(), &added, indent);
             }
         }
     }
 
-    fn set(&mut self, old: &[Value], new: &[Value], indent: usize) {
+    /// Writes the difference of two lists whose order has no meaning.
+    fn write_set(&mut self, old: &[Value], new: &[Value], indent: usize) {
         let removed = unmatched(old, new);
         let added = unmatched(new, old);
         // Only the order differs, so that is shown.
         if removed.is_empty() && added.is_empty() {
-            return self.list(old, new, indent);
+            return self.write_list(old, new, indent);
         }
-        self.elements(&removed.into_iter().map(|(_, item)| item).collect::<Vec<_>>(), &added, indent);
-        self.unchanged(indent, new.len() - added.len(), "");
+        self.write_elements(&removed.into_iter().map(|(_, item)| item).collect::<Vec<_>>(), &added, indent);
+        self.write_unchanged(indent, new.len() - added.len(), "");
     }
 
     /// Elements that take the place of others. Large ones that correspond to each other are compared part by part.
-    fn elements(&mut self, mut removed: &[&Value], mut added: &[(usize, &Value)], indent: usize) {
+    fn write_elements(&mut self, mut removed: &[&Value], mut added: &[(usize, &Value)], indent: usize) {
         let room = WIDTH.saturating_sub(indent + 2);
         let extent = self.extent;
+        // Pair the leading elements for as long as they are long strings, or too large for one line.
         while let ([old, other_old @ ..], [(at, new), other_new @ ..]) = (removed, added)
             && self.is_nested(old, new)
             && !same(old, new)
@@ -367,7 +386,7 @@ impl DiffWriter {
                 indent + 2,
                 &format!("[{at}]  {}", identity(old, new).unwrap_or_default()),
             );
-            self.nested(old, new, false, indent + 4);
+            self.write_nested(old, new, false, indent + 4);
             removed = other_old;
             added = other_new;
         }
@@ -377,7 +396,7 @@ impl DiffWriter {
             Value::String(_) if hides => vec!["(secret)".to_owned()],
             _ => block("", old, room, extent),
         });
-        self.swap(
+        self.write_swap(
             indent,
             old.collect(),
             added.iter().flat_map(|(_, new)| block("", new, room, extent)).collect(),
@@ -385,7 +404,7 @@ impl DiffWriter {
     }
 
     /// A line diff, with one line of context around each change.
-    fn text(&mut self, old: &str, new: &str, indent: usize) {
+    fn write_text(&mut self, old: &str, new: &str, indent: usize) {
         let [old, new] = [old, new].map(|text| text.split_inclusive('\n').collect::<Vec<_>>());
         let shown = |line: &&str| shown_line(line);
         let runs = runs(&old, &new);
@@ -399,12 +418,12 @@ impl DiffWriter {
                 // A single hidden line would take as much space as the note that replaces it.
                 let head = if removed.len() <= head + tail + 1 { removed.len() } else { head };
                 let tail = (removed.len() - tail).max(head);
-                self.all(Tone::Unchanged, indent, "  ", removed[..head].iter().map(shown));
-                self.unchanged(indent, tail - head, " line");
-                self.all(Tone::Unchanged, indent, "  ", removed[tail..].iter().map(shown));
+                self.push_all(Tone::Unchanged, indent, "  ", removed[..head].iter().map(shown));
+                self.write_unchanged(indent, tail - head, " line");
+                self.push_all(Tone::Unchanged, indent, "  ", removed[tail..].iter().map(shown));
                 continue;
             }
-            self.changed_lines(removed, added, indent);
+            self.write_changed_lines(removed, added, indent);
         }
         let [had, has] = [old, new].map(|lines| lines.last().is_some_and(|line| line.ends_with('\n')));
         if had != has {

@@ -38,7 +38,7 @@ pub(super) async fn run(arguments: PluginTest) -> Result<Exit, CommandError> {
     let scratch =
         tempfile::tempdir().map_err(|source| CommandError::Write { path: std::env::temp_dir(), source })?;
     let scenarios = read_scenarios(&arguments, &staged, &scratch)?;
-    // The listener receives what the plugin's process writes, for the conformance tests to examine.
+    // The listener watches the plugin's output for leaked secrets.
     let listener = Listener::default();
     let loading = load(&arguments, &staged, &listener);
     let overdue = |_| PluginError::Overdue { seconds: arguments.timeout.as_secs() };

@@ -232,6 +232,7 @@ fn update(
     let required = if upgrade { &unlocked } else { &wanted };
     let available = schemas::available(&context(), &names, required, None)?;
     let selected = schemas::select(directory, &names, required, &available)?;
+    // Make the copy below compare every file.
     schemas::distrust(directory, &selected);
     // Copy the schemas into the project, and only then write the `PklProject` and the lock file that name them.
     schemas::copy(directory, &selected, added_versions::trees(&context(), directory, &names)?)?;

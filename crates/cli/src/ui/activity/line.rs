@@ -18,6 +18,7 @@ const MIN_SPAN: Duration = Duration::from_millis(500);
 pub(super) struct RequestStatus {
     latest: Option<RequestProgress>,
     reads: Pace,
+    /// The pace of the calls that ask providers for their plans.
     questions: Pace,
 }
 
@@ -38,7 +39,7 @@ impl RequestStatus {
         let progress = self.latest.as_ref()?;
         let names = SERVER_PHASES.iter().find(|names| names.phase.name() == progress.phase);
         let phase = names.map_or(ServerPhase::Other, |names| names.phase);
-        // Finished calls give way to the phase, so that the line never stays at 100 %.
+        // Once the calls have finished, the phase's name is shown instead, so that the line never stays at 100 %.
         if phase == ServerPhase::Asking && remaining(&progress.questions) > 0 {
             return Some(calls_text("asking providers", &progress.questions, &self.questions));
         }
@@ -72,6 +73,7 @@ fn remaining(calls: &CallProgress) -> u32 {
     calls.total.saturating_sub(calls.done)
 }
 
+/// Formats a duration as `42s`, `3m05s` or `1h02m`.
 fn clock(seconds: u64) -> String {
     match seconds {
         0..60 => format!("{seconds}s"),
@@ -91,6 +93,7 @@ struct Sample {
 }
 
 impl Pace {
+    /// Records the number of finished calls at this age of the request, and drops the samples that are too old.
     fn sample(&mut self, age: Duration, calls: &CallProgress) {
         // The pause between two rounds, and the wait for a provider to start, say nothing about the pace.
         if remaining(calls) == 0 || calls.done == 0 {

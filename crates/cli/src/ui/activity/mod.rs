@@ -35,6 +35,7 @@ impl Drop for OpenPhase {
         let mut state = state::lock();
         let now = Instant::now();
         state.timeline.leave(self.0, now);
+        // These phases use the terminal themselves, so the delay before the line appears starts again.
         if matches!(self.0, Phase::WaitingForUser | Phase::WaitingForLock | Phase::Applying) {
             state.silent_since = now;
         }

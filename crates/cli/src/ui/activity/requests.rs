@@ -33,6 +33,7 @@ struct ProgressObserver {
 }
 
 impl RequestObserver for ProgressObserver {
+    /// Makes a new request the one that the status line describes, with a random id for polling its progress.
     fn begin(&self) -> Option<Box<dyn ObservedRequest>> {
         // An operation has its own view, which the line must not disturb.
         if state::lock().timeline.current() == Phase::Applying {
@@ -63,6 +64,7 @@ impl ObservedRequest for TrackedRequest {
         &self.id
     }
 
+    /// Adds the server's final record of the request to the timings.
     fn answered(&mut self, progress: RequestProgress) {
         if let Some(timings) = &mut state::lock().timings {
             timings.add(&progress);
@@ -85,6 +87,7 @@ pub(super) fn start_polling(request: &mut RunningRequest) {
     }
 }
 
+/// Polls a request's progress into the shared state, until the task is aborted or too many polls fail.
 async fn poll(client: Client, id: String) {
     let mut failures = 0;
     while failures < MAX_FAILURES {
@@ -100,6 +103,7 @@ async fn poll(client: Client, id: String) {
     with_request(&id, |request| request.status = RequestStatus::default());
 }
 
+/// Calls `change` on the running request, if that still has this id.
 fn with_request(id: &str, change: impl FnOnce(&mut RunningRequest)) {
     if let Some(request) = state::lock().request.as_mut().filter(|request| request.id == id) {
         change(request);

@@ -58,6 +58,7 @@ pub(super) fn start(finish: fn()) {
     });
 }
 
+/// Redraws the line at intervals. On Ctrl-C it erases the line, and ends the process unless the command handles that.
 async fn redraw_forever(finish: fn()) {
     let mut ctrl_c = None;
     loop {
@@ -91,6 +92,7 @@ fn redraw(ctrl_c: &mut Option<Signal>) {
     if state.timings.is_some() {
         catch_ctrl_c(ctrl_c);
     }
+    // Where a line cannot be erased, print one from time to time.
     if let Some(next) = state.next_plain_line {
         if next <= Instant::now()
             && let Some(text) = current_line(&state)
@@ -113,7 +115,7 @@ fn redraw(ctrl_c: &mut Option<Signal>) {
     // Some terminals wrap as soon as the last column is filled.
     let room = terminal_width(io::stderr()).unwrap_or(WIDTH).saturating_sub(1);
     let text = fitted(&text, room);
-    // A CI job may have a terminal, and logs each write.
+    // Do not redraw the same text: a CI job may have a terminal, and logs each write.
     if state.drawn.as_ref() == Some(&text) {
         return;
     }
@@ -122,12 +124,14 @@ fn redraw(ctrl_c: &mut Option<Signal>) {
     state.drawn = Some(text);
 }
 
+/// Starts listening for Ctrl-C, unless that has begun or the process was started with the signal ignored.
 fn catch_ctrl_c(ctrl_c: &mut Option<Signal>) {
     if ctrl_c.is_none() && !interrupt::was_ctrl_c_ignored() {
         *ctrl_c = signal(SignalKind::interrupt()).ok();
     }
 }
 
+/// The text of the status line; `None` if there was output recently, or if the current phase has no line.
 fn current_line(state: &State) -> Option<String> {
     let silence = state.silent_since.elapsed();
     if !state.has_line || silence < DELAY {

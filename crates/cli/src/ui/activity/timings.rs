@@ -33,6 +33,7 @@ struct TargetTime {
 }
 
 impl ServerTimes {
+    /// Adds the phase times and the provider calls of one request.
     pub(super) fn add(&mut self, progress: &RequestProgress) {
         for names in &SERVER_PHASES {
             let Some(micros) = progress.micros.get(names.phase.name()) else { continue };
@@ -43,6 +44,7 @@ impl ServerTimes {
         self.questions.add(&progress.questions);
     }
 
+    /// The calls to providers that were made in a phase; `None` if there were none.
     fn calls(&self, phase: ServerPhase) -> Option<&Calls> {
         let calls = match phase {
             ServerPhase::Reading => &self.reads,
@@ -122,6 +124,7 @@ fn rows<'a>(spent: &BTreeMap<Phase, Duration>, server: &'a ServerTimes) -> Vec<R
     rows
 }
 
+/// A row's padded title, followed by its time in seconds.
 fn timed(title: &str, millis: u128) -> String {
     let title = fitted(title, TITLE_WIDTH);
     let padding = " ".repeat(TITLE_WIDTH.saturating_sub(columns(&title)));

@@ -27,6 +27,7 @@ pub(super) struct ExistingObjects {
 }
 
 impl ExistingObjects {
+    /// Records whether the plan has only new resources, which suggests that the real state is on another machine.
     pub(super) fn note_plan(&mut self, steps: &[PlannedStep]) {
         // The step of an unchanged resource names no object. A target may be shared with other stacks.
         let is_new = |step: &PlannedStep| {
@@ -36,6 +37,7 @@ impl ExistingObjects {
         self.was_empty = !steps.is_empty() && steps.iter().all(is_new);
     }
 
+    /// Records the event's resource, if its create failed with `ALREADY_EXISTS`.
     pub(super) fn note_failure(&mut self, event: &OperationEvent) {
         let error =
             event.error.as_ref().filter(|error| error.code == OperationErrorCode::AlreadyExists.as_str());

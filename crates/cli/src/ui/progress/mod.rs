@@ -157,7 +157,8 @@ impl Progress {
     /// Sets the steps whose source locations are shown with their failures.
     pub(crate) fn locate(&mut self, steps: Vec<PlannedStep>) {
         self.existing.note_plan(&steps);
-        // Labels are unique only within a stack, and calling a delete a forget would be the worse mistake.
+        // To forget a resource is to remove it only from the state. Labels are unique only within a stack, so one label
+        // may have both steps. It then counts as a delete, since calling a delete a forget would be the worse mistake.
         let named = |action: &str| -> HashSet<_> {
             let steps = steps.iter().filter(|step| step.action == action);
             steps.map(|step| (step.resource_type.clone(), step.logical_id.clone())).collect()
@@ -213,25 +214,28 @@ impl Progress {
         self.redraw();
     }
 
+    /// Records a step as running. Plain output also gets a line, for the first attempt only.
     fn step_started(&mut self, event: &OperationEvent, subject: String) {
         let attempt = event.attempt.unwrap_or(1);
         if self.mode == Mode::Plain && attempt <= 1 {
-            self.marked("…", self.style.active, &subject);
+            self.print_marked("…", self.style.active, &subject);
         }
         let key = active_key(event, &subject);
         self.active.insert(key, RunningStep { line: subject, since: Instant::now(), attempt, note: None });
     }
 
+    /// Shows why a running step is waiting.
     fn step_waiting(&mut self, event: &OperationEvent, subject: &str) {
         let note = clean(event.note.as_deref().unwrap_or("waiting"));
         if self.mode == Mode::Plain {
-            self.marked("…", self.style.active, &format!("{subject}: {note}"));
+            self.print_marked("…", self.style.active, &format!("{subject}: {note}"));
         }
         if let Some(active) = self.active.get_mut(&active_key(event, subject)) {
             active.note = Some(note);
         }
     }
 
+    /// Counts a step that succeeded, was skipped or failed, and prints its line. `age` is how long it ran.
     fn step_ended(&mut self, event: &OperationEvent, subject: &str, age: Option<Duration>) {
         let took = age
             .filter(|age| age.as_millis() >= 100)
@@ -249,7 +253,7 @@ impl Progress {
                 let shared =
                     event.note.as_deref().filter(|note| note.starts_with(formwork_core_model::Event::SHARED));
                 let why = shared.map(|note| format!("  {}", clean(note))).unwrap_or_default();
-                self.unless_silent("✓", self.style.done, &format!("{subject}  {id}{took}{why}"));
+                self.print_progress_line("✓", self.style.done, &format!("{subject}  {id}{took}{why}"));
             }
             (EventStatus::Skipped, _) => {
                 self.counts.skipped += 1;
@@ -257,7 +261,7 @@ impl Progress {
                 let why = clean(why.unwrap_or("a step before it failed"));
                 // The action's name, "rollback-skipped", already has the word.
                 let skipped = if event.action == EventAction::RollbackSkipped { "" } else { " skipped" };
-                self.unless_silent("-", self.style.quiet, &format!("{subject}{skipped}: {why}"));
+                self.print_progress_line("-", self.style.quiet, &format!("{subject}{skipped}: {why}"));
             }
             _ => {
                 self.counts.failed += 1;
@@ -269,7 +273,7 @@ impl Progress {
                 let place =
                     resource.and_then(|key| self.places.as_ref()?.get(&key)).map_or("", String::as_str);
                 let why = clean(&format!("{why}{place}"));
-                self.marked("✗", self.style.error, &format!("{subject}{took}  {why}"));
+                self.print_marked("✗", self.style.error, &format!("{subject}{took}  {why}"));
                 self.failures.push(subject.to_owned());
                 self.existing.note_failure(event);
                 self.unknown.extend(event.error.as_ref().and_then(unknown_outcome::name));
@@ -290,7 +294,7 @@ impl Progress {
             and_more(waiting.len().saturating_sub(named.len())),
             seconds(self.started.elapsed())
         );
-        self.marked("…", self.style.active, &text);
+        self.print_marked("…", self.style.active, &text);
     }
 
     /// Prints a message between the events.
@@ -322,11 +326,12 @@ impl Progress {
         }
     }
 
+    /// Prints an ended operation's duration and counts. After a failure, the failed steps and the advice follow.
     fn print_summary(&mut self, end: &OperationEnd, next: Option<NextStep<'_>>) {
         let took = seconds(self.started.elapsed());
         let counts = self.counts.to_string();
         if end.status == OperationStatus::Succeeded {
-            self.marked("done", self.style.done, &format!("in {took}   {counts}"));
+            self.print_marked("done", self.style.done, &format!("in {took}   {counts}"));
             if let Some(left) = &end.error {
                 self.say(&Line::plain(clean(&format!("  {}: {}", left.code, left.message))));
             }
@@ -334,7 +339,7 @@ impl Progress {
         }
         let canceled = end.error.as_ref().is_some_and(|error| error.code == "CANCELED");
         let word = if canceled { "canceled" } else { "failed" };
-        self.marked(word, self.style.error, &format!("after {took}   {counts}"));
+        self.print_marked(word, self.style.error, &format!("after {took}   {counts}"));
         if !self.failures.is_empty() {
             self.say(&Line::plain(format!("  failed: {}", self.failures.join(", "))));
         } else if let Some(error) = end
@@ -350,6 +355,7 @@ impl Progress {
         {
             self.say(&Line::plain(clean(&format!("  {}: {}", error.code, error.message))));
         }
+        // A create with an unknown outcome must be settled first, so its advice replaces any other.
         let advice = if self.unknown.is_empty() { self.existing.advice() } else { Vec::new() };
         for line in advice {
             self.say(&Line::plain(clean(&line)));
@@ -376,13 +382,15 @@ impl Progress {
         }
     }
 
-    fn unless_silent(&mut self, mark: &'static str, style: owo_colors::Style, text: &str) {
+    /// Prints a marked line, unless only failures are shown.
+    fn print_progress_line(&mut self, mark: &'static str, style: owo_colors::Style, text: &str) {
         if self.mode != Mode::Failures {
-            self.marked(mark, style, text);
+            self.print_marked(mark, style, text);
         }
     }
 
-    fn marked(&mut self, mark: &'static str, style: owo_colors::Style, text: &str) {
+    /// Prints a permanent line that begins with a styled mark, such as `✓`.
+    fn print_marked(&mut self, mark: &'static str, style: owo_colors::Style, text: &str) {
         self.say(&Line { mark, style, text: text.to_owned() });
     }
 
@@ -391,6 +399,7 @@ impl Progress {
         self.screen.say(line);
     }
 
+    /// Redraws the running steps and the bar, on a terminal only.
     fn redraw(&mut self) {
         if self.mode != Mode::Live {
             return;
