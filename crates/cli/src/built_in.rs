@@ -102,7 +102,7 @@ const PLUGINS: &[Entry] = &[
 #[cfg(feature = "terraform")]
 pub(crate) const BRIDGE: &str = "terraform";
 
-/// A server of indexed plugins and its `main`.
+/// A built-in program that runs *indexed* plugins, which are generated from Terraform providers, and its `main`.
 type Server = (IndexedServer, fn() -> ExitCode);
 
 const SERVERS: &[Server] = &[
@@ -117,6 +117,7 @@ const SERVERS: &[Server] = &[
     ),
 ];
 
+/// Opens the installed Terraform provider in `directory` as a plugin in this process.
 #[cfg(feature = "terraform")]
 fn inspect_provider(
     directory: &Path,

@@ -37,11 +37,13 @@ impl ProjectLock {
 }
 
 impl Pins for ProjectLock {
+    /// The version and digest that the lock file has for a chart, if any.
     fn get(&self, remote: &Remote) -> Result<Option<Pin>, String> {
         let locked = self.read()?.charts_mut().remove(&remote.key());
         Ok(locked.map(|chart| Pin { version: chart.version, digest: chart.digest }))
     }
 
+    /// Records a chart's version and digest in the lock file, and tells the user to commit it.
     fn put(&self, remote: &Remote, pin: &Pin) -> Result<(), String> {
         let Remote { chart, repository, constraint, plain_http } = remote.clone();
         let Pin { version, digest } = pin.clone();

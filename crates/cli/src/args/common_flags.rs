@@ -72,6 +72,8 @@ pub(super) fn commands_for_people() -> Vec<&'static str> {
     subjects.flat_map(|subject| subject.commands).copied().chain(["status"]).collect()
 }
 
+/// Gives the command at `path`, or each of its subcommands, the common spellings. `prints_json` says that its result is
+/// always JSON.
 fn below(command: Command, path: &str, prints_json: bool) -> Command {
     if command.has_subcommands() {
         return command.mut_subcommands(|sub| {
@@ -86,6 +88,7 @@ fn below(command: Command, path: &str, prints_json: bool) -> Command {
     let has_property = has("property");
     let json = Arg::new(JSON).long(JSON).action(ArgAction::SetTrue);
     let json = json.help("Print the result, or the error, as one JSON document");
+    // Rename each older flag, which stays as an alias, or hide it if a common flag takes its place.
     let command = command.mut_args(|arg| match arg.get_long() {
         Some("simulate") => arg.long("dry-run").alias("simulate"),
         Some("dry-run") => arg.alias("simulate"),
@@ -100,6 +103,7 @@ fn below(command: Command, path: &str, prints_json: bool) -> Command {
         Some("format") if path == "plan" => arg.conflicts_with(JSON),
         _ => arg,
     });
+    // Add `--json` where the command lacks it and can honour it.
     match () {
         () if has_json => command,
         () if has_consumer => command.arg(json.conflicts_with(CONSUMER)),
@@ -110,7 +114,7 @@ fn below(command: Command, path: &str, prints_json: bool) -> Command {
     }
 }
 
-/// Whether a parsed line has `--json`, on a command that got the flag here.
+/// Whether `--json` was passed to `graph`, or to a command that has the flag only to print its error as JSON.
 pub(super) fn asks_for_json(matches: &ArgMatches, command: &str) -> bool {
     let levels = std::iter::successors(Some(matches), |matches| Some(matches.subcommand()?.1));
     let is_given =

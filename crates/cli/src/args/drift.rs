@@ -81,7 +81,7 @@ impl Drift {
         }
     }
 
-    /// Takes a name that is a Pkl file as `--file`.
+    /// Moves the positional argument to `--file`, if it is an existing Pkl file and that flag was not given.
     pub(crate) fn take_file(&mut self) {
         let is_forma =
             |path: &PathBuf| path.extension().is_some_and(|extension| extension == "pkl") && path.is_file();

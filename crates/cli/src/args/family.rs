@@ -1,4 +1,7 @@
 //! The name that the binary is called by, and which commands it then has.
+//!
+//! SOAT is a platform for AI agents with whose API Formwork is compatible. Called as `soat`, the binary imitates that
+//! platform's CLI.
 
 use std::ffi::OsString;
 

@@ -1,4 +1,4 @@
-//! Arguments of the commands on formae.
+//! Arguments of the commands on formae. A *forma* is a Pkl file that declares stacks, targets and resources.
 
 use super::pkl::assignment;
 use super::{Assignment, PlanFormat, TemplateFlags, VarFiles, Watch};
@@ -225,6 +225,7 @@ impl FormaApply {
         self.simulate || self.submit || self.plan_out.is_some()
     }
 
+    /// The value of `--on-failure` for a forma, whose default is to keep what was created.
     pub(crate) fn on_failure(&self) -> OnFailure {
         self.chosen_on_failure().unwrap_or(OnFailure::Keep)
     }

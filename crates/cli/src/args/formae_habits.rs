@@ -1,4 +1,5 @@
-//! Command lines that users of formae type and that are spelled differently here.
+//! Help for users of formae, another tool whose language Formwork reads: tips for its flags and commands that are
+//! spelled differently here.
 
 use super::program;
 use clap::builder::StyledStr;

@@ -1,4 +1,4 @@
-//! Arguments of the formation commands.
+//! Arguments of the formation commands. A *formation* is one named deployment of a YAML or JSON template.
 
 use super::{Page, secret};
 use clap::{Args, ValueEnum};
@@ -69,6 +69,7 @@ pub(crate) struct OnFailureArgs {
 }
 
 impl OnFailureArgs {
+    /// The value for an API request, if the flag was given.
     pub(crate) fn get(self) -> Option<&'static str> {
         self.on_failure.map(OnFailure::as_str)
     }
@@ -90,10 +91,12 @@ pub(crate) struct FormationId {
 }
 
 impl FormationId {
+    /// Replaces the given name with the id that it was resolved to.
     pub(crate) fn set(&mut self, id: String) {
         self.id = Some(id);
     }
 
+    /// The name or id, whether it was given by position or by flag.
     pub(crate) fn get(&self) -> &str {
         self.id.as_deref().or(self.formation_id.as_deref()).unwrap_or_default()
     }

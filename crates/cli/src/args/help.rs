@@ -56,6 +56,7 @@ pub(super) fn with_page(tree: Command, family: Family, page: Page) -> Command {
     tree.help_template(StyledStr::from(text))
 }
 
+/// A command's name, and its summary with its aliases.
 fn command_row(command: &Command) -> (String, String) {
     let mut about = command.get_about().map(ToString::to_string).unwrap_or_default();
     for alias in command.get_visible_aliases() {
@@ -86,7 +87,7 @@ fn option_rows(tree: &Command) -> Vec<(String, String)> {
     global.chain(own.map(|(name, help)| (name.to_owned(), help.to_owned()))).collect()
 }
 
-/// Sections whose descriptions all begin in one column.
+/// Formats sections of a help page, with all descriptions aligned in one column.
 fn listed(tree: &Command, sections: &[Section]) -> String {
     let header = tree.get_styles().get_header();
     let literal = tree.get_styles().get_literal();

@@ -37,7 +37,7 @@ pub(crate) struct History {
 }
 
 impl History {
-    /// The operation to show.
+    /// The operation to show, if the positional argument has the form of an operation's id.
     pub(crate) fn id(&self) -> Option<&str> {
         let subject = self.subject.as_deref()?;
         let random = subject.strip_prefix("form_").unwrap_or(subject).strip_prefix("op_")?;
@@ -51,6 +51,7 @@ impl History {
     }
 }
 
+/// Parses a point in time: an RFC 3339 time, a duration before now, or a date in UTC.
 fn moment(text: &str) -> Result<Time, &'static str> {
     let ago = || jiff::Timestamp::now().checked_sub(formwork_rules::parse_duration(text)?).ok();
     let in_utc = || TimeZone::UTC.to_timestamp(text.parse().ok()?).ok();

@@ -23,11 +23,12 @@ const COMMANDS: [&[&str]; 13] = [
     &["apply-plan"],
 ];
 
-/// Adds the flag to its commands.
+/// Adds `--lock-timeout` and `--message` to their commands, and `--parallelism` and `--emergency` where those apply.
 pub(super) fn add_flag(tree: Command) -> Command {
     add_below(tree, &[])
 }
 
+/// Adds the flags to the command at `path` if it is listed, and otherwise descends towards those that are.
 fn add_below(command: Command, path: &[&str]) -> Command {
     if COMMANDS.contains(&path) {
         let flag = Arg::new(FLAG)
@@ -59,6 +60,7 @@ fn parse(text: &str) -> Result<Duration, &'static str> {
         .ok_or("expected a duration such as `90s`, `10m` or `2h`")
 }
 
+/// Checks that a `--message` is within the API's length limit.
 pub(super) fn parse_message(text: &str) -> Result<String, String> {
     let limit = formwork_api::MAX_SOURCE_TEXT;
     if text.chars().count() > limit {

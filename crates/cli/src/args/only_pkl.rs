@@ -31,6 +31,7 @@ pub(super) fn parse(line: &[OsString]) -> Option<Invocation> {
 
 /// Whether a command line is a `pkl` command. Those use the exit codes of the official CLI.
 pub(crate) fn calls_pkl(arguments: impl IntoIterator<Item = OsString>) -> bool {
+    // Find the first word that is neither a flag nor the value of a global flag.
     let mut value_follows = false;
     for argument in arguments.into_iter().skip(1) {
         let flag = argument.to_str().is_some_and(|text| text.starts_with('-'));

@@ -57,6 +57,7 @@ pub(super) fn with_tip(mut error: clap::Error, tree: &Command, line: &[OsString]
     error
 }
 
+/// The advice for the unknown command `unknown` on this command line, if there is any.
 fn tip(unknown: &str, tree: &Command, line: &[OsString]) -> Option<String> {
     let below = line.iter().skip_while(|word| *word != "provider" && *word != "providers").nth(1);
     let of_provider = PROVIDER_EQUIVALENTS

@@ -34,7 +34,7 @@ pub(crate) fn command_tree() -> clap::Command {
     ))))
 }
 
-/// The command tree for a family, with a page as its help.
+/// The command tree for the program's name (`formwork` or `soat`), with `page` as its help.
 fn tree_for(family: Family, page: subjects::Page) -> clap::Command {
     let mut tree = command_tree();
     if family == Family::Soat {
@@ -46,7 +46,8 @@ fn tree_for(family: Family, page: subjects::Page) -> clap::Command {
     help::with_page(tree, family, page)
 }
 
-/// Parses a command line.
+/// Parses a command line. `parameters_of` returns the variables that a forma (a Pkl file) declares, since each is also
+/// a flag.
 ///
 /// # Errors
 /// A usage error, or a request for help or the version, which clap also returns as an error.
@@ -62,11 +63,13 @@ pub(crate) fn parse(
     if let Some(invocation) = only_pkl::parse(&line) {
         return Ok(invocation);
     }
+    // Rewrite the spellings of the compatible tools, formae and SOAT, to Formwork's own.
     formae_habits::ask_for_version(&mut line);
     soat_names::plain_force(&mut line);
     soat_names::ask_to_configure(family, &mut line);
     let page = help::take_topic(&mut line);
     let (mut tree, parameters) = properties::prepare(tree_for(family, page), &mut line, parameters_of);
+    // A usage error gets a tip if the line has a command or a flag of another tool.
     let matches = tree.try_get_matches_from_mut(&line);
     let matches = matches.map_err(|error| other_tools::with_tip(suggestions::fewer(error), &tree, &line));
     let matches = matches.map_err(|error| terraform_flags::with_tip(error, &tree, &line));
@@ -83,6 +86,7 @@ pub(crate) fn parse(
         return Ok(Invocation { global, command });
     }
     let mut cli = Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut tree))?;
+    // These flags were added to the tree at run time, so the derived parser has not read them.
     cli.global.eval_limits = eval_limits::parsed(&matches);
     cli.global.lock_timeout = lock_timeout::parsed(&matches);
     cli.global.parallelism = parallelism::parsed(&matches);
@@ -94,9 +98,11 @@ pub(crate) fn parse(
     cli.global.message = lock_timeout::message(&matches);
     matches.subcommand_name().unwrap_or_default().clone_into(&mut cli.global.command);
     cli.global.json = common_flags::asks_for_json(&matches, &cli.global.command);
+    // Record whether a variable of the forma has taken over one of these flags, and collect the variables' values.
     cli.global.is_environment_hidden = properties::taken("environment", &matches, &parameters).is_some();
     cli.global.is_dry_run_hidden = properties::taken("dry-run", &matches, &parameters).is_some();
     properties::take(&mut cli.command, &matches, &parameters);
+    // `status agent` is an older name for `server status`.
     if let Static::Status(Status::Agent(output)) = cli.command {
         cli.command = Static::Agent(Agent::Status(output));
     }

@@ -1,4 +1,5 @@
-//! A forma's properties as flags of `validate`, `plan`, `apply`, `destroy` and `eval`.
+//! Makes the *properties* (input variables) of a *forma* (a Pkl file) available as flags of `validate`, `plan`,
+//! `apply`, `destroy` and `eval`.
 //!
 //! A property wins over every flag that is not [`RESERVED`], so adding a flag to these commands never changes what an
 //! existing command line means. The displaced flag stays available as `--formwork-NAME`.
@@ -80,6 +81,7 @@ pub(super) fn prepare(
 }
 
 impl FormaLine {
+    /// Finds the command after any global flags; `None` unless it is one that takes a forma.
     fn find(line: &[OsString], tree: &Command) -> Option<Self> {
         let mut at = 1;
         while let Some(flag) = line.get(at)?.to_str().filter(|word| word.starts_with('-')) {
@@ -145,6 +147,7 @@ impl FormaLine {
             _ => &["--plan"],
         };
         let words: Vec<_> = line[self.start - 1..].iter().map(|word| word.to_string_lossy()).collect();
+        // A word names the source if it is one of the `instead` flags, or if it is not the value of the flag before it.
         let names_source = words.iter().zip(&words[1..]).any(|(before, word)| {
             if word.starts_with('-') && word.len() > 1 {
                 return word.split('=').next().is_some_and(|flag| instead.contains(&flag));
@@ -168,6 +171,7 @@ impl FormaLine {
             command = command
                 .arg(Arg::new(ENVIRONMENT).long(ENVIRONMENT).global(true).value_name("NAME").help(help));
         }
+        // Each flag gets its spellings and their `formwork-` forms, except those that a property has taken.
         let command = command.mut_args(|arg| {
             let Some(long) = arg.get_long() else { return arg };
             let spellings = std::iter::once(long).chain(arg.get_all_aliases().into_iter().flatten());
@@ -232,6 +236,7 @@ fn takes_value(flag: &Arg) -> bool {
     flag.get_action().takes_values() && !flag.is_require_equals_set()
 }
 
+/// The flag for a property, with its documentation and its default as the help.
 fn property_flag(parameter: &Parameter) -> Arg {
     let mut help = parameter.doc.clone().unwrap_or_else(|| format!("The property `{}`", parameter.flag));
     if let Some(default) = &parameter.default {
@@ -246,6 +251,7 @@ fn property_flag(parameter: &Parameter) -> Arg {
         .allow_hyphen_values(true)
 }
 
+/// The clap id of a property's flag. The prefix keeps it apart from the command's own arguments.
 fn id(flag: &str) -> String {
     format!("property:{flag}")
 }

@@ -1,5 +1,5 @@
-//! Commands of the resource types, generated from their routes and schemas: `create-agent`, `list-agents`, `get-agent`,
-//! `update-agent`, `delete-agent`.
+//! Commands of the built-in platform types, generated from their routes and schemas: `create-agent`, `list-agents`,
+//! `get-agent`, `update-agent`, `delete-agent`.
 
 use super::{kebab, routed, soat_names};
 use clap::{Arg, ArgAction, ArgMatches, Command};
@@ -97,6 +97,7 @@ pub(super) fn add_commands(tree: Command) -> Command {
     tree.subcommands(of_runtime)
 }
 
+/// The commands of one type: create, list, get, update and delete, as far as it has those routes, and its actions.
 fn commands(route: &'static RestRoute, schema: &Schema) -> Vec<Command> {
     let mut all = Vec::new();
     if let Some(create) = route.create {
@@ -142,6 +143,7 @@ fn page_flags() -> [Arg; 2] {
     ]
 }
 
+/// A command without arguments, named and described after an API operation.
 fn command(operation: &str) -> Command {
     let name = kebab_name(operation);
     let about = about(&name);
@@ -161,6 +163,7 @@ fn about(name: &str) -> String {
     format!("{verb} {}{object}", article(&object))
 }
 
+/// A word of a command's name as it is written in prose: acronyms are in capitals.
 fn spelled(word: &str) -> &str {
     match word {
         "ai" => "AI",
@@ -198,7 +201,7 @@ fn parent_flag(route: &RestRoute) -> Option<Arg> {
     Some(flag.value_name("ID").help("The id of the parent object").required(true))
 }
 
-/// A list takes no other id, so its parent's may be positional.
+/// The arguments for the parent's id in a list command. A list takes no other id, so this one may be positional.
 fn parent_by_flag_or_place(route: &RestRoute) -> Vec<Arg> {
     let Some(flag) = parent_flag(route) else { return Vec::new() };
     let place = Arg::new(PARENT_BY_PLACE).value_name("ID").help("The id of the parent object");
@@ -234,6 +237,7 @@ pub(super) fn call(name: &str, matches: &ArgMatches) -> Option<ResourceCall> {
     })
 }
 
+/// The id of the parent object on a parsed command line, if the collection is nested.
 fn parent(route: &RestRoute, matches: &ArgMatches) -> Option<String> {
     let property = route.parent?.property;
     let by_place = matches.try_get_one::<String>(PARENT_BY_PLACE).ok().flatten();
@@ -259,10 +263,12 @@ fn kebab_name(operation: &str) -> String {
     kebab(operation)
 }
 
+/// A flag `--NAME` that takes any text.
 fn text(name: &str, help: &str) -> Arg {
     Arg::new(name.to_owned()).long(name.to_owned()).value_name("TEXT").help(help.to_owned())
 }
 
+/// The two ways to give an object's id: by position and by flag.
 fn id_flags(route: &RestRoute) -> [Arg; 2] {
     let flag = kebab(route.id_param);
     let by_flag = Arg::new("by-flag").long(flag).visible_alias("id").value_name("ID").help("The object's id");
@@ -412,6 +418,7 @@ pub(super) fn parsed(kind: Kind, text: &str) -> Result<Value, String> {
     }
 }
 
+/// The query of a list command: its filters and its page.
 fn query(route: &RestRoute, matches: &ArgMatches) -> BTreeMap<String, String> {
     let filters = route.list_filters.iter().copied().filter(|filter| !is_parent(route, filter));
     given(matches, filters.chain(["limit", "offset"]))

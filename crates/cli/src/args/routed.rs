@@ -41,6 +41,7 @@ pub(super) fn routes() -> impl Iterator<Item = (String, &'static RouteSpec)> {
     with_token.map(|spec| (soat_names::ours(kebab(spec.operation_id)), spec))
 }
 
+/// The names of the `{parameters}` in a route's path.
 fn parameters(spec: &RouteSpec) -> Vec<&'static str> {
     spec.path.split('/').filter_map(|segment| segment.strip_prefix('{')?.strip_suffix('}')).collect()
 }
@@ -53,6 +54,7 @@ fn fields(spec: &'static RouteSpec) -> impl Iterator<Item = (&'static String, &'
     all.filter(move |(name, _)| !given.contains(&name.as_str()))
 }
 
+/// The kind of value for the name of a JSON Schema type.
 fn kind(name: Option<&str>) -> Kind {
     match name {
         Some("string") => Kind::String,
@@ -65,7 +67,8 @@ fn kind(name: Option<&str>) -> Kind {
     }
 }
 
-/// Whether the action of a resource type that a command replaces requires a flag. Its absence stays a usage error.
+/// Whether `command` replaces an action of a resource type that requires `field`. Leaving that flag out then stays a
+/// usage error.
 fn is_required_by_replaced(command: &str, field: &str) -> bool {
     rest_routes().iter().flat_map(|route| route.actions).any(|action| {
         let ActionBody::Fields(fields) = action.takes else { return false };
@@ -74,6 +77,7 @@ fn is_required_by_replaced(command: &str, field: &str) -> bool {
     })
 }
 
+/// Builds the command for a route. The last id in its path may also be given by position.
 pub(super) fn command(name: &str, spec: &'static RouteSpec) -> Command {
     let flag = |name: &str, doc: &str| {
         Arg::new(format!("routed.{name}")).long(kebab(name)).help(doc.trim_end_matches('.').to_owned())

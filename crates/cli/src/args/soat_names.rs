@@ -1,4 +1,6 @@
 //! SOAT's names of commands and flags, where they differ from ours. Both are accepted.
+//!
+//! SOAT is a platform for AI agents with whose API and CLI Formwork is compatible.
 
 use super::family::{Family, called_as_soat};
 use serde_json::Value;
@@ -60,7 +62,7 @@ pub(super) fn ask_to_configure(family: Family, line: &mut Vec<OsString>) {
     }
 }
 
-/// The list that a flag's value means to `soat` if it is not JSON: that one text.
+/// When called as `soat`, reads a flag's value that is not JSON as a list of that one string. `None` otherwise.
 pub(crate) fn list_of(text: &str) -> Option<Value> {
     let is_json = text.trim_start().starts_with(['[', '{', '"']) || text == "null";
     (called_as_soat() && !is_json && !text.is_empty()).then(|| Value::from(vec![text]))

@@ -246,6 +246,7 @@ impl Page {
 }
 
 impl Subject {
+    /// The names of the group's commands, without duplicates: its own, its types', then the agent runtime's.
     fn names(&self) -> impl Iterator<Item = String> {
         let routes =
             self.types.iter().filter_map(|name| rest_routes().iter().find(|route| route.type_name == *name));

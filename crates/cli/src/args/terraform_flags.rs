@@ -37,6 +37,7 @@ pub(super) fn with_tip(mut error: clap::Error, tree: &Command, line: &[OsString]
     error
 }
 
+/// The advice for one of Terraform's flags; `None` if `command` has no equivalent.
 fn tip(flag: &str, tree: &Command, command: &Command) -> Option<String> {
     let name = flag.trim_start_matches('-');
     let find = |long: &str| {

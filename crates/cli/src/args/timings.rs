@@ -29,6 +29,7 @@ pub(super) fn add_flag(tree: Command) -> Command {
     add_below(tree, &[])
 }
 
+/// Adds the flag to the command at `path` if it is listed, and otherwise descends towards those that are.
 fn add_below(command: Command, path: &[&str]) -> Command {
     if COMMANDS.contains(&path) {
         let flag = Arg::new(FLAG).long(FLAG).action(ArgAction::SetTrue);

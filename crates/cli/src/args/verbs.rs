@@ -96,6 +96,7 @@ pub(super) fn complete(command: Static) -> Result<Static, clap::Error> {
         }
         other => other,
     };
+    // The file argument of a command that needs a source and has been given no other.
     let file = match &mut command {
         Static::Apply(arguments) if arguments.plan.is_none() => &mut arguments.forma.file,
         Static::Destroy(arguments)
@@ -115,6 +116,7 @@ pub(super) fn complete(command: Static) -> Result<Static, clap::Error> {
         }
         _ => return Ok(command),
     };
+    // A directory stands for the default forma in it.
     if let Some(directory) = file.as_mut().filter(|path| path.is_dir()) {
         directory.push(DEFAULT_FORMA);
     }

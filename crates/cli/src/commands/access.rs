@@ -93,6 +93,7 @@ fn body_with_name(name: Option<&str>) -> Body {
     Body::default().with("name", name)
 }
 
+/// Adds an identity provider's OpenID client settings to a request body.
 fn with_client(body: Body, client: &ProviderClient) -> Result<Body, CommandError> {
     let secret = client.client_secret.as_ref().map(|flag| given_or_read(flag, "client secret"));
     Ok(body
@@ -102,7 +103,8 @@ fn with_client(body: Body, client: &ProviderClient) -> Result<Body, CommandError
         .with("groups_claim", client.groups_claim.as_deref()))
 }
 
-/// A rule grants either policies or the admin role, so naming one of them removes the other.
+/// Adds a sign-on rule's grant to a request body. A rule grants either policies or the admin role, so naming one of
+/// them removes the other.
 fn with_grant(body: Body, grant: &RuleGrant) -> Body {
     let has_policies = !grant.policy_ids.is_empty();
     let role = grant.role.or(has_policies.then_some(Role::User));

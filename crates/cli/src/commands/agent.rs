@@ -53,8 +53,9 @@ fn listener(
     Err(CommandError::Argument(format!("TLS needs {missing}")))
 }
 
+/// `server start`: serves the data directory until a signal arrives.
 async fn start(mut settings: Settings, arguments: &AgentStart) -> Result<Exit, CommandError> {
-    // Plugins must stay away from the key, wherever it is named.
+    // Plugins are denied access to the TLS key in the settings, so the flag's key must be recorded there too.
     settings.tls_key = arguments.tls_key.clone().or(settings.tls_key);
     let listen = listener(&settings, arguments)?;
     let mut stop = StopRequest::listen();
@@ -87,7 +88,8 @@ pub(super) enum Started {
     Interrupted,
 }
 
-/// Makes this process the agent or the console. If commands are in the way, it waits for them to end.
+/// Makes this process serve the data directory, as the server or the console. If other commands are using the
+/// directory, it waits for them to end.
 pub(super) async fn occupy(
     settings: &Settings,
     listen: Option<&(SocketAddr, Option<Tls>)>,
@@ -124,6 +126,7 @@ fn holder(settings: &Settings) -> Result<Option<Holder>, CommandError> {
     current(&path).map_err(|source| SessionError::Lock { path, source }.into())
 }
 
+/// `server status`: prints the process that serves the data directory. The exit code is 1 if there is none.
 async fn status(settings: &Settings, output: &FormaOutput) -> Result<Exit, CommandError> {
     // Human and machine output are the same document.
     let print = |document| machine::print(&document, output.output_schema);
@@ -146,6 +149,7 @@ async fn status(settings: &Settings, output: &FormaOutput) -> Result<Exit, Comma
     Ok(Exit::Done)
 }
 
+/// `server stop`: sends SIGTERM to that process, and waits until it has released the data directory.
 async fn stop(settings: &Settings) -> Result<Exit, CommandError> {
     let Some(running) = holder(settings)? else {
         say(format_args!("{SERVER}: not running"));

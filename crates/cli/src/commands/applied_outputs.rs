@@ -23,6 +23,7 @@ pub(super) fn stacks_of(request: &FormaCommand, planned: &FormaResult) -> BTreeS
             .chain(planned.plan.settings.iter().filter_map(|setting| setting.stack.clone()))
             .collect();
     };
+    // A forma without any outputs needs no request for them.
     let has_outputs = |owner: &Value| owner["Outputs"].as_object().is_some_and(|outputs| !outputs.is_empty());
     let declared = || forma["Stacks"].as_array().into_iter().flatten();
     if !has_outputs(forma) && !declared().any(has_outputs) {
@@ -71,6 +72,7 @@ pub(super) fn print(stacks: &[StackOutputs], is_machine: bool) {
     }
 }
 
+/// Sends a GET request and decodes the response; `None` after any failure.
 async fn get<T: DeserializeOwned>(session: &Session, path: &str, query: &[(&str, &str)]) -> Option<T> {
     let answer = send_request(session, HttpMethod::Get, path, query, None, &Arc::default()).await;
     decode(&answer.ok()?).ok()

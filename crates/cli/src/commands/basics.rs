@@ -56,18 +56,22 @@ pub(crate) fn print_validation(
     Ok(if valid { Exit::Done } else { Exit::Invalid })
 }
 
+/// Prints the response to `GET path`.
 pub(crate) async fn show_at(session: &Session, path: &str) -> Result<Exit, CommandError> {
     show(session, HttpMethod::Get, path, &[], None).await
 }
 
+/// Prints one page of the collection at `path`.
 pub(crate) async fn list(session: &Session, path: &str, page: &Page) -> Result<Exit, CommandError> {
     show(session, HttpMethod::Get, path, &borrowed(&page_query(page)), None).await
 }
 
+/// Prints the item `id` of the collection at `path`.
 pub(crate) async fn get(session: &Session, path: &str, id: &str) -> Result<Exit, CommandError> {
     show(session, HttpMethod::Get, &format!("{path}/{}", Client::segment(id)), &[], None).await
 }
 
+/// Deletes the item `id` of the collection at `path`, and prints the response.
 pub(crate) async fn delete(session: &Session, path: &str, id: &str) -> Result<Exit, CommandError> {
     show(session, HttpMethod::Delete, &format!("{path}/{}", Client::segment(id)), &[], None).await
 }
@@ -127,6 +131,7 @@ pub(crate) async fn cancel_operation(
     let path = format!("/operations/{}/cancel", Client::segment(arguments.operation.get()));
     let exit =
         show(session, HttpMethod::Post, &path, &[], Some(&json!({ "force": arguments.force }))).await?;
+    // If the operation's process has died, this one must end the operation. `true` waits for that.
     session.settle(&[arguments.operation.get().to_owned()], true).await?;
     Ok(exit)
 }

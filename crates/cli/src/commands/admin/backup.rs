@@ -15,6 +15,8 @@ use std::path::Path;
 /// The file name that stands for standard input or output.
 pub(super) const STDIO_PATH: &str = "-";
 
+/// Writes a backup to a file or to stdout. `as_is` accepts a SQLite file that is reported as incomplete or outdated.
+/// `force` replaces an earlier backup even if it may hold data that this one lacks.
 pub(super) fn backup(
     settings: &Settings,
     path: &Path,
@@ -61,6 +63,7 @@ pub(super) fn backup(
             return Err(OperatorError::Irreplaceable { path: path.to_owned(), problem });
         }
     }
+    // The backup is written beside its destination and then renamed, so a failure leaves any earlier one intact.
     let unwritable = OperatorError::file("write", path);
     let draft = Draft::beside(path, Mode::Private).map_err(&unwritable)?;
     let summary = ledger.backup(draft.as_file()).map_err(failed)?;
@@ -114,7 +117,7 @@ fn loss_by_replacing(
         Ok(None) => None,
         Ok(Some(Loss::OtherLedger)) => Some("is of another ledger"),
         Ok(Some(Loss::LaterChanges)) => Some("may have changes that this ledger lacks"),
-        // It cannot be restored, and only its header says whose it is.
+        // A damaged backup cannot be restored, so it may be replaced, if the key in its header is this ledger's.
         Err(AdminError::Damaged(_)) => {
             let is_ours = ledger.instance()?.map(|record| record.key_id) == header.key_id;
             (!is_ours).then_some("is damaged, and has another instance key")
@@ -123,6 +126,7 @@ fn loss_by_replacing(
     })
 }
 
+/// Checks that a backup is complete and undamaged, and prints its summary.
 pub(super) fn verify(path: &Path) -> Result<(), OperatorError> {
     let summary = if path == Path::new(STDIO_PATH) {
         admin::verify(io::stdin().lock())

@@ -81,6 +81,7 @@ fn local_settings() -> Result<Settings, CommandError> {
     }
 }
 
+/// Opens the configured ledger directly, without a server.
 fn open(settings: &Settings, access: Access) -> Result<Ledger, AdminError> {
     match &settings.database {
         Database::Sqlite(path) => Ledger::sqlite(path, access),
@@ -104,6 +105,7 @@ fn try_lock(settings: &Settings) -> Result<Result<DataLock, Option<u32>>, Sessio
         .map_err(|source| SessionError::Lock { path, source })
 }
 
+/// Locks the data directory. Fails if another process holds it.
 fn lock(settings: &Settings) -> Result<DataLock, OperatorError> {
     try_lock(settings)?.map_err(|pid| OperatorError::InUse { pid })
 }
@@ -116,6 +118,7 @@ fn counted(count: impl TryInto<u64>, noun: &str) -> String {
     }
 }
 
+/// Prints a message on stderr.
 fn print(text: &str) {
     say(format_args!("{}", crate::ui::text::lines(text)));
 }

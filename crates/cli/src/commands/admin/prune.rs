@@ -11,6 +11,7 @@ use formwork_platform::pruning::{DELIVERY, FIRING, USAGE_EVENT};
 use formwork_store::SqliteStore;
 use formwork_store::admin::{Access, Prune, Pruned};
 
+/// Deletes the history that is older than the given age, or only counts it, and then shrinks a SQLite file if it can.
 pub(super) fn prune(settings: &Settings, arguments: &PruneHistory) -> Result<(), OperatorError> {
     let PruneHistory { older_than, audit, usage, deliveries, dry_run } = *arguments;
     let failed = OperatorError::ledger(format!("prune {}", place(settings)));

@@ -22,6 +22,8 @@ use std::path::{Path, PathBuf};
 /// The maximum number of paused items that are listed by name.
 const MAX_LISTED: usize = 20;
 
+/// Restores the backup, pauses its automation and settles its unfinished operations. `later` is a more recent backup,
+/// whose revocations of credentials are kept.
 pub(super) async fn run(
     global: &Global,
     file: PathBuf,
@@ -46,6 +48,7 @@ pub(super) async fn run(
             print(&format!("{count} open reviews are outdated. Submit those again that are still wanted."));
         }
     }
+    // The data directory stays locked until the automation is paused.
     let paused = restored::pause(&context(), &local_settings()?).await?;
     drop(data_lock);
     if !paused.is_empty() {
@@ -78,6 +81,7 @@ fn format_revocations(Revocations { revoked, changed }: &Revocations) -> String 
     text
 }
 
+/// Lists the automation that the restore has paused, and says how to resume it.
 fn format_paused(paused: &[PausedWork]) -> String {
     let mut text = format!("Paused until an admin decides: {}.\n", restored::summary(paused));
     for work in paused.iter().take(MAX_LISTED) {
@@ -165,6 +169,7 @@ fn key_to_install(
         None => Err(OperatorError::file("read", path)(io::ErrorKind::NotFound.into())),
     });
     let given = given.transpose()?;
+    // Both the configured key and the one from `--key-file`, as far as they exist, must be the backup's.
     let candidates = own.clone().map(|key| (key, keys::place(settings))).into_iter().chain(given.clone());
     let wrong_key =
         candidates.map(|(key, place)| (key.id(), place)).find(|(found, _)| found.to_string() != id);

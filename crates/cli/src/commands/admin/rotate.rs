@@ -15,7 +15,9 @@ use formwork_store::SqliteStore;
 use formwork_store::admin::{Access, AdminError};
 use std::path::Path;
 
+/// Encrypts the ledger's secrets with a new key, which is generated or read from `new_key_file`.
 pub(super) fn rotate(settings: &Settings, new_key_file: Option<&Path>) -> Result<(), OperatorError> {
+    // Whether the key is a file in the data directory. Otherwise it comes from an environment variable.
     let in_file = settings.instance_key.is_none();
     if !in_file && new_key_file.is_none() {
         return Err(OperatorError::NoKeyFile);
@@ -28,6 +30,7 @@ pub(super) fn rotate(settings: &Settings, new_key_file: Option<&Path>) -> Result
         record.and_then(|record| record.key_id.parse().ok()).ok_or_else(|| failed(AdminError::NoLedger))?;
     let old = keys::of_store(settings, Some(id))?;
 
+    // Save a copy of the old key and the pending new one, before the ledger changes.
     let current = settings.data_dir.instance_key();
     let pending = keys::pending(settings);
     let retired = current.with_extension(format!("key.{id}"));
@@ -50,6 +53,7 @@ pub(super) fn rotate(settings: &Settings, new_key_file: Option<&Path>) -> Result
         let path = path.display();
         format!("Set `{variable}` to the contents of `{path}`. Earlier backups need the old key.")
     } else {
+        // Loading the key by its new id moves the pending file into place.
         keys::of_store(settings, Some(new.id()))?;
         let current = current.display();
         let retired = retired.display();
