@@ -1,6 +1,7 @@
 //! The IAM actions that the routes of a type require. A template that declares the type requires the same ones.
 //!
-//! An *SRN* is the name of a resource in an access policy. It holds the project, the type and the id.
+//! An *SRN* is the name of a resource in an access policy. It holds the project, the type and the id. A *formation*
+//! is one deployment of a template.
 
 use super::authorise::{AccessRequest, forbidden};
 use crate::{ControlError, Principal, TypeCatalog};
@@ -22,8 +23,8 @@ pub(crate) enum Verb {
     Delete,
 }
 
-/// The action that a write of a type requires. Routes and formations both use this, so a formation can do only what its
-/// caller could do directly.
+/// The action that a write of a type requires. Routes and formations both use this function, so a formation can do only
+/// what its caller could do directly.
 fn required(iam: &IamActions, verb: Verb) -> Option<&Arc<str>> {
     match verb {
         Verb::Create => Some(&iam.create),
@@ -159,6 +160,7 @@ impl Access {
         action.ok_or_else(|| ControlError::new(WireCode::ResourceNotFound, "There is no such route."))
     }
 
+    /// The name of the REST operation that performs a write; `None` if the type has none.
     fn operation(&self, verb: Verb) -> Option<&'static str> {
         match verb {
             Verb::Create => self.route.create,
@@ -167,6 +169,7 @@ impl Access {
         }
     }
 
+    /// Builds the access request for an action on `target`: its SRN, and the tags that policy conditions can test.
     fn request_for<'a>(
         &self,
         p: &Principal,
@@ -249,13 +252,15 @@ impl<'a> PlannedProperties<'a> {
         match value {
             None => SrnId::Is(ANY),
             Some(Tree::Plain(value)) => SrnId::Is(value.as_str().unwrap_or(ANY)),
-            Some(Tree::Leaf(PlannedLeaf::Unknown { from, .. })) if self.makes(from) => SrnId::Is(ANY),
+            Some(Tree::Leaf(PlannedLeaf::Unknown { from, .. })) if self.is_id_of_new_resource(from) => {
+                SrnId::Is(ANY)
+            }
             Some(_) => SrnId::Unknown,
         }
     }
 
     /// Whether a value is the id of a resource that the plan creates.
-    fn makes(self, from: &[Ref]) -> bool {
+    fn is_id_of_new_resource(self, from: &[Ref]) -> bool {
         let [
             Ref {
                 to: RefTarget::Resource { stack: None, label, .. },
@@ -271,8 +276,8 @@ impl<'a> PlannedProperties<'a> {
     }
 }
 
-/// The same request, with the tags that the object has after the write. `None` if the tags do not change or none of the
-/// caller's policies has a tag condition.
+/// Copies an access request, with the tags that the object has after the write. `None` if the tags do not change or
+/// none of the caller's policies has a tag condition.
 pub(crate) fn retagging<'a>(
     p: &Principal,
     request: &AccessRequest<'a>,

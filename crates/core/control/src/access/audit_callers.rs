@@ -1,7 +1,7 @@
 //! The names of the callers in a project's audit log.
 //!
-//! The reader of a log sees the name of whoever acted, as in the history. The name of a key or token is shown only to an
-//! unrestricted admin, and nothing is shown of a credential that is confined to another project.
+//! The reader of a log sees the name of whoever acted, as in the history. The name of a key or token is shown only to
+//! an unrestricted admin, and nothing is shown of a credential that is confined to another project.
 
 use super::actors::{EXPIRER, REAPER, RECONCILER, ROTATOR};
 use crate::damaged::reported;
@@ -39,7 +39,8 @@ struct Actor {
 }
 
 impl Actor {
-    /// `None` for any other object, and for a damaged one, which must not make the log unreadable.
+    /// Decodes a stored object as an actor. `None` for any other type of object, and for a damaged one, which must not
+    /// make the log unreadable.
     fn of(object: StoredObject) -> Option<Self> {
         let type_name = object.type_name.clone();
         match type_name.as_str() {
@@ -88,6 +89,7 @@ impl<'a> Callers<'a> {
         Self { reader, principal, project, known: HashMap::new() }
     }
 
+    /// Describes the caller with this actor id, from the cache if possible.
     pub(super) async fn named(&mut self, id: &str) -> Result<AuditCaller, ControlError> {
         if let Some(caller) = self.known.get(id) {
             return Ok(caller.clone());
@@ -97,6 +99,7 @@ impl<'a> Callers<'a> {
         Ok(caller)
     }
 
+    /// Reads the kind and the names of a caller from the store, leaving out those that the reader may not see.
     async fn look_up(&self, id: &str) -> Result<AuditCaller, ControlError> {
         if [EXPIRER, RECONCILER, ROTATOR, REAPER].contains(&id) {
             return Ok(AuditCaller { kind: Some("stack_policy"), ..AuditCaller::default() });

@@ -75,6 +75,7 @@ impl AuditKind {
         }
     }
 
+    /// Classifies an audit record by its action and its details.
     fn of(record: &AuditRecord) -> Self {
         let detail = &record.detail;
         if !record.allowed && detail["code"] == ErrorCode::ApprovalRequired.as_str() {
@@ -89,7 +90,7 @@ impl AuditKind {
             (_, Some("approved")) => Self::Approve,
             (_, Some("rejected")) if detail["withdrawn"] == true => Self::Withdraw,
             (_, Some("rejected")) => Self::Reject,
-            // A denial has no details. That of a decision on a review has no subject either.
+            // A denial has no details. The denial of a decision on a review has no subject either.
             (APPROVE, _) if !record.allowed && record.subject.is_empty() => Self::Approve,
             (APPROVE, _) if !record.allowed => Self::Require,
             (APPLY, _) => Self::Apply,
@@ -125,6 +126,7 @@ impl AuditFilter {
         self.since.is_some_and(|since| record.at < since)
     }
 
+    /// Whether a record meets every condition except the one on its caller.
     fn accepts_record(&self, record: &AuditRecord) -> bool {
         self.kind.is_none_or(|kind| kind == AuditKind::of(record))
             && self.accepts_stack(record)
@@ -133,6 +135,7 @@ impl AuditFilter {
             && !self.is_too_early(record)
     }
 
+    /// Whether a record is about the filter's stack or formation, or the filter names neither.
     fn accepts_stack(&self, record: &AuditRecord) -> bool {
         if self.formation.as_ref() == Some(&record.subject) {
             return true;
@@ -142,9 +145,10 @@ impl AuditFilter {
         stack_of(record) == Some(stack) || others.any(|name| name == stack)
     }
 
+    /// Whether the filter's `caller`, if set, is this id or a part of one of the caller's names.
     fn accepts_caller(&self, id: &str, caller: &AuditCaller) -> bool {
         let Some(part) = self.caller.as_deref().map(str::to_lowercase) else { return true };
-        // An id is random letters, in which a short name would be found by chance.
+        // An id must match in full: it consists of random letters, which could contain a short name by chance.
         let mut names = caller.name.iter().chain(&caller.credential);
         id.to_lowercase() == part || names.any(|name| name.to_lowercase().contains(&part))
     }
@@ -189,7 +193,7 @@ impl AuditLog {
             check_allowed(p, &AccessRequest::new(ACTION, &project, Srn::any(&project, SRN_TYPE)))?;
             let mut callers = Callers::new(&*self.reader, p, &project);
             let mut items = Vec::new();
-            // Entries are counted from the oldest, so that those written meanwhile shift nothing. A prune does.
+            // Entries are counted from the oldest, so that new entries do not shift a position. Pruning does.
             let mut total = self.reader.audit_log(Some(&project), 1, 0).await?.total;
             let mut unsearched = filter.before.map_or(total, |before| before.min(total));
             for _ in 0..MAX_BATCHES {
@@ -201,6 +205,7 @@ impl AuditLog {
                     return Ok(AuditEvents { items, next: None });
                 }
                 for (position, record) in (1..=total.saturating_sub(offset)).rev().zip(page.items) {
+                    // Entries that were written since `offset` was computed push searched ones into this batch.
                     if position > unsearched {
                         continue;
                     }

@@ -1,4 +1,4 @@
-//! Reading the audit log, and auditing refused reads, and all reads in projects that ask for it.
+//! Lists the audit log, and audits reads: denied reads always, and allowed ones in projects that enable it.
 
 use super::Authoriser;
 use super::authorise::AccessRequest;
@@ -68,6 +68,7 @@ impl AuditLog {
         Box::pin(async move {
             // Access is checked per project, so that the merged log leaks no entries of a denied project.
             let page = match self.authoriser.reach(p, project, ACTION, SRN_TYPE).await?.as_deref() {
+                // The caller may read every project.
                 None => self.reader.audit_log(None, limit, offset).await?,
                 Some([]) => Page { items: Vec::new(), total: 0 },
                 Some([one]) => self.reader.audit_log(Some(one), limit, offset).await?,

@@ -52,7 +52,8 @@ impl Authentication {
         })
     }
 
-    /// The project `default` if the caller may do anything there, or else the only project in which it may.
+    /// Chooses the caller's default project: `default` if the caller has any permission there, or else the only
+    /// project in which it has one.
     async fn own_project(&self, p: &Principal) -> Result<Option<ProjectId>, ControlError> {
         if is_member(p, &self.default_project) {
             return Ok(Some(self.default_project.clone()));
@@ -76,18 +77,22 @@ pub struct PlatformDirectory(pub Arc<Platform>);
 
 #[async_trait]
 impl Directory for PlatformDirectory {
+    /// Looks up an API key by its secret.
     async fn find_api_key(&self, plaintext: &Secret<String>) -> Result<Option<ApiKey>, StoreError> {
         Ok(self.0.find_api_key(plaintext).await?.map(api_key))
     }
 
+    /// The type name under which API keys are stored.
     fn api_key_type(&self) -> &'static str {
         ApiKeyRecord::TYPE
     }
 
+    /// Decodes a stored object as an API key; `None` for another type.
     fn api_key(&self, object: &StoredObject) -> Result<Option<ApiKey>, UnreadableRecord> {
         Ok(ApiKeyRecord::of(object)?.map(api_key))
     }
 
+    /// The document of a stored access policy; `None` for another type.
     fn policy_document(&self, object: &StoredObject) -> Result<Option<Json>, UnreadableRecord> {
         policy_document(object)
     }

@@ -121,13 +121,14 @@ pub(super) fn truncated(text: &str) -> String {
     text.chars().take(MAX_AUDITED_CHARS).collect()
 }
 
-/// The error for a denied request. It is not audited yet.
+/// The error for a denied request. It carries the audit record of the denial, which is not stored yet.
 pub(crate) fn forbidden(p: &Principal, request: &AccessRequest<'_>) -> ControlError {
     let mut error = forbidden_for(p, request);
     error.refusal = Some(Refusal(Box::new(audit_record(p, request, "", Timestamp(0)))));
     error
 }
 
+/// The `FORBIDDEN` error for one request, which says whether the admin role or the project is the obstacle.
 fn forbidden_for(p: &Principal, request: &AccessRequest<'_>) -> ControlError {
     let reason = if request.admin_only && !p.is_admin() {
         "only an admin who is not confined to a project has that permission"
@@ -231,7 +232,7 @@ impl Authoriser {
         Err(forbidden_for(p, request))
     }
 
-    /// [`audit_record`] at the current time.
+    /// Decides a request now, and returns the decision as an audit record, without storing it.
     pub(crate) fn judged(&self, p: &Principal, request: &AccessRequest<'_>, subject: &str) -> AuditRecord {
         audit_record(p, request, subject, self.clock.now())
     }
@@ -274,7 +275,8 @@ pub(crate) fn check_project_exists(tx: &mut dyn DomainTx, project: &ProjectId) -
 
 /// The project of a request: the one that it names, else the caller's default, else the credential's.
 pub(crate) fn project_of(p: &Principal, named: Option<&ProjectId>) -> Result<ProjectId, ControlError> {
-    // A request can choose a default that its credential does not reach, and must not fall back to another project.
+    // A request can set a default project that its credential cannot access. That is an error, so that the request
+    // never falls back to another project.
     match (named.or(p.default_project.as_ref()), &p.scope) {
         (Some(named), Some(scope)) if named != scope => Err(ControlError::new(
             WireCode::ApiKeyProjectScope,
@@ -292,7 +294,7 @@ pub(crate) fn project_of(p: &Principal, named: Option<&ProjectId>) -> Result<Pro
     }
 }
 
-/// Whether the credential can access a project at all.
+/// Whether the credential can access a project at all, that is, it is not confined to another one.
 pub(crate) fn sees(p: &Principal, project: &ProjectId) -> bool {
     p.scope.as_ref().is_none_or(|scope| scope == project)
 }

@@ -3,8 +3,8 @@
 //! No target may name Formwork's own files. Beyond that an admin may configure anything, and any other caller only the
 //! parts that the operator lists, or that the stored target reaches already.
 //!
-//! A plugin declares which of its settings name such parts. That only adds checks: unless the server trusts the plugin as
-//! confined to them, the operator must allow it as a whole too.
+//! A plugin declares which of its settings name such parts. That only adds checks: unless the server trusts the plugin
+//! as confined to them, the operator must allow it as a whole too.
 
 use super::host_config::{Config, Opaque, keys_of};
 use crate::{HostAccess, Principal};
@@ -62,7 +62,7 @@ pub(crate) fn is_limited(p: &Principal) -> bool {
 }
 
 impl HostAccess {
-    /// The refusal of a new or changed target that names one of Formwork's own files. The plugins check that again with
+    /// Refuses a new or changed target that names one of Formwork's own files. The plugins check the path again with
     /// each call.
     pub(crate) fn private(&self, change: &TargetChange<'_>) -> Option<Refusal> {
         let names_private_path = |setting: &&HostSetting| {
@@ -82,7 +82,8 @@ impl HostAccess {
         })
     }
 
-    /// The decision for a [limited](is_limited) caller.
+    /// Decides whether a [limited](is_limited) caller may configure a target. Both the plugin as a whole and each
+    /// setting that names a part of the machine must be allowed.
     pub(crate) fn judge(&self, change: &TargetChange<'_>) -> HostDecision {
         let Some(namespace) = change.namespace() else {
             return HostDecision::Refused(Refusal {
@@ -101,6 +102,7 @@ impl HostAccess {
 
     /// The decision on one setting that may name a file, a directory or a socket.
     fn setting(&self, setting: &HostSetting, change: &TargetChange<'_>) -> HostDecision {
+        // A case says what the setting uses in one mode of the target. A setting without cases is always a path.
         let always = HostCase::default();
         let case = if setting.cases.is_empty() {
             Some(&always)
@@ -171,6 +173,7 @@ impl HostAccess {
         not_listed(summary.unwrap_or(&uses), entry.as_deref().unwrap_or(listing), variable)
     }
 
+    /// Whether the operator allows the plugin with this namespace.
     fn lists_provider(&self, namespace: &str) -> bool {
         self.providers.iter().any(|listed| listed == "*" || listed.eq_ignore_ascii_case(namespace))
     }
@@ -219,6 +222,7 @@ impl HostAccess {
 }
 
 impl TargetChange<'_> {
+    /// The requested namespace, in upper case; `None` if it is not a plain string.
     fn namespace(&self) -> Option<String> {
         self.after.text(&["namespace"]).map(|namespace| namespace.to_ascii_uppercase())
     }
@@ -262,7 +266,8 @@ impl TargetChange<'_> {
         })
     }
 
-    /// A target that sends a token of the server's cloud account to its endpoint. No list allows a new one.
+    /// The decision on a target that sends a token of the server's cloud account to its endpoint. It is allowed only
+    /// if the settings involved are unchanged: no allowlist covers it.
     fn cloud_login(&self, setting: &HostSetting, case: &HostCase) -> HostDecision {
         let mut kept: Vec<&String> = setting.mode_key.iter().chain(&case.kept_with).collect();
         if case.when_unset {
@@ -288,12 +293,14 @@ impl TargetChange<'_> {
     }
 }
 
+/// A refusal that says what the target `uses`, and to add `listing` to the server's variable `setting`.
 fn not_listed(uses: &str, listing: &str, setting: &'static str) -> HostDecision {
     let reason =
         format!("{uses}. Have an admin apply the target, or add {listing} to `{setting}` on the server");
     HostDecision::Refused(Refusal { reason, setting: Some(setting) })
 }
 
+/// Whether a path is inside one of the directories. A path with `..` never is.
 fn is_within(path: &str, directories: &[PathBuf]) -> bool {
     let path = Path::new(path);
     !path.components().any(|part| part == Component::ParentDir)
@@ -339,7 +346,8 @@ mod tests {
         hints
     }
 
-    /// The verdict as a word, or as the variable that it names. The string `?` is unknown; `Token` is stored as a secret.
+    /// The verdict as a word, or as the variable that it names. The string `?` is unknown; `Token` is stored as a
+    /// secret.
     fn judged(namespace: &str, after: &Json, before: Option<&Json>) -> &'static str {
         let host = HostAccess {
             paths: HostPaths::new(Vec::new(), vec!["/listed".into()]),

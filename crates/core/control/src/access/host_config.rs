@@ -1,4 +1,6 @@
-//! The properties of a target in one form, whether they are stored, planned or sent.
+//! The properties of a target in one form, whether they are stored, planned or sent in a request.
+//!
+//! The checks of a target's access to the server's machine use it to compare a new configuration with the stored one.
 
 use formwork_core_model::{
     Digest, InstanceKey, Json, Planned, PlannedLeaf, Segment, Stored, StoredLeaf, Tree, digest_of, same,
@@ -21,10 +23,12 @@ type Value = Tree<Opaque>;
 pub(crate) struct Config(Value);
 
 impl Config {
+    /// Wraps the plain properties of a request.
     pub(crate) fn sent(properties: Json) -> Self {
         Self(Tree::Plain(properties))
     }
 
+    /// Converts properties from the state, in which a secret is only a digest.
     pub(crate) fn stored(properties: &Stored) -> Self {
         Self::declared(properties, None)
     }
@@ -45,11 +49,12 @@ impl Config {
         Self(value.unwrap_or_default())
     }
 
+    /// Converts properties from a plan, in which a value may be secret or not known yet.
     pub(crate) fn planned(properties: &Planned) -> Self {
         let Ok(value) = properties.try_map::<Opaque, Infallible>(&mut |_, leaf| {
             Ok(Some(Tree::Leaf(match leaf {
                 PlannedLeaf::Unknown { secret: false, .. } => Opaque::Unknown,
-                // Its provider is asked for it with each use, so a check during the run would not last.
+                // Such a secret is fetched from its provider at each use, so it could change after a check in the run.
                 PlannedLeaf::Unknown { secret: true, .. } => Opaque::Secret(None),
                 PlannedLeaf::Secret(digest) | PlannedLeaf::Kept(digest) => Opaque::Secret(Some(*digest)),
             })))
@@ -65,11 +70,12 @@ impl Config {
         })
     }
 
+    /// The plain string at some keys; `None` for any other value.
     pub(crate) fn text(&self, keys: &[&str]) -> Option<String> {
         self.at(keys).as_plain()?.as_str().map(str::to_owned)
     }
 
-    /// Whether the value at some keys is certainly the one that it was.
+    /// Whether the value at some keys is certainly the same as in `before`.
     pub(super) fn matches_at(&self, keys: &[&str], before: &Self, key: &InstanceKey) -> bool {
         matches(&self.at(keys), &before.at(keys), false, key) == Some(true)
     }
@@ -89,6 +95,7 @@ pub(crate) fn keys_of(setting: &str) -> Vec<&str> {
     std::iter::once("config").chain(setting.split('.')).collect()
 }
 
+/// The member of an object; null if it has none with this key.
 fn member(value: &Value, key: &str) -> Value {
     value.child(&Segment::Key(key.into())).unwrap_or(Tree::Plain(Json::Null))
 }

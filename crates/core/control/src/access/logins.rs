@@ -1,4 +1,6 @@
-//! Issuing the logins of sign-on, listing and ending all logins, and describing the caller.
+//! Issues logins after single sign-on, lists and ends logins of any kind, and describes the caller.
+//!
+//! A *login* is a stored session with a bearer token. Its holder is a user, or the sign-on rule that a CI job acts as.
 
 use super::Authoriser;
 use super::authorise::{AccessRequest, may};
@@ -89,7 +91,8 @@ impl Logins {
         self.issue(source, detail, move |_, _| Ok((actor, Proof::Link { from }))).await
     }
 
-    /// Stores and audits a login in one transaction with `holder`, which says whose it is.
+    /// Creates, stores and audits a login. `holder` runs in the same transaction, and returns the login's actor and
+    /// how the actor was authenticated.
     async fn issue(
         &self,
         source: &str,
@@ -116,8 +119,8 @@ impl Logins {
         Ok(IssuedLogin { record, token })
     }
 
-    /// The current logins, oldest first: all for an admin, and otherwise the caller's own. `holder` selects those of one
-    /// user or rule.
+    /// The current logins, oldest first: all for an admin, and otherwise the caller's own. `holder` selects those of
+    /// one user or rule.
     ///
     /// # Errors
     /// The store fails.
@@ -133,6 +136,7 @@ impl Logins {
             let holder = if sees_all { holder } else { holder.or(Some(&p.actor)) };
             let now = self.clock.now();
             let mut found = Page { items: Vec::new(), total: 0 };
+            // Logins that have stopped working are filtered out here, so the page and the total are computed here too.
             for start in (0..).step_by(BATCH) {
                 let page =
                     LoginRecord::list(&*self.reader, &logins::query(holder, BATCH, start)).await?.items;
@@ -155,7 +159,8 @@ impl Logins {
         })
     }
 
-    /// Ends a login: one of the caller's own, or as an admin any. The id `current` means the one that the request bears.
+    /// Ends a login: one of the caller's own, or as an admin any. The id `current` means the one that the request
+    /// bears.
     ///
     /// # Errors
     /// `FORBIDDEN`, `RESOURCE_NOT_FOUND`; `VALIDATION_FAILED` for `current` with a key or token.
@@ -247,8 +252,8 @@ impl Logins {
     }
 }
 
-/// Whether a login is the caller's. A person has all of theirs, but not through a key or token. A CI job has only the
-/// one that it bears, since other repositories may act as the same rule.
+/// Whether a login is the caller's own. A person owns all their logins, unless they call with a key or token. A CI job
+/// owns only the login of its request, since other repositories may act as the same rule.
 fn is_own(p: &Principal, login: &LoginRecord) -> bool {
     p.via.login_id.as_ref() == Some(&login.id) || (login.actor == p.actor && !p.via.is_job)
 }

@@ -1,4 +1,5 @@
-//! Whether a caller has any permission in a project. That lists the project, and can make it the caller's default.
+//! Decides whether a caller has any permission in a project. Such a project appears in the caller's list of projects,
+//! and can become the caller's default.
 
 use super::stacks::{FORMATION_SRN_TYPE, POLICY_SRN_TYPE, STACK_SRN_TYPE, TARGET_SRN_TYPE};
 use crate::Principal;
@@ -31,6 +32,7 @@ const OWN_TYPES: [(&str, &str); 6] = [
     ("targets", TARGET_SRN_TYPE),
 ];
 
+/// Every IAM action that applies within a project, with the types of resource that it can apply to.
 static ACTIONS: LazyLock<Vec<ProjectAction>> = LazyLock::new(|| {
     let mut actions = Vec::new();
     for name in formwork_iam::actions() {
@@ -43,13 +45,14 @@ static ACTIONS: LazyLock<Vec<ProjectAction>> = LazyLock::new(|| {
     actions
 });
 
+/// The resource types of an IAM module, which is the part of an action's name before the colon.
 fn types_of(module: &str) -> Vec<&'static str> {
     let own = OWN_TYPES.into_iter().filter(|(name, _)| *name == module).map(|(_, type_name)| type_name);
     let routes = rest_routes().iter().filter(|route| route.module == module);
     own.chain(routes.filter_map(|route| Platform::srn_type(&route.type_name.into()))).collect()
 }
 
-/// Whether the caller may do anything in a project.
+/// Whether the caller is allowed at least one action in a project.
 pub(crate) fn is_member(p: &Principal, project: &ProjectId) -> bool {
     super::sees(p, project) && p.subject.is_allowed_anything(project, &ACTIONS)
 }

@@ -26,12 +26,13 @@ impl Notifier {
         Self { reader, key, authenticator, has_queued: AtomicBool::new(false) }
     }
 
-    /// Whether this process has prepared a delivery. A command that serves itself then sends it before it exits.
+    /// Whether this process has prepared a delivery. A command that runs without a server then sends it before exiting.
     pub fn has_queued(&self) -> bool {
         self.has_queued.load(Ordering::Relaxed)
     }
 
-    /// The webhooks that ask for an event, with their subscribers' present permissions. Its `data` is not read.
+    /// Finds the webhooks that subscribe to an event, with their subscribers' current permissions. The event's `data`
+    /// is not read.
     pub(crate) async fn audience<'a>(
         &'a self,
         event: Event<'a>,
@@ -65,7 +66,8 @@ impl Audience<'_> {
         self.members.is_empty()
     }
 
-    /// The writes that queue the deliveries. `data` gives what a subscriber is told, if anything; never a property's value.
+    /// The store writes that queue the deliveries. `data` returns the payload for a subscriber, or `None` to skip that
+    /// subscriber. A payload must not contain a property's value.
     pub(crate) fn writes(self, data: impl Fn(&Principal) -> Option<Json>) -> Vec<ObjectWrite> {
         let mut writes = Vec::new();
         for (subscription, principal) in &self.members {

@@ -1,4 +1,7 @@
 //! Who may see an operation, and who may start or cancel it.
+//!
+//! An *operation* is one execution of a plan. It changes either the stacks of a *forma* (a Pkl file) or one *formation*
+//! (a deployment of a template), and the two require different IAM actions.
 
 use super::authorise::AccessRequest;
 use super::stacks::{APPLY, DESTROY, FORMATION_SRN_TYPE, PLAN, stack_request};
@@ -13,7 +16,8 @@ pub(crate) fn follows(p: &Principal, record: &OperationRecord) -> bool {
     super::sees(p, &record.project) && (p.actor == record.actor || may(Intent::Follow) || may(Intent::Start))
 }
 
-/// Whether a principal may learn who runs an operation, and where: it may follow the operation, or plan all of its stacks.
+/// Whether a principal may learn who runs an operation, and where: it may follow the operation, or plan all of its
+/// stacks.
 pub(crate) fn may_know(p: &Principal, record: &OperationRecord) -> bool {
     let may_plan = || access_requests(record, Intent::Plan).iter().all(|request| super::may(p, request));
     follows(p, record) || super::sees(p, &record.project) && may_plan()
@@ -59,6 +63,7 @@ pub(crate) fn access_requests(record: &OperationRecord, intent: Intent) -> Vec<A
         };
         let of = |label: &str| stack_request(action, &record.project, label);
         let named: Vec<_> = stacks_of(record).map(of).collect();
+        // An operation that names no stack is checked against `*`.
         return if named.is_empty() { vec![of("*")] } else { named };
     }
     let action = match intent {

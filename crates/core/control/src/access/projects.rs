@@ -38,12 +38,14 @@ pub(crate) struct ProjectDoc {
 impl Record for ProjectDoc {
     const TYPE: &'static str = TYPE;
 
+    /// Makes the name unique among projects.
     fn keys(&self) -> Vec<UniqueKey> {
         vec![UniqueKey { key: "name".to_owned(), value: self.name.clone() }]
     }
 }
 
 impl Project {
+    /// Decodes a stored project.
     pub(crate) fn of(object: StoredObject) -> Result<Self, ControlError> {
         let settings = ProjectSettings::of(&object)?;
         let StoredRecord { id, doc, created_at, updated_at, .. } = ProjectDoc::decode(object)?;
@@ -126,8 +128,8 @@ impl ProjectRecords {
     }
 }
 
-/// Checks that a project exists, before an empty result says that there is nothing in it. A caller who could do nothing there
-/// does not learn that.
+/// Checks that a project exists, so that a missing project is not mistaken for an empty one. The check passes for a
+/// caller without any permission there, who must not learn whether the project exists.
 ///
 /// # Errors
 /// `RESOURCE_NOT_FOUND`.

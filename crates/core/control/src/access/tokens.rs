@@ -99,7 +99,8 @@ impl Tokens {
         })
     }
 
-    /// The project that a new token is confined to. A confined credential can create only confined tokens.
+    /// Resolves the project that a new token is confined to; `None` for an unconfined token. A confined credential can
+    /// create only confined tokens.
     pub(crate) async fn token_project(
         &self,
         p: &Principal,
@@ -111,7 +112,8 @@ impl Tokens {
         }
     }
 
-    /// Requires unrestricted access, because a token grants everything within its project.
+    /// Authorises an action on tokens. It requires unrestricted access, because a token grants everything within its
+    /// project.
     pub(crate) async fn permit_token(
         &self,
         p: &Principal,

@@ -1,5 +1,5 @@
-//! Changing and deleting a user. A new password, a new role and a delete end the user's logins in the same transaction, and
-//! none may remove the last admin.
+//! Changing and deleting a user. A new password, a new role and a delete end the user's logins in the same transaction,
+//! and none may remove the last admin.
 
 use super::Users;
 use super::authorise::AccessRequest;
@@ -97,6 +97,7 @@ impl Users {
     ) -> BoxFuture<'a, Result<Vec<String>, ControlError>> {
         Box::pin(async move {
             let mut record = own_decision(p, self.clock.now(), "users:ChangePassword", p.owner.as_str());
+            // The actor is a user only for a login. A key or token is an actor of its own.
             let user = UserRecord::load(&*self.reader, p.actor.as_str()).await?;
             let refusal = if let Some(user) = user {
                 check_is_local(&user)?;
@@ -194,6 +195,7 @@ impl Users {
         Ok(accounts)
     }
 
+    /// Hashes a user's new password. Fails for a service account, which has none.
     async fn hash_for(
         &self,
         user: &UserRecord,
@@ -238,6 +240,7 @@ impl Users {
                 if let Some(password) = password {
                     user.set_password(password);
                 }
+                // Logins of earlier releases are signed tokens without a record, so they are ended separately.
                 user.end_signed_logins(now);
                 tx.update(user.into_change())?;
                 logins::end_all_of(tx, before.id())?;
@@ -254,7 +257,7 @@ impl Users {
     }
 }
 
-/// Rejects a change to a user from an identity provider. It would have no effect.
+/// Rejects a change to a user who signs in through an identity provider, since the change would have no effect.
 pub(super) fn check_is_local(user: &UserRecord) -> Result<(), ControlError> {
     if !matches!(user.kind(), UserKind::External { .. }) {
         return Ok(());
@@ -290,6 +293,7 @@ impl Caller {
         {
             return Ok(());
         }
+        // The caller is no admin after the write, so look for another admin who can log in with a password.
         for offset in (0..).step_by(BATCH) {
             let page = tx.list(&all(BATCH, offset))?.items;
             if page.is_empty() {

@@ -219,6 +219,7 @@ impl Users {
         found.ok_or_else(|| ControlError::not_found("User", id))
     }
 
+    /// Validates a new user and builds the object to store, with the password hashed.
     async fn new_user(&self, new: NewUser) -> Result<NewObject, ControlError> {
         check_text("username", &new.username, MAX_USERNAME_CHARS)?;
         Ok(self.authenticator.new_user(ids::mint("user"), new).await?)
@@ -242,6 +243,7 @@ impl Users {
     }
 }
 
+/// The query for a page of all users.
 pub(super) fn all(limit: usize, offset: usize) -> ListQuery {
     ListQuery::of_type(TYPE).page(limit, offset)
 }
@@ -263,6 +265,7 @@ pub(super) fn check_policy_exists(tx: &mut dyn DomainTx, id: &str) -> Result<(),
     }
 }
 
+/// The error with which a store transaction refuses a request.
 pub(super) fn refused(code: WireCode, message: String) -> DomainError {
     DomainError::Refused { code: code.as_str().to_owned(), message, meta: None }
 }

@@ -28,15 +28,18 @@ pub(crate) struct CheckedObject {
 }
 
 impl Companion for WriteCheck {
+    /// The event triggers whose firings led to this write, from its audit record.
     fn causes(&self) -> Vec<String> {
         serde_json::from_value(self.record.detail[formwork_identity::Via::CAUSED_BY].clone())
             .unwrap_or_default()
     }
 
+    /// Before the write: checks that the project still exists.
     fn before(&self, tx: &mut dyn DomainTx) -> Result<(), DomainError> {
         self.made_in.as_ref().map_or(Ok(()), |project| check_project_exists(tx, project))
     }
 
+    /// Once the object is read: checks that it has the version for which access was decided.
     fn found(&self, object: &StoredObject) -> Result<(), DomainError> {
         match &self.about {
             Some(about) if about.object.version != object.version => Err(DomainError::VersionConflict {
@@ -48,15 +51,18 @@ impl Companion for WriteCheck {
         }
     }
 
+    /// Once the object is changed: checks that the caller may also act on it with its new tags.
     fn changed(&self, object: &StoredObject) -> Result<(), DomainError> {
         let check = |about: &CheckedObject| about.check_tags_allowed(&self.record.action, object);
         self.about.as_ref().map_or(Ok(()), check)
     }
 
+    /// Checks that the caller may delete the objects that a delete cascades to.
     fn along(&self, objects: &[StoredObject]) -> Result<(), DomainError> {
         self.about.as_ref().map_or(Ok(()), |about| about.check_cascade_allowed(objects))
     }
 
+    /// After the write: stores the audit record in the same transaction.
     fn after(&self, tx: &mut dyn DomainTx, answer: &Json) -> Result<(), DomainError> {
         let mut record = self.record.clone();
         // The id of a new object is known only after the write.

@@ -1,6 +1,7 @@
 //! The credentials that an earlier release kept in the state in the clear, such as the URL of a Slack webhook.
 //!
-//! Only an operation can write a row, so they stay there until the next apply, and whoever shows the row masks them.
+//! Only an operation can write a resource's record, so they stay there until the next apply. Code that shows the record
+//! masks them.
 
 use crate::TypeCatalog;
 use formwork_core_model::{Expr, Json, Object, Path, TARGET_TYPE, mask};
@@ -20,7 +21,7 @@ pub(crate) fn paths(object: &Object, catalog: &TypeCatalog) -> Vec<Path> {
     paths
 }
 
-/// The properties or attributes of an object, without those credentials.
+/// Masks an object's plaintext credentials in `shown`, which holds its properties or attributes.
 pub(crate) fn masked(mut shown: Json, object: &Object, catalog: &TypeCatalog) -> Json {
     for path in paths(object, catalog) {
         if let Some(value) = path.get_mut(&mut shown) {

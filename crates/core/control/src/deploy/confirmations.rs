@@ -1,7 +1,9 @@
 //! Confirmations: applies that found a stack as their source declares it.
 //!
-//! Such an apply is no operation, and so has no history entry. It still has the last word on what it declared: a plan that
-//! was saved earlier must not change that. Each stack has one record, which numbers its confirmations.
+//! Such an apply starts no operation, and so has no history entry. It still supersedes older plans: a plan that was
+//! saved earlier must not change what the apply declared. Each stack has one record, which numbers its confirmations.
+//!
+//! A *row* is the state's record of one resource.
 
 use super::{Assessor, PlanChange, ShownAction};
 use crate::ControlError;
@@ -42,10 +44,12 @@ impl Record for ConfirmationDoc {
 }
 
 impl ConfirmationDoc {
+    /// The number of the latest confirmation of any part.
     fn latest(&self) -> u64 {
         self.rows.values().copied().fold(self.settings.max(self.all_rows), u64::max)
     }
 
+    /// Records that the confirmation with this number covers these parts.
     fn add(&mut self, parts: StackParts, number: u64) {
         if parts.settings {
             self.settings = number;
@@ -61,9 +65,10 @@ impl ConfirmationDoc {
     fn has_later(&self, parts: &StackParts, number: u64) -> bool {
         let has_rows = parts.all_rows || !parts.rows.is_empty();
         let is_changed = |row: &RowId| parts.all_rows || parts.rows.contains(row);
-        parts.settings && self.settings > number
-            || has_rows && self.all_rows > number
-            || self.rows.iter().any(|(row, confirmed)| *confirmed > number && is_changed(row))
+        let has_later_settings = parts.settings && self.settings > number;
+        let has_later_stack = has_rows && self.all_rows > number;
+        let has_later_row = self.rows.iter().any(|(row, confirmed)| *confirmed > number && is_changed(row));
+        has_later_settings || has_later_stack || has_later_row
     }
 }
 
@@ -136,6 +141,7 @@ impl Assessor {
                     changes_targets = true;
                     continue;
                 }
+                // A move counts as a change of the stack that the resource leaves.
                 let source = step.move_source().and_then(|source| source.stack);
                 let Some(name) = source.or(names.get(&step.stack).copied()) else { continue };
                 let of_stack = parts.entry(name.to_owned()).or_default();
@@ -147,6 +153,7 @@ impl Assessor {
                 }
             }
         }
+        // A change of a target counts against the settings of the plan's stacks, or else of the stack of targets.
         let has_own_stack = plan.stacks.iter().any(|stack| !is_target_stack(&stack.id));
         for stack in plan.stacks.iter().filter(|stack| !has_own_stack || !is_target_stack(&stack.id)) {
             if changes_targets || stack.metadata.is_some() {

@@ -1,7 +1,8 @@
 //! The secrets of objects that leave the state and stay at their providers.
 //!
-//! Only a row knows that a value in an ordinary property is secret. Its paths are kept when the row gives up the object, so
-//! that discovery goes on concealing them. Its digests are kept too, for the case that the object gets another id.
+//! Only a *row* (the state's record of one resource) knows that a value in an ordinary property is secret. The paths of
+//! such values are kept when the row gives up its object, so that discovery goes on masking them. Their digests are
+//! kept too, in case the object gets another id.
 
 use crate::ControlError;
 use formwork_core_model::{
@@ -31,7 +32,7 @@ impl Record for FormerSecretsDoc {
 }
 
 impl FormerSecretsDoc {
-    /// The writes that put it in place of any record with an id.
+    /// The writes that delete the record `id`, and store this one in its place unless it has no paths.
     fn replacing(&self, id: String, project: &ProjectId) -> impl Iterator<Item = ObjectWrite> + use<> {
         let insert =
             (!self.paths.is_empty()).then(|| ObjectWrite::Insert(self.new_object(&id, Some(project))));
@@ -55,14 +56,16 @@ pub(crate) async fn load(reader: &dyn Reader, project: &ProjectId) -> Result<For
     Ok(all)
 }
 
-/// Adds the digests of the secrets of managed objects, which discovery finds as unmanaged once they are renamed outside.
+/// Adds the digests of the secrets of managed objects, which discovery finds as unmanaged once they are renamed
+/// outside.
 pub(crate) fn add_managed(all: &mut FormerSecrets, rows: &[Row], hints: &PluginHints) {
     for object in rows.iter().flat_map(|row| row.deposed.iter().chain(&row.current)) {
         all.add_digests(&object.type_name, &secret_digests(object, hints));
     }
 }
 
-/// The digests of an object's secrets, with their paths. A read may have a content in any of its spellings.
+/// The digests of an object's secrets, with their paths. Content that can be given in several properties is listed
+/// under each of them, since a read may return any.
 fn secret_digests(object: &Object, hints: &PluginHints) -> Vec<(Path, Digest)> {
     let mut digests = BTreeSet::new();
     for properties in [&object.sent, &object.echo] {
@@ -113,6 +116,7 @@ pub(super) fn writes(plan: &Plan, rows: &[Row], hints: &PluginHints) -> Vec<Obje
         };
         writes.extend(doc.replacing(id, &plan.project));
     }
+    // A rollback gives up an imported object again, possibly after secrets were sent to it.
     for step in plan.steps.iter().filter(|step| step.undo == Undo::Release) {
         let Action::Adopt { native_id } = &step.action else { continue };
         let paths = declared_secret_paths(plan, step, hints);
@@ -135,8 +139,8 @@ fn record_id(plan: &Plan, target: &TargetRev, type_name: &TypeName, native_id: &
     format!("fsec_{}", &sha256_hex(whose.to_string().as_bytes())[..24])
 }
 
-/// The id of the record for an imported object that a rollback may release. It is one of its own, because the object still
-/// has the secrets that it was given up with.
+/// The id of the record for an imported object that a rollback may release. That record is separate from `record`,
+/// because the object still has the secrets that it had when it was given up earlier.
 fn release_id(record: &str) -> String {
     format!("{record}_import")
 }
@@ -161,7 +165,8 @@ pub(crate) fn secret_paths(object: &Object, hints: &PluginHints) -> Vec<Path> {
     with_related_paths(&secrets, &object.type_name, hints)
 }
 
-/// The paths of secrets with their other spellings and checksums. A list counts as a whole, because its elements may move.
+/// The paths of secrets with their other spellings and checksums. A list counts as a whole, because its elements may
+/// move.
 fn with_related_paths(secrets: &[Path], type_name: &TypeName, hints: &PluginHints) -> Vec<Path> {
     let mut paths = BTreeSet::new();
     for path in secrets {

@@ -1,7 +1,10 @@
 //! Keeps targets from reaching parts of the server's own machine, its *host*, that their callers may not use.
 //!
-//! It applies [`HostAccess`] wherever a configuration that is not stored yet could reach a plugin: before planning connects
-//! to it, before an operation starts, and, for a value that is unknown until then, before the operation stores it.
+//! It applies [`HostAccess`] wherever a configuration that is not stored yet could reach a plugin: before planning
+//! connects to it, before an operation starts, and, for a value that is unknown until then, before the operation stores
+//! it.
+//!
+//! A *limited* caller is anyone but an unrestricted admin. A *row* is the state's record of one resource or target.
 
 use super::HostChecker;
 use super::import::is_stand_in;
@@ -76,7 +79,7 @@ impl HostChecker {
                 .filter(|resource| is_target(resource))
                 .map(|target| target.label.as_str());
             let refused = labels.find_map(|label| Some((label, refusal(&stack.id, label)?)));
-            refused.or_else(|| if is_limited(p) { misused(stack) } else { None })
+            refused.or_else(|| if is_limited(p) { find_misused_target(stack) } else { None })
         });
         self.refuse_host(p, Some(&desired.project), refused).await
     }
@@ -131,8 +134,8 @@ impl HostChecker {
         self.refuse_host(p, Some(project), refused).await
     }
 
-    /// Checks the new targets, among `targets`, through which objects are imported. `uses` has the target and the type of
-    /// each object that no front end has checked.
+    /// Checks the new targets, among `targets`, through which objects are imported. `uses` has the target and the type
+    /// of each object that no front end has checked.
     ///
     /// # Errors
     /// `FORBIDDEN`, after auditing it.
@@ -220,7 +223,7 @@ impl HostChecker {
         self.refuse_host(p, p.scope.as_ref(), refusal.map(|refusal| (label, refusal))).await
     }
 
-    /// Whether the caller may connect to a target, for a check that is left out otherwise. No refusal is audited.
+    /// Whether the caller may connect to a target. It is for optional checks, so no refusal is audited.
     pub(super) fn may_reach(&self, p: &Principal, target: &Row) -> bool {
         let Some(host) = &self.host else { return true };
         sent(target).is_some_and(|properties| {
@@ -271,6 +274,8 @@ pub(crate) struct HostGuard {
 
 #[async_trait]
 impl TargetGuard for HostGuard {
+    /// Checks a target's final properties during the run, if its operation recorded it as unchecked. Returns the
+    /// message of the refusal, if any.
     async fn objection(&self, context: &CallContext, properties: &Json) -> Option<String> {
         let (operation, label) = context.operation.as_ref().zip(context.label.as_ref())?;
         let mut unchecked = match UncheckedTargets::load(&*self.reader, &record_id(operation)).await {
@@ -291,14 +296,15 @@ impl TargetGuard for HostGuard {
     }
 }
 
-/// The write that removes an operation's record, if it may have one.
+/// The write that deletes the record of unchecked targets when an operation ends, if it may have one.
 pub(crate) fn host_check_done(ending: &Ending<'_>) -> Option<ObjectWrite> {
     let is_open =
         |step: &Step| stores_target(step) && step.after.as_ref().is_some_and(|after| !after.is_known());
     ending.plan.steps.iter().any(is_open).then(|| ObjectWrite::Delete { id: record_id(ending.operation) })
 }
 
-/// The reason why a target must not be connected to, if any. Nothing connects with an unknown value, so that is not one.
+/// The reason why a target must not be connected to, if any. An unknown value is no reason, since nothing connects
+/// until it is known.
 fn refusal_to_connect(host: &HostAccess, change: &TargetChange<'_>, is_limited: bool) -> Option<Refusal> {
     host.private(change).or_else(|| match is_limited.then(|| host.judge(change))? {
         HostDecision::Refused(refusal) => Some(refusal),
@@ -306,9 +312,9 @@ fn refusal_to_connect(host: &HostAccess, change: &TargetChange<'_>, is_limited: 
     })
 }
 
-/// A template's target that a resource of another namespace uses. It would be judged as the wrong plugin's. The checks of
-/// a template miss that if a parameter supplies the namespace.
-fn misused(stack: &StackDesired) -> Option<(&str, Refusal)> {
+/// Finds a template's target that a resource of another namespace uses, and that would therefore be checked against the
+/// wrong plugin. The validation of a template misses that if a parameter supplies the namespace.
+fn find_misused_target(stack: &StackDesired) -> Option<(&str, Refusal)> {
     let targets = stack.resources.iter().filter(|resource| is_target(resource));
     let namespaces: BTreeMap<&str, Option<Expr>> = targets
         .map(|target| (target.label.as_str(), target.properties.at(&Path::of(["namespace"]))))
@@ -330,11 +336,13 @@ fn mismatch(namespace: Option<&Json>, type_name: &TypeName) -> Option<Refusal> {
     })
 }
 
+/// Whether a step creates, updates or replaces a target.
 fn stores_target(step: &Step) -> bool {
     step.type_name.as_str() == TARGET_TYPE
         && matches!(step.action, Action::Create | Action::Update | Action::Replace)
 }
 
+/// The properties that were last stored for a row.
 fn sent(row: &Row) -> Option<&Stored> {
     row.current.as_ref().map(|object| &object.sent)
 }

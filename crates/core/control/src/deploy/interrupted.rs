@@ -17,7 +17,8 @@ pub struct InterruptedOperation {
     pub project: Option<String>,
     /// The environment of that command, if it had one.
     pub environment: Option<String>,
-    /// The project and environment that the command selected itself, if the two above come from the saved plan that it applied.
+    /// The project and environment that the command selected itself, if the two above come from the saved plan that it
+    /// applied.
     started_in: Option<StartedIn>,
     /// Whether ending it changes no object, because it comes from a backup or is canceled by force.
     pub is_inert: bool,
@@ -26,11 +27,13 @@ pub struct InterruptedOperation {
 }
 
 impl InterruptedOperation {
+    /// Reads where an operation was started, and whether its cancellation was requested.
     pub(crate) async fn load(reader: &dyn Reader, record: OperationRecord) -> Result<Self, ControlError> {
         let entry = reader.history_of(&record.id, &Subject::About(&record.project).key()).await?;
         // A damaged entry records no project, and must not keep every command from starting.
         let about = entry.and_then(|entry| read_entry::<Provenance>(entry).ok()).unwrap_or_default();
         let cancel = reader.cancel_request(&record.id).await.ok().flatten();
+        // `Some(true)` is a forced cancel.
         let is_inert = cancel == Some(true) || is_restored(&record);
         let is_canceled = cancel.is_some();
         Ok(Self {
@@ -43,8 +46,8 @@ impl InterruptedOperation {
         })
     }
 
-    /// Whether a command without a server may resume it, in this project and environment. The command's credentials may be
-    /// for another account if either differs from the recorded one.
+    /// Whether a command without a server may resume it, in this project and environment. The command's credentials may
+    /// be for another account if either differs from the recorded one.
     pub fn may_be_resumed_in(&self, project: Option<&str>, environment: Option<&str>) -> bool {
         let fits = |recorded: Option<&str>, own: Option<&str>| recorded.is_none() || recorded == own;
         let is_repeated = (self.started_in.as_ref()).is_some_and(|own| {
@@ -79,6 +82,7 @@ pub struct RollbackDelete {
 }
 
 impl PendingRollback {
+    /// Describes the pending undos of a plan as steps and objects to delete.
     pub(crate) fn of(plan: &Plan, undos: Vec<PendingUndo>) -> Self {
         let mut rollback = Self::default();
         for PendingUndo { step, native_id } in undos {

@@ -1,8 +1,9 @@
-//! Finds the rows that a failed, canceled or killed operation has relabelled, renamed or moved.
+//! Finds the *rows* (the state's records of resources) that a failed, canceled or killed operation has relabelled,
+//! renamed or moved.
 //!
-//! Its user may take such an operation as not done, and revert the source or edit it from the old state. The declarations
-//! are therefore also matched with the rows as they were before. Otherwise the plan would delete an object that the source
-//! knows only by its old label or name.
+//! The user may assume that such an operation had no effect, and revert the source or edit it from the old state. The
+//! declarations are therefore also matched with the rows as they were before. Otherwise the plan would delete an object
+//! that the source knows only by its old label or name.
 
 use super::history::{EarlierRows, Subject, read_entry};
 use crate::ControlError;
@@ -32,6 +33,7 @@ struct Renames {
 }
 
 impl Renames {
+    /// Collects the rows of a stack that a plan moves, or updates in a way that may rename their objects.
     fn of(operation: &OperationId, plan: &Plan, stack: &StackId) -> Self {
         let mut rows = BTreeSet::new();
         for step in plan.steps.iter().filter(|step| step.stack == *stack) {
@@ -62,8 +64,8 @@ impl InterruptedRenames {
         self.0.iter().find(|renames| renames.operation == *operation).map(|renames| &renames.rows)
     }
 
-    /// Adds the renames of an operation that has failed or was resumed. Any other confirms the rows that it has planned,
-    /// if it applies a source. Returns whether anything has changed.
+    /// Updates the record when an operation ends, and returns whether it changed. An operation that failed or was
+    /// resumed adds its renames. A successful one that applies a source confirms, and so removes, the rows it planned.
     pub(crate) fn update(&mut self, stack: &StackId, ending: &Ending<'_>, applies_source: bool) -> bool {
         let is_interrupted = ending.was_resumed || ending.status != OperationStatus::Succeeded;
         if !is_interrupted && (self.is_empty() || !applies_source) {
@@ -130,6 +132,7 @@ pub(crate) async fn find_aliases(
         .flat_map(|stack| stack.resources.iter().map(move |resource| (stack, resource)))
         .collect();
     let matched = matched_rows(request);
+    // The rows that no declaration matches at present.
     let mut free: HashMap<&RowId, &Row> =
         request.rows.iter().filter(|row| may_be_taken(request, row)).map(|row| (&row.id, row)).collect();
     for row in matched.iter().flatten() {
@@ -154,7 +157,9 @@ pub(crate) async fn find_aliases(
                     aliases.0.insert(position, alias_of(request, stack, row).as_str().into());
                     free.remove(&row.id);
                 }
-                // An object that kept its name is an item of a shifted list, whose labels say nothing.
+                // The declaration matches another row by its object's name. That is ambiguous only if `row` was
+                // renamed.
+                // An object that kept its name is an item of a list whose labels have shifted.
                 Some(own) if !is_matched_by_label(resource, own) && is_renamed(request, then, row) => {
                     found.push(ambiguous(request, stack, resource, [row, own]));
                     free.remove(&row.id);

@@ -8,8 +8,9 @@ use formwork_core_model::{
 use indexmap::IndexMap;
 use std::sync::Arc;
 
-/// Makes no declaration less strict than its row. `matched` is from [`formwork_planner::matched_rows`].
-/// `is_given_now` says whether a resource's property has its value from the request, as from a parameter.
+/// Tightens each declaration to the safeguards that the state records for its resource. `matched` has the index in
+/// `rows` for each declaration, from [`formwork_planner::matched_rows`]. `is_given_now` says whether a resource's
+/// property has its value from the request, as from a parameter.
 pub(crate) fn keep_safeguards(
     desired: &mut Desired,
     rows: &[Row],
@@ -37,6 +38,7 @@ pub(crate) fn keep_safeguards(
     }
 }
 
+/// Adds the paths that the stored resource ignores to those of its declaration.
 fn keep_ignored_paths(resource: &mut ResourceDesired, row: &Row) {
     let ignored = &row.declared_metadata().lifecycle().ignore_changes;
     if !ignored.is_empty() {
@@ -69,6 +71,7 @@ fn keep_refusal_of_loss(resource: &mut ResourceDesired, object: &Object, name: &
     }
 }
 
+/// Sets a top-level property of a declaration, or removes it if `value` is `None`.
 fn set_property(resource: &mut ResourceDesired, name: &str, value: Option<Json>) {
     let Some(members) = resource.properties.members() else { return };
     let mut members: IndexMap<Arc<str>, Expr> = members.into_iter().collect();

@@ -1,5 +1,5 @@
 //! Keeps earlier declarations that are applied again, as in a rollback, from revealing values that have since become
-//! secret. Only an edit of the source lifts secrecy.
+//! secret. Only an edit of the source lifts secrecy. A *row* is the state's record of one resource.
 
 use formwork_core_model::{
     Catalog, Desired, Digest, Expr, ExprLeaf, InstanceKey, Json, Part, Path, Ref, RefTarget, Row, Secret,
@@ -14,6 +14,7 @@ const SHORTEST_TRACED: usize = 6;
 pub(crate) struct StatedSecrets(Vec<Digest>);
 
 impl StatedSecrets {
+    /// Collects the digests of the secrets in the properties that were last sent, apart from references.
     pub(crate) fn of<'s>(all_sent: impl IntoIterator<Item = &'s Stored>) -> Self {
         let mut digests = Vec::new();
         for sent in all_sent {
@@ -32,7 +33,8 @@ impl StatedSecrets {
 }
 
 /// Marks the literals of an earlier template that are secret now, by their paths or by their values. `matched` is from
-/// [`formwork_planner::matched_rows`]. `deleted` has the last state of each resource that was deleted, whose secrets count too.
+/// [`formwork_planner::matched_rows`]. `deleted` has the last state of each resource that was deleted, whose secrets
+/// count too.
 pub(crate) fn keep_secrecy(
     desired: &mut Desired,
     rows: &[Row],

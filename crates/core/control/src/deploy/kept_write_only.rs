@@ -1,5 +1,5 @@
-//! Keeps earlier declarations that are applied again, as in a rollback, from removing a write-only secret that was first
-//! declared later. Taking a password away would lock its users out, and nothing could bring it back.
+//! Keeps earlier declarations that are applied again, as in a rollback, from removing a write-only secret that was
+//! first declared later. Taking a password away would lock its users out, and nothing could bring it back.
 
 use super::kept_secrecy::own_digest;
 use formwork_core_model::{ContentHint, Expr, ExprLeaf, Stored, TypeRules};
@@ -17,7 +17,7 @@ pub(crate) fn undeclared_write_only(
     for (name, value) in present.members().unwrap_or_default() {
         let is_write_only = rules.schema().property(&name).is_some_and(|property| property.hint.write_only);
         let is_own_secret = matches!(&value, Stored::Leaf(leaf) if own_digest(leaf).is_some());
-        // A content has several spellings, of which the earlier declaration has another.
+        // Content can be given in one of several properties, and the earlier declaration then uses another of them.
         let is_content = contents.iter().any(|content| content.secret_property.as_deref() == Some(&*name));
         if is_write_only && is_own_secret && !is_content && members.iter().all(|(other, _)| *other != name) {
             names.push(name);
@@ -26,7 +26,7 @@ pub(crate) fn undeclared_write_only(
     names
 }
 
-/// Declares these properties with the values that they have.
+/// Adds these properties to a declaration, marked to keep their current values.
 pub(crate) fn keep_present(declared: &mut Expr, names: &[Arc<str>]) {
     if names.is_empty() {
         return;

@@ -77,6 +77,7 @@ impl LockChecker {
         let LockedItem { sentence, stack, lock } = LockedItem::of(holder, record.as_ref());
         let mut meta = json!({ "formation_id": stack, "lock": lock });
         let is_gone = self.engine.is_gone(holder);
+        // A caller who may not know of the operation gets no details. Without a record, only a full admin gets them.
         if !record.as_ref().map_or_else(|| p.is_admin() && p.is_unlimited(), |record| may_know(p, record)) {
             let state = if is_gone { ", whose process is gone" } else { "" };
             let message = format!("{sentence} another operation{state}. Try again when it has ended.");
@@ -145,6 +146,7 @@ struct LockedItem {
 }
 
 impl LockedItem {
+    /// Describes the item that a lease locks. `record` is the holder's operation, which supplies the stack's name.
     fn of(holder: &LeaseHolder, record: Option<&OperationRecord>) -> Self {
         let (kind, name, state, stack) = match Lock::of_lease(&holder.stack) {
             Lock::Target { project, label, access } => {

@@ -12,7 +12,11 @@
 //! | [`Assessor`] | judges the finished plan, with the list in `guards/` | `assess/` |
 //! | [`Starter`] | enforces the assessment, starts the operation and records its history | `start.rs`, `history/` |
 //!
-//! Stages and guards share the checks in `host.rs`, `locks.rs`, `approval/`, `rehearsal/` and `rules/`. `stages.rs` builds all of them.
+//! Stages and guards share the checks in `host.rs`, `locks.rs`, `approval/`, `rehearsal/` and `rules/`. `stages.rs`
+//! builds all of them.
+//!
+//! *Formae* are Pkl sources. A *row* is the state's record of one resource or target, and a *guard* is one check of a
+//! plan.
 //!
 //! **Architecture invariant:** nothing here knows a front end or can reach a use case. Where stacks
 //! differ by front end, the pipeline asks [`StackConventions`].

@@ -26,6 +26,7 @@ pub(crate) fn ignores_all_of(lifecycle: &Lifecycle, name: &str) -> bool {
     lifecycle.ignore_changes.iter().any(|pattern| pattern.selectors().len() <= 1 && begins_at(pattern, name))
 }
 
+/// Whether a path pattern can match the top-level property with this name, or something below it.
 fn begins_at(pattern: &PathPattern, name: &str) -> bool {
     match pattern.selectors().first() {
         Some(Selector::Name(first) | Selector::Key(first)) => **first == *name,

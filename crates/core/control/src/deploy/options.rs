@@ -43,7 +43,8 @@ pub struct RequestOptions {
     pub project_rules: Arc<BTreeMap<String, String>>,
     /// The review that the request applies. Naming one grants nothing: the approval guard checks it.
     pub review_id: Option<String>,
-    /// The reason for skipping the approvals that the plan needs. Giving one grants nothing: the approval guard checks the caller.
+    /// The reason for skipping the approvals that the plan needs. Giving one grants nothing: the approval guard checks
+    /// the caller.
     pub emergency: Option<EmergencyReason>,
     /// When the plan was made, if the request applies a saved one. The use case that opens the plan sets it.
     pub saved_at: Option<SavedAt>,

@@ -158,7 +158,8 @@ pub(crate) struct Pipeline {
 }
 
 impl Pipeline {
-    /// Builds the stages. The engine stays private to them, so [`Starter::start`] is the only way to start an operation.
+    /// Builds the stages. The engine stays private to them, so [`Starter::start`] is the only way to start an
+    /// operation.
     #[allow(clippy::too_many_lines, reason = "it only lists the parts of each stage")]
     pub(crate) fn new(
         services: &Services,

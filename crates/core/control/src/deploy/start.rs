@@ -40,11 +40,11 @@ pub(crate) struct Started {
 }
 
 impl Starter {
-    /// Enforces a plan's assessment, and starts its operation. Once this returns, the operation is durable and continues
-    /// without the caller.
+    /// Enforces a plan's assessment, and starts its operation. Once this returns, the operation is durable and
+    /// continues without the caller.
     ///
-    /// The transaction that begins it checks again what may have changed since the assessment: the locks, the revisions of
-    /// the rows, and the versions of the review and the other records.
+    /// The transaction that begins it checks again what may have changed since the assessment: the locks, the revisions
+    /// of the rows, and the versions of the review and the other records.
     ///
     /// # Errors
     /// The first refusal of the assessment; `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`, `SHUTTING_DOWN`.
@@ -57,6 +57,7 @@ impl Starter {
         Box::pin(self.enforce_and_begin(assessed, operation))
     }
 
+    /// The body of [`start`](Self::start). A dry run, and a plan without changes, start no operation.
     async fn enforce_and_begin(
         &self,
         assessed: AssessedPlan<'_>,
@@ -110,6 +111,7 @@ impl Starter {
         operation: &NewOperation,
         audit: Vec<AuditRecord>,
     ) -> Result<BeginRequest, ControlError> {
+        // The ids of the new rows, the state's records of resources, are fixed first: other records refer to them.
         let minted = mint_rows(&prepared.plan);
         let review = facts.review.as_ref().map(|review| &review.record);
         let reason = facts.emergency.as_ref().map(|emergency| &emergency.reason);
@@ -133,6 +135,7 @@ impl Starter {
         if let Some(review) = &mut facts.review {
             records.extend(review.mark_applied(&operation.id));
         }
+        // Records that later permission checks, discovery and the run itself depend on.
         records.extend(target_owner_writes(&plan, clearance));
         records.extend(super::former_secrets::writes(&plan, &rows, self.catalog.hints()));
         records.extend(clearance.guest_writes(&plan, &rows).await?);
@@ -193,7 +196,8 @@ impl Starter {
     }
 }
 
-/// The audit records that an operation begins with: the request's action, and the secrets of other stacks that it reads.
+/// The audit records that an operation begins with: the request's action, and the secrets of other stacks that it
+/// reads.
 fn audit_records(
     request: AssessRequest<'_>,
     operation: &NewOperation,
@@ -275,7 +279,8 @@ mod tests {
     use super::*;
     use std::cell::Cell;
 
-    /// Fails with `code` the first `failures` times. Returns whether the result is a success, and the number of attempts.
+    /// Fails with `code` the first `failures` times. Returns whether the result is a success, and the number of
+    /// attempts.
     async fn run(approved: Option<PlanHash>, code: WireCode, failures: u32) -> (bool, u32) {
         let attempts = Cell::new(0);
         let attempt = || {

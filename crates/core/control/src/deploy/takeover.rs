@@ -12,8 +12,8 @@ use std::collections::BTreeSet;
 pub(crate) const TAKEN_OVER: &str =
     "its create took over an existing object, or may have, and a rollback would delete that";
 
-/// An object that a create has taken over. A create also takes over the object of an earlier resource, as after a change
-/// of its type. That one is recognised by its name, and going back to it loses nothing.
+/// An object that a create has taken over. A create also takes over the object of an earlier resource, as after a
+/// change of its type. That one is recognised by its name, and going back to it loses nothing.
 pub(crate) struct Takeover<'a> {
     object: &'a Object,
     /// Whether its plugin has found it before the create, and not only been unable to look.
@@ -23,7 +23,7 @@ pub(crate) struct Takeover<'a> {
 }
 
 impl<'a> Takeover<'a> {
-    /// `None` if the object's create has made it.
+    /// Recognises a takeover from the plugin's response to the create; `None` if the create made a new object.
     pub(crate) fn of(object: &'a Object, catalog: &TypeCatalog) -> Option<Self> {
         let existed = object.echo.at(&Path::of([EXISTED]))?.comparable();
         if existed == false {
@@ -46,8 +46,8 @@ impl<'a> Takeover<'a> {
         Some(Self { object, is_certain, paths })
     }
 
-    /// Whether it is only in doubt, and its row refers to a new resource that goes too. A grant to a new role is no older
-    /// than that role.
+    /// Whether the object can be deleted after all: the takeover is uncertain, and its resource refers to one of
+    /// `new_rows`, which are deleted too. For example, a grant to a new role cannot be older than that role.
     pub(crate) fn goes_with(&self, row: &Row, new_rows: &BTreeSet<RowId>) -> bool {
         !self.is_certain && row.references.iter().any(|id| new_rows.contains(id))
     }
@@ -66,6 +66,7 @@ impl<'a> Takeover<'a> {
         })
     }
 
+    /// Whether a type of the same namespace, with the properties that `value` returns, names this object.
     fn has_name(&self, type_name: &TypeName, value: impl Fn(&Path) -> Option<Json>) -> bool {
         let own =
             ObjectName::values_at(&self.paths, |path| Some(with_plain_path(sent_at(self.object, path))));
@@ -75,6 +76,7 @@ impl<'a> Takeover<'a> {
     }
 }
 
+/// The value that was last sent at a path, or null.
 fn sent_at(object: &Object, path: &Path) -> Json {
     object.sent.at(path).map_or(Json::Null, |value| value.comparable())
 }

@@ -1,4 +1,6 @@
 //! Finds the changes of a target's configuration that force its replacement, and the resources that prevent that.
+//!
+//! A *row* is the state's record of one resource. A *portable* type's objects may be created again on another target.
 
 use super::Describer;
 use formwork_core_model::{
@@ -120,6 +122,7 @@ fn differs(now: &Expr, before: &Stored, key: &InstanceKey) -> bool {
     }
 }
 
+/// The members of a declared object, or the elements of a declared list.
 fn parts(value: &Expr) -> Vec<(Segment, Expr)> {
     match value.members() {
         Some(members) => members.into_iter().map(|(name, member)| (Segment::Key(name), member)).collect(),
@@ -127,6 +130,7 @@ fn parts(value: &Expr) -> Vec<(Segment, Expr)> {
     }
 }
 
+/// The members of a stored object, or the elements of a stored list.
 fn parts_of(value: &Stored) -> Vec<(Segment, Stored)> {
     match value.members() {
         Some(members) => members.into_iter().map(|(name, member)| (Segment::Key(name), member)).collect(),

@@ -2,6 +2,9 @@
 //!
 //! A request that declares stacks [adopts](VersionKeeper::adopt) them, and any other [follows](VersionKeeper::follow)
 //! them. Both change the [`VersionChoice`] of the task, which the catalog and the engine consult.
+//!
+//! A *row* is the state's record of one resource, and its *writer* is the provider version that last wrote it. A
+//! *group* is one resource with several objects, such as a Terraform module.
 
 use super::PreparedPlan;
 use crate::ControlError;
@@ -43,7 +46,8 @@ impl VersionKeeper {
         Ok(self.versions().adopt(&stacks).await?)
     }
 
-    /// [`adopt`](Self::adopt), for a request that applies the stacks. Those that no lock file covers get the newest versions.
+    /// [`adopt`](Self::adopt), for a request that applies the stacks. Those that no lock file covers get the newest
+    /// versions.
     ///
     /// # Errors
     /// The store fails.
@@ -167,6 +171,7 @@ impl VersionKeeper {
                     row.intent.iter().flat_map(|intent| self.versions().providers_of(&intent.type_name));
                 called.map(|called| &called.name).any(|called| *called == provider.name)
             };
+            // If a call is unfinished or a writer is unknown, assume that the last applied version has written.
             let is_in_doubt =
                 rows.iter().any(is_unsettled) || self.versions().has_unknown_writer(provider, &rows).await?;
             let writer = if is_in_doubt { Some(applied) } else { writers.get(&provider.name) };
@@ -182,7 +187,8 @@ impl VersionKeeper {
         Ok(())
     }
 
-    /// Fails if a resource, or an object of a group, moves into a stack that uses an older version than the one that wrote it.
+    /// Fails if a resource, or an object of a group, moves into a stack that uses an older version than the one that
+    /// wrote it.
     async fn check_arrivals(&self, part: &StackPart<'_>, plan: &Plan) -> Result<(), ControlError> {
         let moves =
             part.steps.iter().filter(|step| step.move_source().is_some_and(|source| source.stack.is_some()));
@@ -213,8 +219,8 @@ impl VersionKeeper {
         Ok(())
     }
 
-    /// Fails if the steps of a stack need a version that is not installed. A newer one may read and delete in its place.
-    /// It may not write, which would lock out the stack's own project.
+    /// Fails if the steps of a stack need a version that is not installed. A newer one may read and delete in its
+    /// place. It may not write, which would lock out the stack's own project.
     async fn check_calls(&self, part: &StackPart<'_>) -> Result<(), ControlError> {
         let stored = self.versions().of(&part.stack.id).await?;
         let is_adopted = VersionChoice::current().has_adopted(&part.stack.id);
@@ -227,6 +233,7 @@ impl VersionKeeper {
             if provider.plugin(needed).is_some() {
                 continue;
             }
+            // The needed version is missing, but the one in use may be able to delete in its place.
             let has_stand_in = provider.plugin(used).is_some();
             let needs_version = |step: &&&Step| match step.action {
                 Action::NoOp | Action::Forget => false,

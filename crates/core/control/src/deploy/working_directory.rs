@@ -1,4 +1,5 @@
-//! The directory at which the relative paths of providers start, in a form that is equal in every checkout of a project.
+//! The directory at which the relative paths of providers start, in a form that is equal in every checkout of a
+//! project.
 
 use formwork_core_model::Json;
 use serde::{Deserialize, Serialize};
@@ -24,6 +25,7 @@ impl WorkingDirectory {
         Some(Self::of(&std::env::current_dir().ok()?))
     }
 
+    /// Describes a directory relative to the root of its checkout, if it is in one.
     fn of(directory: &Path) -> Self {
         let marked = |marker: &str| directory.ancestors().find(|ancestor| ancestor.join(marker).exists());
         let root = ROOT_MARKERS.into_iter().find_map(marked);
@@ -32,6 +34,7 @@ impl WorkingDirectory {
     }
 }
 
+/// The id in a checkout's `formwork.json`, if it has one.
 fn project_id(root: &Path) -> Option<String> {
     let file: Json = serde_json::from_slice(&std::fs::read(root.join(PROJECT_FILE)).ok()?).ok()?;
     file["id"].as_str().map(str::to_owned)

@@ -1,4 +1,4 @@
-//! Conceals, in the plan of a closed review, the values that have become secret since.
+//! Masks, in the plan of a closed *review* (a plan submitted for approval), the values that have become secret since.
 //!
 //! A review keeps its plan as the API sent it. An open one is shown whole, since any operation on its stacks closes it.
 
@@ -68,6 +68,7 @@ impl Reviews {
     }
 }
 
+/// Masks the secrets in a rendered plan: the property values first, then any copies in other strings.
 fn conceal(plan: &mut Json, secrets: &mut LaterSecrets) {
     let mut values = Vec::new();
     collect(plan, &[], secrets, &mut values);
@@ -90,7 +91,8 @@ fn conceal(plan: &mut Json, secrets: &mut LaterSecrets) {
     secrets.redact_all(plan);
 }
 
-/// Finds the values of properties in a part of a plan. `places` are the paths of the secrets of the resource that it is about.
+/// Finds the values of properties in a part of a plan. `places` are the paths of the secrets of the resource that it is
+/// about.
 fn collect<'a>(part: &'a mut Json, places: &[Path], secrets: &LaterSecrets, found: &mut Vec<ShownValue<'a>>) {
     let own = part["logical_id"].as_str().map(|label| secrets.of_label(None, label));
     let places = own.as_deref().unwrap_or(places);

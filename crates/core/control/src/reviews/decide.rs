@@ -48,6 +48,7 @@ fn check_approve_permission(p: &Principal, record: &ReviewRecord) -> Result<(), 
     for name in &record.doc.affected {
         let is_known = record.doc.stacks.contains(name) || may_name(p, &record.project, name);
         access::check_allowed(p, &stack_request(APPROVE, &record.project, name)).map_err(|mut error| {
+            // Do not name a stack that the caller may not know of.
             if !is_known {
                 error.message = format!(
                     "Forbidden: this needs `{APPROVE}` on a stack that uses a target or a policy of the plan."
@@ -85,7 +86,8 @@ where
 }
 
 impl Reviews {
-    /// Approves a pending review, which stays so until it has enough approvals. With `plan_hash`, only if that is its plan.
+    /// Approves a pending review, which stays so until it has enough approvals. With `plan_hash`, only if that is its
+    /// plan.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, `PLAN_OUTDATED`; `VALIDATION_FAILED` if it is already decided, or the caller
@@ -100,6 +102,7 @@ impl Reviews {
         Box::pin(retry_on_conflict(move || self.approve_once(p, id, comment.clone(), plan_hash)))
     }
 
+    /// One attempt at [`approve`](Self::approve).
     async fn approve_once(
         &self,
         p: &Principal,
@@ -134,6 +137,7 @@ impl Reviews {
         Box::pin(retry_on_conflict(move || self.reject_once(p, id, comment.clone())))
     }
 
+    /// One attempt at [`reject`](Self::reject).
     async fn reject_once(
         &self,
         p: &Principal,
@@ -198,8 +202,8 @@ impl Reviews {
         self.get(p, &record.id).await
     }
 
-    /// The writes that queue the webhook deliveries of an approval or a rejection. The comment is left out, since it may
-    /// quote a property's value.
+    /// The writes that queue the webhook deliveries of an approval or a rejection. The comment is left out, since it
+    /// may quote a property's value.
     async fn announce_verdict(
         &self,
         record: &ReviewRecord,
@@ -249,7 +253,8 @@ impl Reviews {
     }
 
     /// Starts the plan of an approved review. That needs the permissions of its command. If one of its objects has
-    /// changed, it becomes outdated and nothing starts. A dry run makes the same checks, and leaves the review as it is.
+    /// changed, it becomes outdated and nothing starts. A dry run makes the same checks, and leaves the review as it
+    /// is.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`; `APPROVAL_REQUIRED` if it is pending; `PLAN_OUTDATED` if it is applied or outdated; and
@@ -288,6 +293,7 @@ impl Reviews {
                 }
                 attempts += 1;
             };
+            // These errors would recur with this plan, so the review is closed as outdated.
             let is_final = matches!(
                 error.code,
                 WireCode::PlanOutdated | WireCode::Drifted | WireCode::SecretNotDecryptable

@@ -199,7 +199,7 @@ impl Reviews {
         })
     }
 
-    /// A visible review, with its present status.
+    /// Loads a review that the principal may see, with its present status.
     async fn record(&self, p: &Principal, id: &str) -> Result<ReviewRecord, ControlError> {
         let found = ReviewRecord::load(&*self.reader, id).await?.filter(|record| sees(p, record));
         self.refreshed(found.ok_or_else(|| ControlError::not_found("Review", id))?).await
@@ -214,8 +214,9 @@ impl Reviews {
         Ok(all)
     }
 
-    /// Marks an open review as outdated if it is too old, another operation has changed one of its stacks, or an apply has
-    /// confirmed what it changes. Nothing is written.
+    /// Recounts the approvals of an open review, and marks it as outdated if it is too old, another operation has
+    /// changed one of its stacks, or a later apply without changes has confirmed what it would change. Nothing is
+    /// written.
     async fn refreshed(&self, mut record: ReviewRecord) -> Result<ReviewRecord, ControlError> {
         if !record.doc.status.is_open() {
             return Ok(record);
@@ -245,6 +246,7 @@ impl Reviews {
         Ok(record)
     }
 
+    /// The latest operation on the stack with this name, if any.
     async fn last_operation(
         &self,
         project: &ProjectId,
@@ -254,6 +256,7 @@ impl Reviews {
         Ok(last.map(|entry| entry.operation).transpose()?.map(|record| record.id))
     }
 
+    /// The caller as a review records it, with a display name.
     async fn participant(&self, p: &Principal) -> Result<Participant, ControlError> {
         let name = crate::deploy::history::person_of(&*self.reader, p).await?;
         Ok(Participant {

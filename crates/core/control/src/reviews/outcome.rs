@@ -29,6 +29,7 @@ impl ReviewOutcome {
         }
     }
 
+    /// Derives the outcome from an operation's status and error code.
     fn of(end: &OperationEnd) -> Self {
         match end.status {
             OperationStatus::Succeeded => Self::Succeeded,

@@ -1,7 +1,7 @@
 //! The changes that can be reviewed: how each is planned, kept and run.
 //!
-//! A forma's or a template's plan is saved and run as it is. The other commands are run again with the approved hash, so
-//! they fail unless they come to the same plan.
+//! The plan of a *forma* (a Pkl source) or a template is saved and run as it is. The other commands are run again with
+//! the approved hash, so they fail unless they come to the same plan.
 
 use super::Reviews;
 use crate::deploy::Intent;
@@ -200,6 +200,7 @@ impl Reviews {
         Ok(Proposed { planned, request, formation: None })
     }
 
+    /// Plans the deploy of a template to a new or an existing formation, with the changes of its outputs and metadata.
     async fn propose_deploy(
         &self,
         p: &Principal,

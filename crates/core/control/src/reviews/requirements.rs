@@ -1,4 +1,6 @@
-//! Makes a stack require approval, and lifts that. Only the second needs a review.
+//! Makes a stack require approval, and *lifts* (removes or weakens) that requirement. Only a lift needs a review.
+//!
+//! A stack with a requirement is *guarded*.
 
 use super::Reviews;
 use super::proposal::Request;
@@ -38,6 +40,7 @@ fn relaxed(stack: &str, from: Requirement, asked: Requirement) -> Result<Require
     Ok(Requirement { allow_self: from.allow_self || asked.allow_self, ..from }.with_approvers(approvers))
 }
 
+/// Describes a requirement as a JSON string, such as "by 2 other people".
 fn in_words(requirement: Requirement) -> Json {
     match (requirement.approvers(), requirement.allow_self) {
         (1, true) => "by a person".into(),
@@ -112,8 +115,8 @@ impl Reviews {
         })
     }
 
-    /// Makes an existing stack or formation require approval, or tightens its requirement. Returns a warning if it shares a
-    /// target, which it then does not guard, or if too few users could approve.
+    /// Makes an existing stack or formation require approval, or tightens its requirement. Returns a warning if it
+    /// shares a target, which it then does not guard, or if too few users could approve.
     ///
     /// # Errors
     /// `FORBIDDEN`, `RESOURCE_NOT_FOUND`; `APPROVAL_REQUIRED` if that would weaken its requirement.

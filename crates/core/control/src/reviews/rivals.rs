@@ -36,6 +36,7 @@ impl ExistingReview {
 pub(super) struct ExistingReviews(pub(super) Vec<ExistingReview>);
 
 impl ExistingReviews {
+    /// The open reviews that this user or service account has submitted.
     fn open_of(&self, owner: &ActorId) -> Vec<&ExistingReview> {
         let open = self.0.iter().filter(|review| review.status.is_open());
         open.filter(|review| review.stored.doc.submitter.owner == *owner).collect()
@@ -70,7 +71,8 @@ impl ExistingReviews {
         if open.len() < MAX_OPEN {
             return None;
         }
-        // Pending ones go first, and among them those of the same stacks, so that previews leave other stacks alone.
+        // Outdate a pending review before an approved one, and one of the same stacks before one of others, so that
+        // submissions for one stack do not displace those for another.
         let oldest = open.into_iter().min_by_key(|review| {
             (review.status == ReviewStatus::Approved, review.stored.doc.stacks != new.stacks)
         })?;

@@ -8,8 +8,8 @@ use formwork_core_model::WireCode;
 use futures_util::future::BoxFuture;
 
 impl Reviews {
-    /// Plans `source`, and [applies](Self::apply) the review if that plan has the same changes. It is the approved plan that
-    /// runs, so a change of the state after the comparison stops it as it stops any review.
+    /// Plans `source`, and [applies](Self::apply) the review if that plan has the same changes. It is the approved plan
+    /// that runs, so a change of the state after the comparison stops it as it stops any review.
     ///
     /// # Errors
     /// `PLAN_OUTDATED` if the plans differ, which leaves the review as it is; those of planning and of
@@ -37,7 +37,7 @@ impl Reviews {
                 self.check_applicable(&record).await?;
             }
             let difference = compared?.unwrap_or_default();
-            // Drift changes the plan of any source, so the source is not to blame.
+            // If a dry run shows that the review itself is outdated, report that: drift changes the plan of any source.
             let trial = RequestOptions { dry_run: true, ..options.clone() };
             if let Err(error) = self.apply(p, id, &trial).await
                 && (error.code == WireCode::Drifted

@@ -1,4 +1,6 @@
-//! Plans a proposal and stores it as a pending review.
+//! Plans a *proposal* (a change to be approved) and stores it as a pending review.
+//!
+//! A review's *source* is the key of its origin, such as a branch. A later submission of that source supersedes it.
 
 use super::proposal::{Proposed, Request};
 use super::rivals::{ExistingReview, ExistingReviews, has_newer};
@@ -58,12 +60,12 @@ struct Submitted {
 }
 
 impl Reviews {
-    /// Plans a change and keeps it for review. That outdates the open reviews of the same submitter, stacks and source. If
-    /// one of them has an equal plan, it stays and is returned.
+    /// Plans a change and keeps it for review. That outdates the open reviews of the same submitter, stacks and source.
+    /// If one of them has an equal plan, it stays and is returned.
     ///
     /// # Errors
-    /// Those of the change's preview; `VALIDATION_FAILED` for a plan without changes. If that is the plan of an apply, it
-    /// outdates the earlier reviews all the same.
+    /// Those of the change's preview; `VALIDATION_FAILED` for a plan without changes. If that is the plan of an apply,
+    /// it outdates the earlier reviews all the same.
     pub fn submit<'a>(
         &'a self,
         p: &'a Principal,
@@ -97,6 +99,7 @@ impl Reviews {
                 Request::PlanFile(_) | Request::SavedPlan { .. } => saved_inputs,
                 other => serde_json::json!(other),
             };
+            // A digest of all that the review shows and would run, by which an equal submission is recognised.
             let doc = &record.doc;
             let content = serde_json::json!([
                 doc.plan_hash,
@@ -109,6 +112,7 @@ impl Reviews {
                 inputs
             ]);
             record.doc.content = Some(digest_of(&self.key, &content));
+            // The request may contain secrets, so it is stored encrypted.
             let text = serde_json::to_vec(&request).map_err(|_| super::proposal::unreadable())?;
             let sealed = self.key.seal(aad(&record.id).as_bytes(), &text);
             let insertion = |id: String, type_name: &str, doc: Json| {
@@ -132,8 +136,8 @@ impl Reviews {
         })
     }
 
-    /// Outdates the open reviews that a submission would, and makes none: its source has nothing left to change. Returns
-    /// their ids.
+    /// Outdates the open reviews that a submission would, and makes none: its source has nothing left to change.
+    /// Returns their ids.
     ///
     /// # Errors
     /// Those of the change's preview.
@@ -200,8 +204,9 @@ impl Reviews {
         Ok((proposed, record))
     }
 
-    /// Stores a submission with its effects on other reviews, in one transaction. If another request submits, decides or
-    /// applies one of the submitter's reviews in between, that transaction does nothing, and the effects are found again.
+    /// Stores a submission with its effects on other reviews, in one transaction. If another request submits, decides
+    /// or applies one of the submitter's reviews in between, that transaction does nothing, and the effects are found
+    /// again.
     async fn store_draft(&self, p: &Principal, draft: &Draft) -> Result<Submitted, ControlError> {
         for _ in 0..ATTEMPTS {
             let existing = self.existing_reviews(&draft.record.project).await?;
@@ -339,6 +344,7 @@ impl Reviews {
     ) -> Result<ReviewDoc, ControlError> {
         let plan = &*planned.plan;
         let AffectedStacks { changed, guarded } = &planned.stacks;
+        // Any later operation on one of these stacks outdates the review.
         let mut after = BTreeMap::new();
         for stack in changed {
             after.insert(stack.clone(), self.last_operation(&plan.project, stack).await?);
@@ -403,8 +409,8 @@ impl Reviews {
     }
 }
 
-/// The warning for the reviewers of a plan that only records objects which are already as declared, as after absorbed drift.
-/// Such a plan shows no change, but needs approval, since it decides which values a policy restores.
+/// The warning for the reviewers of a plan that only records objects which are already as declared, as after absorbed
+/// drift. Such a plan shows no change, but needs approval, since it decides which values a policy restores.
 fn describe_recording(planned: &PlannedForma) -> Option<Diagnostic> {
     if planned.stacks.guarded.is_empty() || planned.changes_anything() {
         return None;
@@ -428,7 +434,8 @@ fn describe_recording(planned: &PlannedForma) -> Option<Diagnostic> {
     )
 }
 
-/// An open review after the submission of an equal plan. It keeps its approvals, and names the latest commit and message.
+/// An open review after the submission of an equal plan. It keeps its approvals, and names the latest commit and
+/// message.
 fn resubmitted(mut earlier: ReviewRecord, later: ReviewRecord) -> ReviewRecord {
     earlier.doc.resubmitted_at = Some(later.created_at);
     earlier.doc.submitter = later.doc.submitter;

@@ -34,6 +34,7 @@ impl Reviews {
             }
         }
         all.extend(self.triggerer(p).await?);
+        // Merge the entries for one person, keeping the first with the users of all.
         let mut distinct: Vec<Triggerer> = Vec::new();
         for triggerer in all {
             match distinct.iter_mut().find(|known| known.person == triggerer.person) {
@@ -63,7 +64,7 @@ impl Reviews {
         // A damaged user cannot sign in, and so cannot approve.
         for user in all.into_iter().filter_map(|object| reported(UserRecord::decode(object))) {
             let aliases = user.aliases();
-            // A namesake who is known to have another account says nothing about who that person is.
+            // Linked accounts decide first: a user who only has the same name may be known to be someone else.
             let is_person = aliases.has_account_of(&person).or_else(|| aliases.is(&person));
             if is_person == Some(true) && user.kind() != UserKind::ServiceAccount {
                 users.push(user.id().clone());

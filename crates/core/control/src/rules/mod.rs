@@ -124,6 +124,7 @@ impl Rules {
         })
     }
 
+    /// Stores the project's rules and the audit record in one transaction.
     async fn commit(&self, rules: StoredRules, audit: AuditRecord) -> Result<(), ControlError> {
         let job = Box::new(move |tx: &mut dyn DomainTx| {
             rules.write(tx)?;
@@ -134,6 +135,7 @@ impl Rules {
     }
 }
 
+/// The access request for an action on the rule with this name.
 fn request<'a>(action: &'a str, project: &'a ProjectId, name: &str) -> AccessRequest<'a> {
     AccessRequest::new(action, project, Srn::new(project, "rule", name))
 }

@@ -1,4 +1,6 @@
-//! Signing in a person in a browser, by the authorisation code flow.
+//! Signing in a person in a browser, by the authorisation code flow of OpenID Connect.
+//!
+//! `source` is the client's address, by which attempts are rate limited.
 
 use super::providers::{MAX_PROVIDERS, registration};
 use super::unfinished::Stage;
@@ -62,7 +64,8 @@ impl SignIn {
     /// Begins a sign-in that only the browser with the secret `browser` can finish.
     ///
     /// # Errors
-    /// `RESOURCE_NOT_FOUND` without such a provider of people; `RATE_LIMITED`; `REQUEST_TIMEOUT` if the provider is down.
+    /// `RESOURCE_NOT_FOUND` without such a provider of people; `RATE_LIMITED`; `REQUEST_TIMEOUT` if the provider is
+    /// down.
     pub fn start<'a>(
         &'a self,
         party: &'a RelyingParty,
@@ -110,6 +113,7 @@ impl SignIn {
             let Stage::AtProvider { provider, destination } = &record.doc.stage else {
                 return Err(unknown_sign_in());
             };
+            // Delete the record first, so that only one request can finish this sign-in.
             if !self.unfinished.end(&record).await? {
                 return Err(unknown_sign_in());
             }
@@ -156,7 +160,7 @@ impl SignIn {
         Ok(providers)
     }
 
-    /// The nonce and the PKCE verifier follow from the state and the browser's secret, so neither is stored.
+    /// Derives the nonce and the PKCE verifier from the state and the browser's secret, so that neither is stored.
     fn attempt(&self, browser: &Secret<String>, state: &str) -> Attempt {
         let derived =
             |purpose: &[u8]| hex(&self.key.token(&[purpose, browser.expose().as_bytes(), state.as_bytes()]));
@@ -164,11 +168,12 @@ impl SignIn {
         Attempt { state: state.to_owned(), nonce: derived(b"sign-in nonce"), verifier }
     }
 
+    /// The key under which the unfinished sign-in of an attempt is stored.
     fn key_of(&self, attempt: &Attempt) -> UniqueKey {
         self.unfinished.key("browser", attempt.verifier.expose())
     }
 
-    /// The person whose code this is, if a rule matches them.
+    /// Redeems the authorisation code at the provider, and returns the person if a sign-on rule matches their claims.
     async fn identify(
         &self,
         party: &RelyingParty,
@@ -187,11 +192,12 @@ impl SignIn {
         let client = provider.doc.client().ok_or_else(no_such_provider)?;
         let registration = registration(&self.key, &provider, client)?;
         let redeemed = party.redeem(&registration, attempt, code, callback.issuer, self.clock.now()).await?;
+        // If the ID token lacks a claim that the rules test, ask the provider's UserInfo endpoint.
         let tested = self.authenticator.tested_claims(&provider.id).await?;
         let mut user_info = None;
         if SignedOn::lacks_any(&redeemed.claims, &tested, &client.groups_claim) {
-            // A failure ends the sign-in, and stores nothing. Without the claim, a rule that denies would not match, and
-            // the person's keys would lose what other rules grant.
+            // A failure ends the sign-in, and stores nothing. Without the claim, a rule that denies would not match,
+            // and the person's keys would lose what other rules grant.
             user_info = party.user_info(&redeemed, self.clock.now()).await?;
         }
         let signed_on =
@@ -208,12 +214,14 @@ impl SignIn {
             subject: signed_on.first_of(&["sub"]).unwrap_or_default().to_owned(),
             name: name_of(&signed_on),
             signed_on,
+            // `admitted` replaces this with the role that the rules grant.
             role: Role::User,
         };
         self.admitted(person, source).await
     }
 
-    /// The person with their role, if a rule matches. Otherwise their keys and tokens lose their permissions too.
+    /// Returns the person with the role that the sign-on rules grant. If no rule matches, it audits the denial and
+    /// fails, and the person's keys and tokens lose their permissions too.
     pub(super) async fn admitted(&self, person: Person, source: &str) -> Result<Person, ControlError> {
         if let Some(grant) = self.authenticator.grant(&person.signed_on).await? {
             return Ok(Person { role: grant.role, ..person });
@@ -236,7 +244,7 @@ impl SignIn {
     }
 }
 
-/// The first name that is safe to show in a terminal. It identifies nobody.
+/// The first name among the claims that is safe to show in a terminal. It is only for display, not an identifier.
 fn name_of(signed_on: &SignedOn) -> String {
     let mut names = NAME_CLAIMS.into_iter().filter_map(|claim| signed_on.first_of(&[claim]));
     let name = names.find(|name| !name.trim().is_empty() && name_problem(name).is_none());

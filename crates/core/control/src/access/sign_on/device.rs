@@ -1,6 +1,7 @@
 //! Signing in a CLI, whose person confirms a code in a browser (RFC 8628).
 //!
-//! The person signs in at the provider for each code. A login cannot confirm one, or it could renew itself for ever.
+//! The person signs in at the identity provider for each code. An existing login cannot confirm a code, or it could
+//! renew itself for ever. `source` is the client's address, by which attempts are rate limited.
 
 use super::unfinished::{LIFETIME_SECONDS, SignInRecord, Stage};
 use super::{SignIn, SignedIn, refused};
@@ -47,6 +48,7 @@ impl SignIn {
     /// `RESOURCE_NOT_FOUND` without a provider of people; `RATE_LIMITED`.
     pub fn start_device<'a>(&'a self, source: &'a str) -> BoxFuture<'a, Result<DeviceCodes, ControlError>> {
         Box::pin(async move {
+            // Fail early if no provider could sign the person in.
             self.providers_of_people().await?;
             let device_code = Secret::new(hex(&random_bytes::<32>()));
             let letters = random_letters();
@@ -105,7 +107,7 @@ impl SignIn {
                 let found = self.unfinished.find(&self.unfinished.key(USER_CODE, &letters)).await?;
                 found.filter(|record| matches!(record.doc.stage, Stage::Waiting)).ok_or_else(wrong_code)
             };
-            // A right code forgives nothing: a person could alternate guesses with codes of their own.
+            // A correct code does not reset the rate limit, or a person could alternate guesses with their own codes.
             let account = format!("codes of {} {}", person.issuer, person.subject);
             let mut device = self.limited(&account, source, waiting).await?;
             let request = DeviceRequest {
@@ -139,6 +141,7 @@ impl SignIn {
             let Some(record) =
                 self.unfinished.find(&self.unfinished.key(DEVICE_CODE, device_code.expose())).await?
             else {
+                // An unknown device code counts towards the rate limit.
                 return self.limited(DEVICE_CODE, source, std::future::ready(Err(over()))).await;
             };
             if matches!(record.doc.stage, Stage::Waiting) {
@@ -150,6 +153,7 @@ impl SignIn {
             let Stage::Confirmed(person) = record.doc.stage else {
                 return Err(refused("access_denied", "The sign-in was declined in the browser."));
             };
+            // Check the sign-on rules again, as they are now.
             let person = self.admitted(person, source).await?;
             let name = person.name.clone();
             Ok(SignedIn { login: self.logins.sign_in_person(person, source).await?, name })

@@ -38,8 +38,8 @@ impl SignIn {
         Box::pin(async move {
             let token = Unverified::parse(token.expose());
             let account = token.as_ref().map(account_of).unwrap_or_default();
-            // A signature cannot be guessed, so the limit holds only for refusals. Otherwise a pull request that no rule
-            // matches, or anybody on the same runners, could shut a repository out.
+            // A signature cannot be guessed, so the rate limit applies only to tokens that are refused. Otherwise a
+            // pull request that no rule matches, or anybody on the same runners, could lock a repository out.
             let refusal = match self.check_job(party, token).await {
                 Ok((signed_on, Some(rule))) => {
                     let login = self.logins.sign_in_job(&rule.id.as_str().into(), signed_on, source).await?;
@@ -52,7 +52,7 @@ impl SignIn {
         })
     }
 
-    /// The claims of a valid token, and the rule that its job acts as.
+    /// Verifies a job's token. Returns its claims, and the sign-on rule that the job acts as, if one matches.
     async fn check_job(
         &self,
         party: &RelyingParty,
@@ -82,6 +82,7 @@ impl SignIn {
         Err(unmatched(&signed_on))
     }
 
+    /// Finds the identity provider for CI jobs that has this issuer.
     async fn provider_of_jobs(&self, issuer: &str) -> Result<Option<Provider>, ControlError> {
         if issuer.chars().count() > MAX_ISSUER_CHARS || !is_acceptable_issuer(issuer) {
             return Ok(None);

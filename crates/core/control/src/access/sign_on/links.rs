@@ -1,4 +1,4 @@
-//! Links that sign a browser in as the person who asked for one.
+//! One-time links that sign a browser in to the console as the person who asked for the link.
 
 use super::unfinished::Stage;
 use super::{SignIn, refused};
@@ -15,8 +15,8 @@ pub const LINK_SECONDS: u64 = 60;
 const LINK: &str = "link";
 
 impl SignIn {
-    /// Creates the code of a link. Its login may approve reviews, so only a person's login or a data directory's own token
-    /// gets one.
+    /// Creates the code of a link. Its login may approve reviews, so only a person's login or a data directory's own
+    /// token gets one.
     ///
     /// # Errors
     /// `FORBIDDEN` for any other credential; `RATE_LIMITED`.
@@ -36,6 +36,7 @@ impl SignIn {
     /// The login that the caller's link depends on; `None` for a data directory's token.
     async fn origin_of_link(&self, p: &Principal) -> Result<Option<String>, ControlError> {
         let credential = self.reader.object(p.via.login_id.as_deref().unwrap_or(p.actor.as_str())).await?;
+        // The outer `None` means that this credential may not create a link.
         let origin = match credential {
             Some(token) if token.type_name == tokens::TYPE => {
                 TokenRecord::decode(token)?.is_local_admin().then_some(None)
@@ -71,6 +72,7 @@ impl SignIn {
             let found = self.unfinished.find(&self.unfinished.key(LINK, code.expose())).await?;
             let record = found.ok_or_else(unknown)?;
             let Stage::Link { actor, from } = &record.doc.stage else { return Err(unknown()) };
+            // The link works only while the login or token that created it still exists.
             let origin = self.reader.object(from.as_deref().unwrap_or(actor.as_str())).await?;
             if !self.unfinished.end(&record).await? || origin.is_none() {
                 return Err(unknown());

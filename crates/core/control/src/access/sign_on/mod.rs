@@ -65,7 +65,8 @@ impl SignIn {
         }
     }
 
-    /// Runs an attempt unless its source has failed too often. A refusal is logged and counted; an outage is not.
+    /// Runs a sign-in attempt under the rate limit for its account and source address. A refusal is logged and counts
+    /// towards the limit; an outage does not.
     async fn limited<T>(
         &self,
         account: &str,
@@ -81,7 +82,8 @@ impl SignIn {
         })
     }
 
-    /// The audit record of a valid token that no rule matches. Invalid tokens are only logged, since anyone can send them.
+    /// The audit record of a valid token that no rule matches. Invalid tokens are only logged, since anyone can send
+    /// them.
     fn denial(&self, provider: &str, subject: &str, detail: Json) -> AuditRecord {
         AuditRecord {
             at: self.clock.now(),
@@ -95,7 +97,7 @@ impl SignIn {
     }
 }
 
-/// A refused sign-in.
+/// The `UNAUTHORIZED` error for a refused sign-in, with its OAuth error code.
 fn refused(oauth_code: &str, message: impl Into<String>) -> ControlError {
     ControlError::new(WireCode::Unauthorized, message)
         .with_meta(serde_json::json!({ OAUTH_ERROR: oauth_code }))
@@ -110,7 +112,7 @@ impl From<OidcError> for ControlError {
     }
 }
 
-/// The provider or rule with this id, or else with this name.
+/// Finds the identity provider or sign-on rule whose id, or else whose name, is `name`.
 async fn named(
     reader: &dyn Reader,
     type_name: &str,

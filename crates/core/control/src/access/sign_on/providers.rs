@@ -1,4 +1,6 @@
 //! Creating, listing, changing and deleting identity providers.
+//!
+//! An identity provider is an OpenID Connect issuer. It signs in either people or CI jobs, never both.
 
 use super::named;
 use crate::access::Authoriser;
@@ -72,7 +74,7 @@ impl IdentityProviders {
         }
     }
 
-    /// Whether there is any.
+    /// Whether any identity provider exists.
     ///
     /// # Errors
     /// The store fails.
@@ -154,7 +156,7 @@ impl IdentityProviders {
     ) -> BoxFuture<'a, Result<Provider, ControlError>> {
         Box::pin(async move {
             let (permit, Provider { id, mut doc, original, .. }) =
-                self.permitted(p, "UpdateIdentityProvider", id).await?;
+                self.authorise_and_load(p, "UpdateIdentityProvider", id).await?;
             doc.name = name.unwrap_or(doc.name);
             self.save(permit, &id, Some(original), doc, change).await
         })
@@ -193,8 +195,9 @@ impl IdentityProviders {
         })
     }
 
-    /// The permission is checked on the id, also if the caller gave the name, and before a missing provider is reported.
-    async fn permitted(
+    /// Authorises an operation on a provider, and loads the provider. The permission is checked on the id, even if the
+    /// caller gave the name, and before a missing provider is reported.
+    async fn authorise_and_load(
         &self,
         p: &Principal,
         operation: &str,
@@ -224,7 +227,7 @@ impl IdentityProviders {
                 detail["client_id"] = client.client_id.as_str().into();
                 detail["groups_claim"] = client.groups_claim.as_str().into();
             }
-            Audience::Jobs { .. } => check_unchanged(&change)?,
+            Audience::Jobs { .. } => check_no_client_settings(&change)?,
         }
         let record = permit.record(id, detail);
         let own_id = id.to_owned();
@@ -246,6 +249,7 @@ impl IdentityProviders {
         provider(&*self.reader, id).await
     }
 
+    /// Validates the changed OAuth client settings and applies them to `client`. The secret is encrypted.
     fn change_client(
         &self,
         id: &str,
@@ -321,8 +325,9 @@ fn default_client() -> PeopleClient {
     }
 }
 
-/// A provider of jobs cannot become one of people, or the reverse: its rules were checked for its kind.
-fn check_unchanged(change: &ProviderChange) -> Result<(), ControlError> {
+/// Rejects client settings for a provider of CI jobs. A provider cannot change its kind, because its rules were
+/// validated for that kind.
+fn check_no_client_settings(change: &ProviderChange) -> Result<(), ControlError> {
     match change {
         ProviderChange { client_id: None, client_secret: None, scopes: None, groups_claim: None } => Ok(()),
         _ => Err(ControlError::validation(
@@ -332,6 +337,7 @@ fn check_unchanged(change: &ProviderChange) -> Result<(), ControlError> {
     }
 }
 
+/// Validates `id_claim`, the claim that identifies a job's owner on a CI platform other than GitHub and GitLab.
 fn check_id_claim(claim: &str, issuer: &str, is_for_people: bool) -> Result<(), ControlError> {
     check_text("id_claim", claim, MAX_CHARS)?;
     let host = issuer.split('/').nth(2).unwrap_or_default();
@@ -348,6 +354,7 @@ fn check_id_claim(claim: &str, issuer: &str, is_for_people: bool) -> Result<(), 
     Ok(())
 }
 
+/// Validates OAuth scopes, and adds `openid` if it is missing.
 fn checked_scopes(mut scopes: Vec<String>) -> Result<Vec<String>, ControlError> {
     let is_scope = |scope: &String| {
         (1..=MAX_CHARS).contains(&scope.len()) && scope.bytes().all(|byte| byte.is_ascii_graphic())

@@ -125,7 +125,8 @@ impl SignOnRules {
         change: RuleChange,
     ) -> BoxFuture<'a, Result<Rule, ControlError>> {
         Box::pin(async move {
-            let (permit, Rule { id, doc, original, .. }) = self.permitted(p, "UpdateSignOnRule", id).await?;
+            let (permit, Rule { id, doc, original, .. }) =
+                self.authorise_and_load(p, "UpdateSignOnRule", id).await?;
             self.save(permit, &id, Some(original), doc, change).await
         })
     }
@@ -152,13 +153,15 @@ impl SignOnRules {
         })
     }
 
+    /// Loads the rule with this id or name.
     async fn rule(&self, id: &str) -> Result<Rule, ControlError> {
         let found = RuleDoc::decode_found(named(&*self.reader, RULE, id).await?)?;
         found.ok_or_else(|| ControlError::not_found("Sign-on rule", id))
     }
 
-    /// The permission is checked on the id, also if the caller gave the name, and before a missing rule is reported.
-    async fn permitted(
+    /// Authorises an operation on a rule, and loads the rule. The permission is checked on the id, even if the caller
+    /// gave the name, and before a missing rule is reported.
+    async fn authorise_and_load(
         &self,
         p: &Principal,
         operation: &str,
@@ -170,7 +173,10 @@ impl SignOnRules {
         Ok((permit, found?))
     }
 
-    /// Only the policies and the project that the request names must exist, so a rule stays editable when one is deleted.
+    /// Applies `change`, and validates, stores and audits the rule. `original` is `None` for a new one.
+    ///
+    /// Only the policies and the project that the request names must exist, so a rule stays editable after one of its
+    /// other policies is deleted.
     async fn save(
         &self,
         permit: Permit,
@@ -208,6 +214,7 @@ fn access_request(operation: &str, id: &str) -> AccessRequest<'static> {
     AccessRequest::global(format!("sign-on-rules:{operation}"), Srn::global(RULE, id))
 }
 
+/// Applies a change to a rule. The admin role drops the rule's earlier policies.
 fn with_change(doc: RuleDoc, change: RuleChange) -> RuleDoc {
     let role = change.role.unwrap_or(doc.role);
     let kept_policies = if role == Role::Admin { Vec::new() } else { doc.policy_ids };
@@ -221,6 +228,7 @@ fn with_change(doc: RuleDoc, change: RuleChange) -> RuleDoc {
     }
 }
 
+/// Validates a rule's name, conditions and grant.
 fn check(doc: &RuleDoc, provider: &Provider) -> Result<(), ControlError> {
     check_name(&doc.name)?;
     let checked = doc.conditions.check().and_then(|()| match &provider.doc.audience {

@@ -63,10 +63,12 @@ impl Record for SignInDoc {
     const TYPE: &'static str = TYPE;
     const REMEDY: &'static str = "sign in again";
 
+    /// The digests of the secrets by which the sign-in is found.
     fn keys(&self) -> Vec<UniqueKey> {
         self.keys.clone()
     }
 
+    /// Indexes the sign-in by its source address, for the limit on each address.
     fn links(&self) -> Vec<Link> {
         vec![source_link(&self.source)]
     }
@@ -131,7 +133,8 @@ impl UnfinishedSignIns {
         Ok(self.store.domain(None, None, job).await? == Json::Bool(true))
     }
 
-    /// Ends one sign-in and stores the new stage of another. Returns `false`, and changes nothing, if either has moved on.
+    /// Ends one sign-in and stores the new stage of another. Returns `false`, and changes nothing, if either has moved
+    /// on.
     pub(super) async fn hand_over(
         &self,
         ended: &SignInRecord,
@@ -150,6 +153,7 @@ impl UnfinishedSignIns {
     }
 }
 
+/// The index entry that all sign-ins from one address share.
 fn source_link(source: &str) -> Link {
     Link { field: "source".to_owned(), to: format!("sign-ins from {source}") }
 }
@@ -174,7 +178,8 @@ fn make_room(tx: &mut dyn DomainTx, source: &str, now: Timestamp) -> Result<(), 
     Ok(())
 }
 
-/// Deletes the expired and the damaged records at the start of a list. Returns the oldest that stays if the list still has `most`.
+/// Deletes the expired and the damaged records at the start of a list. If at least `most` records remain, returns the
+/// oldest of them.
 fn prune(
     tx: &mut dyn DomainTx,
     query: &ListQuery,

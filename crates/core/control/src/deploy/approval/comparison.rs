@@ -1,7 +1,7 @@
 //! Compares the plan that a source has now with an approved one.
 //!
-//! Their hashes cannot be compared. A hash also covers file names, line numbers and the resources that stay as they are, and
-//! a merge changes those.
+//! Their hashes cannot be compared. A hash also covers file names, line numbers and the resources that stay as they
+//! are, and a merge changes those.
 
 use super::changes_state;
 use formwork_core_model::{
@@ -43,7 +43,7 @@ pub(crate) fn first_difference(approved: &Plan, planned: &Plan) -> Option<String
     None
 }
 
-/// A digest that two plans share if their steps do the same; `None` for a plan without any.
+/// A digest that two plans share if their steps have the same effects; `None` for a plan that has no such step.
 pub(crate) fn digest_of_steps(plan: &Plan, key: &InstanceKey) -> Option<Digest> {
     let mut effects = Vec::new();
     for (address, steps) in steps_by_resource(plan) {
@@ -52,6 +52,7 @@ pub(crate) fn digest_of_steps(plan: &Plan, key: &InstanceKey) -> Option<Digest> 
     (!effects.is_empty()).then(|| digest_of(key, &Json::Array(effects)))
 }
 
+/// Groups the steps that change the state or read a data source by their resource.
 fn steps_by_resource(plan: &Plan) -> BTreeMap<Address<'_>, Vec<&Step>> {
     let mut steps: BTreeMap<Address<'_>, Vec<&Step>> = BTreeMap::new();
     for step in plan.steps.iter().filter(|step| changes_state(step) || is_data_read(plan, step)) {
@@ -85,7 +86,8 @@ fn effect(plan: &Plan, step: &Step) -> Json {
         "hooks": step.hooks,
         "provider": plan.types.get(&step.type_name).and_then(|pinned| pinned.provider_version.as_deref()),
     });
-    // A data source may give a target a new token at each read. Any value that reaches an object is in that object's step.
+    // A data source may give a target a new token at each read. Any value that reaches an object is in that object's
+    // step.
     if step.type_name.as_str() != TARGET_TYPE && !is_data_source(plan, step) {
         effect["after"] = json!(step.after);
         effect["patch"] = match &step.patch {

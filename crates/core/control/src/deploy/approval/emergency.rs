@@ -1,6 +1,7 @@
 //! Emergencies: a person with a separate permission applies a plan without the approval that it needs.
 //!
-//! The audit records, the history's mark and the webhook deliveries are written in the transaction that begins the operation.
+//! The audit records, the history's mark and the webhook deliveries are written in the transaction that begins the
+//! operation.
 
 use super::{Requirements, may_name, stacks_in_words};
 use crate::access::authorise::{AccessRequest, audit_record};
@@ -26,6 +27,8 @@ const MAX_REASON: usize = 500;
 pub struct EmergencyReason(String);
 
 impl EmergencyReason {
+    /// Trims and validates a reason.
+    ///
     /// # Errors
     /// Why the text cannot be a reason, as a clause.
     pub fn parse(text: &str) -> Result<Self, String> {
@@ -59,7 +62,7 @@ pub(in crate::deploy) struct Emergency {
 
 /// Whether the caller is a person who is signed in, and does not act through an assistant.
 fn is_person(p: &Principal) -> bool {
-    // The report is not verified, which does no harm where it only takes a permission away.
+    // The client reports this about itself, unverified. That is harmless, since it can only take a permission away.
     let is_assistant = p.via.report.as_ref().is_some_and(|report| report.mcp_client.is_some());
     p.via.login_id.is_some() && !p.via.is_job && !is_assistant
 }
@@ -74,7 +77,8 @@ pub(in crate::deploy) fn may_skip_approval<'a>(
 }
 
 impl Emergency {
-    /// Accepts the emergency as a fact of the assessment, or refuses the plan. The refusal of a run is audited.
+    /// Records the emergency in the assessment if the caller may skip the approvals, and otherwise refuses the plan.
+    /// The refusal of a real run is audited.
     pub(in crate::deploy) async fn assess(
         self,
         context: &GuardContext<'_>,
@@ -119,6 +123,7 @@ impl Emergency {
         Ok(())
     }
 
+    /// The audit record of the emergency on one stack, with the reason.
     fn audit_record(&self, p: &Principal, project: &ProjectId, stack: &str, at: Timestamp) -> AuditRecord {
         let mut record = audit_record(p, &stack_request(EMERGENCY, project, stack), stack, at);
         record.detail["emergency"] = self.reason.as_str().into();
@@ -171,7 +176,8 @@ impl Starter {
             if stacks.is_empty() {
                 return None;
             }
-            // A plan can need the approval of a stack that it does not have, if it changes that stack's place.
+            // A plan can need the approval of a stack that it does not contain, if it changes objects in the place
+            // (the account or cluster) that the stack uses.
             let own = plan.stacks.iter().filter(|stack| !is_target_stack(&stack.id));
             let planned: Vec<&str> =
                 own.map(|stack| &*stack.key.name).filter(|name| is_visible(name)).collect();
@@ -192,6 +198,7 @@ impl Starter {
     }
 }
 
+/// The name of the CLI command that produces such a plan.
 fn command_of(prepared: &PreparedPlan) -> &'static str {
     match prepared.state_edit {
         Some(edit) => edit.command(),

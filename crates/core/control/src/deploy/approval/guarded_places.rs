@@ -1,9 +1,11 @@
 //! Finds the places that are guarded by stacks which require approval. A *place* is the account, cluster or directory
 //! that a target leads to.
 //!
-//! A stack guards each target at which it has an object, unless that target is *shared*: a stack without a requirement has an
-//! object there too, and needed no approval to get there. Every arrival at a guarded target needs one and is recorded, so no
-//! request can make such a target shared.
+//! A stack guards each target at which it has an object, unless that target is *shared*: a stack without a requirement
+//! has an object there too, and needed no approval to get there. Every arrival at a guarded target needs one and is
+//! recorded, so no request can make such a target shared.
+//!
+//! A *row* is the state's record of one resource or target. A *formation* is a stack that is deployed from a template.
 
 use super::{Place, Requirements};
 use crate::ControlError;
@@ -31,7 +33,7 @@ pub(crate) struct PlaceRecord {
 }
 
 impl PlaceRecord {
-    /// Takes over the record of the stack's old name.
+    /// Merges in the record that a renamed stack had under its old name.
     pub(crate) fn absorb(&mut self, old: Self) {
         for (stack, targets) in old.admitted {
             self.admitted.entry(stack).or_default().extend(targets);
@@ -87,6 +89,7 @@ impl Approvals {
                     });
                 }
             }
+            // A stack without any target keeps guarding the targets that it had last.
             if places.len() == known
                 && let Some(record) = required.places.get(guardian)
             {
@@ -107,6 +110,7 @@ impl Approvals {
             labels.extend(row.intent.iter().map(|intent| intent.target.name.as_str()));
         }
         let mut targets = Vec::new();
+        // A formation declares its targets among its own rows. Other stacks use those of the project.
         for label in labels {
             if let Some(own) = rows.iter().find(|row| is_target_named(row, label)) {
                 targets.push(StackTarget { label: None, place: self.stored_place(own).await? });
@@ -125,14 +129,15 @@ impl Approvals {
         let Some(object) = &target.current else { return Ok(Place::default()) };
         let mut place = Place::of(&Config::stored(&object.sent), self.locator.catalog.hints());
         place.scope = match ScopeRecord::of(&*self.reader, target).await {
-            // The takeover that repairs the record must be possible, and the address is still compared.
+            // A damaged scope record must not block the takeover that repairs it. The address is still compared.
             Err(StoreError::Object(DomainError::Unreadable(_))) => None,
             record => record?.scope.map(|scope| scope.to_string()),
         };
         Ok(place)
     }
 
-    /// The labels of the shared targets, each with the stacks that make it so. That costs one read for each stack without a requirement.
+    /// The labels of the shared targets, each with the stacks that make it so. That costs one read for each stack
+    /// without a requirement.
     pub(in crate::deploy) async fn shared_targets(
         &self,
         estate: &Estate,

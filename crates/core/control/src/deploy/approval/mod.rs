@@ -1,5 +1,8 @@
 //! Decides which approvals a plan needs. A *guarded* stack is one that requires approval, and a *review* is a plan that
 //! was submitted for approval.
+//!
+//! A *formation* is a stack that is deployed from a template. A *place* is the account, cluster or directory that a
+//! target leads to, and a *takeover* accepts a different place for an existing target.
 
 mod comparison;
 pub(super) mod emergency;
@@ -49,7 +52,7 @@ impl AppliedReview {
     }
 }
 
-/// Whether a step changes an object or its row.
+/// Whether a step changes an object or its record in the state.
 pub(crate) fn changes_state(step: &Step) -> bool {
     !matches!(step.action, Action::NoOp | Action::Read)
 }
@@ -66,6 +69,7 @@ impl Approvals {
                 || !self.conventions.shares_targets(&stack.id)
         };
         let own = plan.stacks.iter().filter(is_changed).filter(|stack| !is_target_stack(&stack.id));
+        // A move also changes the stack that the resource leaves.
         let sources = steps().filter_map(|step| step.move_source()?.stack);
         let mut names: BTreeSet<String> =
             own.map(|stack| &*stack.key.name).chain(sources).map(str::to_owned).collect();
@@ -83,8 +87,8 @@ impl Approvals {
             .any(|existing| existing == name))
     }
 
-    /// The requirements of the stacks that a plan changes, or whose targets or policies it changes. `redirected` has the
-    /// targets that it takes over, for which it has no step.
+    /// The requirements of the stacks that a plan changes, or whose targets or policies it changes. `redirected` has
+    /// the targets that it takes over, for which it has no step.
     pub(super) async fn guarded_stacks(
         &self,
         required: &Requirements,
@@ -100,6 +104,7 @@ impl Approvals {
         let of_targets = plan.steps.iter().filter(|step| is_target_stack(&step.stack) && changes_state(step));
         let targets: BTreeSet<&str> =
             of_targets.map(|step| step.label.as_str()).chain(redirected.iter().map(String::as_str)).collect();
+        // A change of a target affects every guarded stack that has a resource there.
         if !targets.is_empty() {
             for name in guarded.keys() {
                 let rows = self.reader.rows(&self.conventions.stack_id(&plan.project, name)).await?;
@@ -113,7 +118,8 @@ impl Approvals {
         Ok(guarded)
     }
 
-    /// Whether the takeover of these places may need an approval: a guarded stack uses the target, or guards its new place.
+    /// Whether the takeover of these places may need an approval: a guarded stack uses the target, or guards its new
+    /// place.
     pub(crate) async fn guards_takeover(&self, plan: &Plan, places: &Places) -> Result<bool, ControlError> {
         let taken_over = places.taken_over();
         if taken_over.is_empty() {
@@ -175,7 +181,7 @@ pub(crate) fn may_name(p: &Principal, project: &ProjectId, name: &str) -> bool {
     [LIST, PLAN, APPROVE].iter().any(|action| access::may(p, &stack_request(action, project, name)))
 }
 
-/// Lists those of the stacks that the principal may know of.
+/// Formats stack names for a message, leaving out the stacks that the principal may not know of.
 pub(super) fn stacks_in_words<'a>(
     p: &Principal,
     project: &ProjectId,

@@ -1,4 +1,8 @@
-//! Refuses the direct writes of objects that belong to a stack or formation which requires approval, and audits refusals.
+//! Refuses the direct writes of objects that belong to a stack or formation which requires approval, and audits
+//! refusals.
+//!
+//! Such a stack is *guarded*. A *direct write* changes one of the platform's objects through the REST API, not by a
+//! plan.
 
 use super::{Requirements, ReviewRecord, ReviewStatus, approval_required};
 use crate::access::stacks::{APPLY, FORMATION_SRN_TYPE, stack_request};
@@ -77,8 +81,8 @@ impl Approvals {
         self.refuse_write(p, RefusedChange { project: &project, action, stacks: &stacks, subjects }).await
     }
 
-    /// The project and the name of the guarded stack or formation that manages an object, or whose record it is. A credential
-    /// finds none outside its own project, where routes do not reach anyway.
+    /// Finds the project and the name of the guarded stack or formation that manages an object, or whose own record the
+    /// object is. Projects that the credential cannot access are skipped, since its requests cannot reach them anyway.
     pub(crate) async fn guardian_of(
         &self,
         p: &Principal,

@@ -52,6 +52,7 @@ impl Place {
         }
         place.settings.clear();
         let targets = target.at(&["config", "Targets"]);
+        // The nested targets are secret or unknown. A place without a namespace matches every other.
         if matches!(targets, Tree::Leaf(_)) {
             place.nested.push(Self::default());
         }
@@ -66,6 +67,7 @@ impl Place {
         place
     }
 
+    /// A place with the flattened settings of one configuration, and no scope or nested places.
     fn configured(namespace: Option<String>, config: &Tree<Opaque>) -> Self {
         let mut settings = BTreeMap::new();
         add_settings("", config, &mut settings);
@@ -102,7 +104,8 @@ impl Place {
         roots
     }
 
-    /// Whether it is known to be the other place, or only the run could show that it is not. Nested roots are not compared.
+    /// Whether it is known to be the other place, or only the run could show that it is not. Nested roots are not
+    /// compared.
     pub(crate) fn leads_to(&self, other: &Self, catalog: &TypeCatalog) -> bool {
         let others = || std::iter::once(other).chain(&other.nested);
         let mut own = std::iter::once(self).chain(&self.nested);
@@ -112,6 +115,7 @@ impl Place {
     /// Whether some object here could be at the other place, or on the way to it.
     pub(crate) fn overlaps(&self, other: &Self, catalog: &TypeCatalog) -> bool {
         let own = self.roots(catalog.hints());
+        // One of our roots is inside theirs, or the path to theirs passes through ours.
         let meets = |theirs: &Root<'_>| {
             own.has_unknown
                 || own.known.iter().any(|root| {
@@ -137,13 +141,15 @@ impl Place {
             } else {
                 without_prefix(&own).is_apart_from(&without_prefix(&theirs))
             };
-            // The name of a copy changes the scope, and anybody can give one to the original.
+            // Marking a server as a copy changes its scope, and anybody could mark the original as one. Different
+            // scopes then prove nothing, so the addresses are compared below.
             if !is_apart || !(self.names_copy(hints) || other.names_copy(hints)) {
                 return !is_apart;
             }
         }
         // The addresses of roots are compared object by object.
         let has_roots = hints.host_settings(namespace).iter().any(|setting| !setting.root_of.is_empty());
+        // A setting is part of the address if it cannot be changed in place.
         let is_address =
             |key: &str| !catalog.config_may_change(namespace, key.split('.').next().unwrap_or_default());
         has_one_namespace
@@ -196,6 +202,7 @@ impl Place {
         self.settings.get(key).or_else(|| containers.find(|setting| !matches!(setting, Setting::Text(_))))
     }
 
+    /// Whether the configuration contains other targets, as that of a target for Terraform modules does.
     fn nests_targets(&self, hints: &PluginHints) -> bool {
         self.namespace.as_ref().is_some_and(|namespace| hints.nests_targets(namespace))
     }
@@ -236,6 +243,7 @@ fn is_spelling_of(one: &str, other: &str) -> bool {
     !formwork_engine::addresses_differ(&one, &other, false)
 }
 
+/// A scope without the plugin's name before its first colon.
 fn without_prefix(scope: &Scope) -> Scope {
     Scope::new(scope.as_str().split_once(':').map_or(scope.as_str(), |(_, id)| id))
 }

@@ -1,4 +1,5 @@
-//! The stacks and formations of a project that require approval. They are kept by name, so a requirement outlives a destroy.
+//! The stacks and formations of a project that require approval. They are kept by name, so a requirement outlives a
+//! destroy.
 
 use super::PlaceRecord;
 use crate::ControlError;
@@ -23,7 +24,7 @@ impl Requirement {
         self.approvers.unwrap_or(1)
     }
 
-    /// The same with a number of approvers. Each number has one form, so that equal requirements compare as equal.
+    /// Sets the number of approvers. 1 is stored as `None`, so that equal requirements compare as equal.
     pub(crate) fn with_approvers(self, approvers: u32) -> Self {
         Self { approvers: (approvers > 1).then_some(approvers), ..self }
     }
@@ -57,10 +58,12 @@ pub(crate) struct Requirements {
 }
 
 impl Requirements {
+    /// The id of a project's record.
     pub(crate) fn id(project: &ProjectId) -> String {
         format!("approvals_{project}")
     }
 
+    /// Reads a project's requirements. A project without a record has none.
     pub(crate) async fn load(reader: &dyn Reader, project: &ProjectId) -> Result<Self, ControlError> {
         let record = RequirementsDoc::load(reader, &Self::id(project)).await?;
         let (doc, original) = record.map(|record| (record.doc, record.original)).unzip();

@@ -1,4 +1,6 @@
-//! The stored record of a review. Its plan and its encrypted request are objects of their own, since they can be large.
+//! The stored record of a *review*: a plan that was submitted for approval.
+//!
+//! The plan and the encrypted request are stored as separate objects, since they can be large.
 
 use super::Triggerer;
 use crate::deploy::confirmations::{LatestConfirmations, PartsByStack, StackParts};
@@ -43,6 +45,7 @@ impl ReviewStatus {
         }
     }
 
+    /// Whether the review can still be approved or applied.
     pub(crate) fn is_open(self) -> bool {
         matches!(self, Self::Pending | Self::Approved)
     }
@@ -134,7 +137,8 @@ impl Record for ReviewDoc {
 }
 
 impl ReviewDoc {
-    /// The parts of stacks that it changes. If they are not recorded, it may change any that it does not only create.
+    /// The parts of stacks that the review changes. An old review has not recorded them, and counts as changing its
+    /// whole stacks, unless it is for a formation or only creates resources.
     pub(crate) fn changed_parts(&self) -> PartsByStack {
         if let Some(parts) = &self.parts {
             return parts.clone();
@@ -180,6 +184,7 @@ impl ReviewRecord {
             .transpose()?)
     }
 
+    /// Decodes a stored review, also in the format of release 0.2.0.
     pub(crate) fn read(object: StoredObject) -> Result<Self, UnreadableRecord> {
         let project = object.project.clone().ok_or_else(|| UnreadableRecord::at(&object, "project"))?;
         let StoredRecord { id, mut doc, created_at, original, .. } = ReviewDoc::decode(object)?;
@@ -260,7 +265,8 @@ impl ReviewRecord {
         }
     }
 
-    /// The error for an applied or outdated review. Its `meta` tells it from a plan that can simply be made again.
+    /// The `PLAN_OUTDATED` error for an applied or outdated review. Its `meta` lets clients tell it from the error for
+    /// a plan that can simply be made again.
     fn closed(&self, message: String) -> ControlError {
         let mut meta = serde_json::json!({ "review_status": self.doc.status });
         if let Some(operation) = &self.doc.operation {

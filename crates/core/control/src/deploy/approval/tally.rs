@@ -1,7 +1,7 @@
 //! Counts the approvals of an open review.
 //!
-//! **Architecture invariant:** the stored status of an open review is not trusted. Whoever reads or applies one counts again,
-//! against the requirements, users and permissions of that moment.
+//! **Architecture invariant:** the stored status of an open review is not trusted. Whoever reads or applies one counts
+//! again, against the requirements, users and permissions of that moment.
 
 use super::{Requirement, Requirements, ReviewDoc, ReviewRecord, ReviewStatus};
 use crate::access::stacks::{APPROVE, stack_request};
@@ -28,9 +28,10 @@ pub(crate) struct Triggerer {
 }
 
 impl Triggerer {
-    /// Why a principal's approval would not be that of another person.
+    /// The reason to refuse a principal's approval, if the principal is, or may be, the person who triggered the job.
     fn objection(&self, p: &Principal) -> Option<String> {
         let name = self.person.name.escape_debug();
+        // `None` if the caller's known accounts do not settle it.
         let is_person = p.via.aliases.as_ref().and_then(|aliases| aliases.is(&self.person));
         if is_person == Some(true) || self.users.contains(&p.owner) {
             return Some(format!(
@@ -65,8 +66,10 @@ impl ReviewDoc {
             .fold(weakest, Requirement::and)
     }
 
-    /// Why a principal is too close to the plan to approve it. For an approval that was given `at` some time, later jobs do
-    /// not count: an approver who runs the job again, to update its commit status, has not changed the plan.
+    /// The reason to refuse a principal's approval as a self-approval, if there is one.
+    ///
+    /// For an approval that was given `at` some time, later jobs do not count: an approver who runs the job again, to
+    /// update its commit status, has not changed the plan.
     pub(crate) fn objection(
         &self,
         p: &Principal,
@@ -86,7 +89,7 @@ impl ReviewDoc {
 }
 
 impl Approvals {
-    /// Whether that many of the present users could approve a change of a stack.
+    /// Whether at least `missing` current users, not counting service accounts, may approve a change of a stack.
     pub(crate) async fn has_approvers(
         &self,
         project: &ProjectId,
@@ -121,6 +124,7 @@ impl Approvals {
             return Ok(());
         }
         let requirement = record.doc.requirement(required);
+        // An approval counts only while its approver exists, may approve, and is independent of the plan.
         for approval in std::mem::take(&mut record.doc.approvals) {
             let approver = match self.authenticator.resume(&approval.by.owner, self.clock.now()).await {
                 Ok(approver) => approver,

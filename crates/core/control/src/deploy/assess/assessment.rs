@@ -54,6 +54,7 @@ pub(crate) enum RefusalKind {
 }
 
 impl RefusalKind {
+    /// Whether a refusal of this kind makes a request with this intent fail.
     fn stops(self, intent: Intent) -> bool {
         match self {
             Self::Rejected => matches!(intent, Intent::Review | Intent::Run),
@@ -63,6 +64,7 @@ impl RefusalKind {
         }
     }
 
+    /// Whether a preview lists a refusal of this kind.
     fn is_listed(self) -> bool {
         matches!(self, Self::Rejected | Self::Blocked | Self::Foreseen)
     }
@@ -194,6 +196,7 @@ impl Assessment {
     }
 }
 
+/// Converts an error to a `Failure`, and moves its diagnostics into `meta`.
 fn with_diagnostics(mut error: ControlError) -> Failure {
     let diagnostics = std::mem::take(&mut error.diagnostics);
     let mut failure = Failure::from(error);

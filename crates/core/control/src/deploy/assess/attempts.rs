@@ -1,7 +1,7 @@
 //! The values that failed operations sent to objects which did not become ready.
 //!
-//! The row of such an object still has the values from before. Only the plans of those operations tell Formwork's own
-//! change from one that was made by hand afterwards.
+//! The *row* (the state's record) of such an object still has the earlier values. Only the plans of those operations
+//! distinguish Formwork's own change from one that was made by hand afterwards.
 
 use crate::ControlError;
 use crate::deploy::{Assessor, PreparedPlan};
@@ -17,8 +17,10 @@ const MAX_OPERATIONS: usize = 200;
 pub(super) type Attempts = BTreeMap<RowId, Vec<Planned>>;
 
 impl Assessor {
-    /// The attempts for the plan's unready rows. A row has no entry if its operations are no longer found, or if its
-    /// create never ended: without a response, the provider's own spellings look like changes.
+    /// Collects the declarations that unsuccessful operations sent for the plan's unready rows.
+    ///
+    /// A row has no entry if those operations are not found. Nor has a row whose create never ended: without a
+    /// response, values that the provider has only normalised would look like changes.
     pub(in crate::deploy) async fn attempts(
         &self,
         prepared: &PreparedPlan,

@@ -1,7 +1,8 @@
 //! Distinguishes drift from gaps that Formwork itself has left in a *covering* object: one that applies to all objects
 //! of some type.
 //!
-//! A grant on all tables lacks a table that another stack, a patch or a failed apply has added since it was written.
+//! For example, a grant on all tables misses a table that was created after the grant was written: by another stack, by
+//! an apply in patch mode, or by a failed apply. A *row* is the state's record of one resource.
 
 use crate::deploy::history::Subject;
 use crate::deploy::{Assessor, ResourceDrift};
@@ -39,7 +40,8 @@ impl Assessor {
         Ok(true)
     }
 
-    /// Whether an operation after this one has created an object of one of these types at a row's target.
+    /// Whether the object `id` has one of these types, is at the row's target, and was created by an operation whose
+    /// history number is greater than `operation`.
     async fn was_created_after(
         &self,
         operation: u64,
@@ -73,7 +75,7 @@ impl Assessor {
     }
 }
 
-/// Whether nothing was added to the object, so that writing it again loses nothing.
+/// Whether the drift only removes values or list elements, so that writing the object again loses nothing.
 fn only_lacks(found: &DriftFound) -> bool {
     let has_shrunk = |change: &DriftChange| match (&change.was, &change.is) {
         (_, None | Some(Json::Null)) => true,

@@ -1,4 +1,6 @@
 //! Matches a user's `--adopt` and `--discard` decisions to the steps of a plan.
+//!
+//! After an interrupted create, it may be unknown whether the object exists. The next plan has a `resolve` step for it.
 
 use crate::ControlError;
 use formwork_core_model::{Action, NativeId, Plan, Row, RowRef, Step, StepId};
@@ -21,7 +23,7 @@ pub(crate) fn decided_steps(
 ) -> Result<BTreeMap<StepId, Option<NativeId>>, ControlError> {
     let mut steps = BTreeMap::new();
     for (name, adopt) in decisions {
-        let step = named_step(plan, name, |step| is_create(plan, &step.row, rows))?;
+        let step = named_step(plan, name, |step| has_decidable_create(plan, &step.row, rows))?;
         if steps.insert(step.id, adopt.clone()).is_some() {
             return Err(ControlError::validation(format!("'{}' has more than one decision.", step.label)));
         }
@@ -67,7 +69,7 @@ fn named_step<'p>(
 }
 
 /// Whether a row has an interrupted create that the user may decide.
-fn is_create(plan: &Plan, row: &RowRef, rows: &[Row]) -> bool {
+fn has_decidable_create(plan: &Plan, row: &RowRef, rows: &[Row]) -> bool {
     let RowRef::Existing(id) = row else { return false };
     let intent = rows.iter().find(|row| row.id == *id).and_then(|row| row.intent.as_ref());
     intent.is_some_and(|intent| is_decidable(plan, intent))

@@ -1,4 +1,5 @@
-//! Completes the hooks of a destroy, which is planned without reads and from only the rows that it deletes.
+//! Completes the hooks in the plan of a destroy. That plan is made without reading any object, and from only the *rows*
+//! (the state's records) of the resources that it deletes.
 
 use crate::ControlError;
 use crate::deploy::{Assessor, Clearance, PreparedPlan};
@@ -6,8 +7,8 @@ use formwork_core_model::Row;
 use std::sync::Arc;
 
 impl Assessor {
-    /// Reads the resources that run hooks, whose last write may have failed, and finds the hooks again. `stacks` has the
-    /// rows of the project.
+    /// Reads the resources that run hooks, whose last write may have failed, and finds the hooks again. `stacks` has
+    /// the rows of the project.
     ///
     /// # Errors
     /// `FORBIDDEN`, `RATE_LIMITED`.
@@ -24,7 +25,7 @@ impl Assessor {
         if with_hooks.is_empty() {
             return Ok(());
         }
-        // This read comes before the guards, and so before the one that authorises the plan.
+        // Authorise the plan here, because this read comes before the guard that normally does so.
         p.cover_plan(&prepared.plan, &prepared.rows).await?;
         let observed = self.observer.observe(p, &prepared.plan.project, &with_hooks, &prepared.rows).await?;
         let rows: Vec<Row> = stacks.iter().flat_map(|(_, rows)| rows).cloned().collect();

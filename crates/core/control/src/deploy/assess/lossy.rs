@@ -1,5 +1,8 @@
-//! Finds the updates that would use a consent to a loss of data. A user gave it for a plan that they saw, so it does not
-//! cover what a stack policy finds later, such as a column that was added by hand.
+//! Finds the updates that would lose data, and that rely on a property by which the declaration consents to such a
+//! loss.
+//!
+//! A user gave that consent for a plan that they saw. It does not cover what a stack policy finds later, such as a
+//! column that was added by hand. A *row* is the state's record of one resource.
 
 use crate::ControlError;
 use crate::deploy::{Assessor, Clearance};
@@ -40,6 +43,7 @@ impl Assessor {
             observed,
             secrets: &planning.secrets,
         };
+        // Ask the plugins for their warnings, within the caller's limit on concurrent calls.
         let reviews = self.handler_limits.enter(&p.owner)?.look(self.engine.review(request)).await;
         let lossy = steps.iter().filter_map(|step| {
             let warning = reviews.get(&step.id)?.warnings.first()?;

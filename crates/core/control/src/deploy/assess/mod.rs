@@ -1,4 +1,7 @@
-//! Judges a prepared plan, once, whatever its request then does with it.
+//! Runs the *guards* (the checks before a plan runs) once, whether the plan is then shown, saved, submitted or started.
+//!
+//! A *front end* turns a source, such as a Pkl forma or a template, into a plan. A *row* is the state's record of one
+//! resource.
 //!
 //! **Architecture invariant:** only [`Assessor::assess`] creates an [`AssessedPlan`], and only an `AssessedPlan` can be
 //! previewed or started. No front end, saved plan, state edit or stack policy can therefore bypass a guard.
@@ -52,6 +55,7 @@ pub(crate) struct FrontEndWarnings(pub(crate) Vec<Diagnostic>);
 
 #[async_trait]
 impl FrontEndChecks for FrontEndWarnings {
+    /// Adds the warnings, and checks nothing.
     async fn check_request(
         &self,
         _: &GuardContext<'_>,
@@ -119,6 +123,7 @@ pub(crate) struct SavedFindings {
 }
 
 impl SavedFindings {
+    /// Takes the refusals and warnings that a preview would show.
     fn of(mut assessment: Assessment) -> Self {
         Self {
             refusals: assessment.take_listed_refusals(),
@@ -164,7 +169,7 @@ impl Assessor {
         Ok(SavedFindings::of(assessment))
     }
 
-    /// The findings of the stored rules and the request's for a saved plan, which may be older than they are.
+    /// Checks a saved plan against the stored plan rules and those of the request, which may be newer than the plan.
     ///
     /// # Errors
     /// `VALIDATION_FAILED` if the request's rules exceed a limit; the store fails.
@@ -197,7 +202,7 @@ impl GuardContext<'_> {
 }
 
 impl AssessedPlan<'_> {
-    /// The plan as it is shown, saved or submitted.
+    /// Enforces the refusals, and converts the plan to the form that is shown, saved or submitted.
     ///
     /// # Errors
     /// The first refusal that stops the request.

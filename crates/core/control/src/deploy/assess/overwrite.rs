@@ -1,6 +1,8 @@
 //! Finds the changes that were made outside Formwork and that a plan would overwrite.
 //!
-//! A plan is how users see their drift, so it is no error here. The front end refuses to start it without a flag.
+//! Users see such *drift* by planning, so it is not an error here. The front end refuses to start the plan without a
+//! flag. A *row* is the state's record of one resource, and an *observation* (`seen`) is the result of reading its
+//! object.
 
 use super::attempts::Attempts;
 use crate::deploy::{Assessor, PreparedPlan};
@@ -40,6 +42,7 @@ impl Assessor {
         prepared: &PreparedPlan,
     ) -> Result<Vec<Overwrite>, ControlError> {
         let attempts = self.attempts(prepared).await?;
+        // For each row, the steps that write its object.
         let mut effects: BTreeMap<&RowId, Vec<&Step>> = BTreeMap::new();
         let recreated = super::relabelled::recreated(prepared);
         for step in &prepared.plan.steps {
@@ -54,6 +57,7 @@ impl Assessor {
             let (Some(steps), Some(seen)) = (effects.get(&row.id), prepared.observed.get(&row.id)) else {
                 continue;
             };
+            // Values that other resources of the stack have put in the object are not drift.
             let row = &*self.describer.unshared(row, seen, &prepared.rows);
             if let Some(overwrite) = self.overwrite(row, seen, steps, &attempts)
                 && !self.is_own_gap(row, seen, &overwrite.drift).await?
@@ -76,6 +80,7 @@ impl Assessor {
         let replacing = steps.iter().position(|step| step.action == Action::Replace);
         let steps = replacing.map_or(steps, |at| &steps[at..=at]);
         let first = steps.first()?;
+        // Changes that the resource ignores are not drift.
         let seen = &*self.describer.quietly_for(first, row, seen);
         let undeclared: Vec<_> =
             self.describer.reverted(first, row, seen).into_iter().map(|property| property.name).collect();
@@ -117,6 +122,7 @@ impl Assessor {
         let (Some(sent), Some(rules)) = (attempts.get(&row.id), self.catalog.get(&object.type_name)) else {
             return true;
         };
+        // An attempt explains the live value if its own value was secret or unknown, or does not differ.
         let explains = |after: &Planned| {
             let open = unabsorbed(rules.schema(), rules.capabilities(), object, properties, after);
             after.at(path).is_some_and(|value| value.as_plain().is_none())
@@ -158,6 +164,7 @@ fn leaves_to_provider(step: &Step, path: &Path) -> bool {
         && final_patch(step).is_some_and(|patch| patch.iter().all(|change| !path.contains(&change.path)))
 }
 
+/// The property changes of a step, if they are already known at plan time.
 fn final_patch(step: &Step) -> Option<&[PatchOp]> {
     if let Patch::Final(patch) = &step.patch { Some(patch) } else { None }
 }

@@ -1,4 +1,7 @@
-//! A plan whose steps are final, with everything that judging and starting it needs.
+//! A plan whose steps are final, with everything that checking and starting it needs.
+//!
+//! A *row* is the state's record of one resource. A plan refers to each secret by a *slot*, and has no plaintext
+//! itself.
 
 use crate::ControlError;
 use crate::deploy::history::Notes;
@@ -89,6 +92,7 @@ impl PreparedPlan {
         }
     }
 
+    /// Whether the plan is for a formation: a stack that is deployed from a template, and has its own targets.
     pub(in crate::deploy) fn is_of_formation(&self, conventions: &dyn StackConventions) -> bool {
         self.plan.stacks.iter().any(|stack| !conventions.shares_targets(&stack.id))
     }
@@ -148,6 +152,7 @@ impl Assessor {
     }
 }
 
+/// Decrypts a stored secret and parses it as JSON. `aad` is the associated data that it was encrypted with.
 fn open_json(
     key: &formwork_core_model::InstanceKey,
     aad: &[u8],

@@ -38,12 +38,14 @@ pub(in crate::deploy) fn recreated(prepared: &PreparedPlan) -> BTreeSet<StepId> 
     steps
 }
 
+/// The [`key`] of the object that a step declares.
 fn declared_key(plan: &Plan, step: &Step) -> Option<(TypeName, String)> {
     let after = step.after.as_ref()?;
     key(plan, &step.type_name, |path| after.at(path).map_or(Some(Json::Null), |value| value.comparable()))
 }
 
-/// An object with an identity has no key: it is gone only if nothing has that identity.
+/// The [`key`] of a row's object, from the properties last sent. `None` for an object with an identity of its own,
+/// which is reported as gone only if nothing has that identity.
 fn sent_key(plan: &Plan, row: &Row) -> Option<(TypeName, String)> {
     let object =
         row.current.as_ref().filter(|object| without_id_suffix(object.native_id.as_str()).is_some())?;

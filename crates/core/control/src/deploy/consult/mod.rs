@@ -1,6 +1,9 @@
 //! Plans in rounds when providers must be consulted: the planner returns its questions, the engine asks them in
 //! parallel, and the planner runs again. Each round settles at least one more resource, and a plan without changes
 //! needs only one.
+//!
+//! A provider's answer is an *opinion*. A *row* is the state's record of one resource. Reading a row's object may be
+//! *deferred* until a round shows that the plan needs it.
 
 pub(super) mod provider_checks;
 pub(super) mod provider_validation;
@@ -30,7 +33,8 @@ pub(crate) struct Consultation {
 pub(crate) enum Consulted {
     /// The plan, or the planner's errors.
     Done(Box<Result<PlanOutput, Diagnostics>>),
-    /// These rows cannot be trusted. The caller [takes](Consultation::take_deferred) and reads them, and consults again.
+    /// These rows cannot be trusted. The caller [takes](Consultation::take_deferred) and reads them, and consults
+    /// again.
     NeedsReads(BTreeSet<RowId>),
 }
 
@@ -53,11 +57,13 @@ impl Consultant {
             if questions.is_empty() {
                 if let Ok(PlanOutput { plan, secrets, warnings, .. }) = &mut result {
                     warnings.extend(formwork_platform::models::ignored_temperatures(request.desired));
+                    // The run needs the providers' private data from these reads.
                     consultation.fresh.hand_over(plan, secrets);
                 }
                 return Ok(Consulted::Done(Box::new(result)));
             }
             drop(result);
+            // Asking starts providers on the server's machine, so check first that the caller may use these targets.
             self.host.check_host_for_questions(p, &request.desired.project, &questions, request.rows).await?;
             let asked = AskRequest {
                 project: &request.desired.project,
@@ -71,6 +77,7 @@ impl Consultant {
             };
             let answers = self.handler_limits.enter(&p.owner)?.look(self.engine.ask(asked)).await;
             consultation.opinions.answers.extend(answers);
+            // Remember the reads of data sources that targets refer to, so that an approved plan can reuse them.
             for question in &questions {
                 let Some(opinion) = consultation.opinions.answers.get(&question.key) else { continue };
                 let read = TargetRead::of(request.desired, question, opinion, &consultation.fresh);

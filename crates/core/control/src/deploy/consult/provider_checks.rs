@@ -1,4 +1,6 @@
 //! Asks the handlers and plugins that support `validate` to check declarations before anything is changed.
+//!
+//! A *handler* is a user's own service that implements a custom resource type.
 
 use crate::deploy::Consultant;
 use crate::deploy::handler_limits::RequestSlot;
@@ -128,6 +130,7 @@ struct Validation<'r> {
 }
 
 impl<'r> Validation<'r> {
+    /// Builds the `validate` request for a resource, and the context for interpreting its response.
     fn of(resource: &'r ResourceDesired, schema: Arc<Schema>) -> (Self, ValidateRequest) {
         let (redactor, secret_paths) = secrets_of(&resource.properties, &schema);
         let (properties, left_out) = Known::of(&resource.properties).without_unknown();
@@ -140,6 +143,7 @@ impl<'r> Validation<'r> {
         (Self { resource, schema, left_out, redactor }, request)
     }
 
+    /// Converts the response to diagnostics, or to an error if the call failed.
     fn diagnostics(
         &self,
         answer: Result<Vec<PropertyProblem>, PluginError>,
@@ -155,6 +159,7 @@ impl<'r> Validation<'r> {
         Ok(relevant.map(|problem| self.diagnostic(&problem, source)).collect())
     }
 
+    /// Converts one problem to a diagnostic at the property's path, with secrets redacted.
     fn diagnostic(&self, problem: &PropertyProblem, source: &SourceMap) -> Diagnostic {
         let path = self.resource.properties_path.join(&problem.path);
         // Plugins leave out the subject. The messages of custom types are passed on unchanged.

@@ -14,8 +14,8 @@ use futures_util::stream::{self, StreamExt as _};
 use std::convert::Infallible;
 
 impl Consultant {
-    /// The providers' objections to the resources, data sources and targets that they serve. Call it only for valid
-    /// declarations and an authorised caller.
+    /// Asks Terraform providers to validate their resources, data sources and targets, and returns the problems. Call
+    /// it only for valid declarations and an authorised caller.
     ///
     /// # Errors
     /// `FORBIDDEN` if the caller may not start one of the providers; a provider's failure to answer; `RATE_LIMITED`.
@@ -35,7 +35,7 @@ impl Consultant {
         let slot = self.handler_limits.enter(&p.owner)?;
         let mut answers: Vec<BoxFuture<'_, Result<Vec<Diagnostic>, ControlError>>> = Vec::new();
         for (resource, plugin) in asked {
-            answers.push(Box::pin(slot.call(self.objections(&**plugin, resource))));
+            answers.push(Box::pin(slot.call(self.validate_with_provider(&**plugin, resource))));
         }
         let mut answers = stream::iter(answers).buffered(PARALLEL);
         let mut all = Diagnostics::default();
@@ -47,7 +47,7 @@ impl Consultant {
     }
 
     /// Asks a provider to validate one resource, or a target's configuration, and returns its problems as diagnostics.
-    async fn objections(
+    async fn validate_with_provider(
         &self,
         plugin: &dyn ResourcePlugin,
         resource: &ResourceDesired,
@@ -67,7 +67,7 @@ impl Consultant {
             secret_paths,
         };
         let problems = plugin.validate(request).await.map_err(|error| failed(error, resource, &redactor))?;
-        // A forma's target has its own keys in the source.
+        // In a forma (a Pkl source), a target's configuration is under `Config`, not `config`.
         let is_of_forma = is_target(resource) && resource.properties_path == resource.path;
         let base = if is_of_forma { Path::of(["Config"]) } else { base };
         let diagnostic = |PropertyProblem { path, message }: PropertyProblem| {
@@ -81,6 +81,7 @@ impl Consultant {
     }
 }
 
+/// The plugin namespace of a resource: a target's `namespace` property, or else the first part of the type name.
 fn namespace_of(resource: &ResourceDesired) -> Option<String> {
     if is_target(resource) {
         return Some(resource.properties.at(&Path::of(["namespace"]))?.into_plain()?.as_str()?.to_owned());
@@ -99,7 +100,8 @@ fn first_values(declared: &Expr) -> Expr {
     first.unwrap_or_default()
 }
 
-/// A declaration with its secrets, and a mark for each value that depends on the state.
+/// Converts a declaration to JSON, with secrets in plaintext, and the marker for an unknown value in place of each
+/// value that depends on the state.
 fn with_unknown(declared: &Expr) -> Json {
     let Ok(filled) = declared.try_map::<Infallible, Infallible>(&mut |_, leaf| {
         Ok(Some(Tree::Plain(match leaf {

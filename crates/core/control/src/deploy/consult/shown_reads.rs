@@ -1,7 +1,9 @@
-//! The values that data sources gave to the targets and the groups of recent plans.
+//! Caches the values that data sources gave to the targets and the *groups* (such as Terraform modules) of recent
+//! plans.
 //!
-//! Such a data source often gives a new token at each read. An approved plan is made again when it is applied, and would
-//! then never match. It is therefore made with the values that it was shown with; its operation renews the credentials.
+//! Such a data source often gives a new token at each read. An approved plan is made again when it is applied, and
+//! would then never match. It is therefore made with the values that it was shown with; its operation renews the
+//! credentials.
 
 use crate::deploy::{Clearance, Consultant, Consultation, each_ref};
 use formwork_core_model::{ActorId, Desired, NativeId, PlanHash, RefTarget, TARGET_TYPE, Timestamp};
@@ -28,7 +30,7 @@ pub(super) struct TargetRead {
 }
 
 impl TargetRead {
-    /// `None` unless the answer has the values of such a data source.
+    /// Captures a provider's answer (`opinion`) if it has the values of a data source that a target refers to.
     pub(in crate::deploy) fn of(
         desired: &Desired,
         question: &Question,

@@ -1,4 +1,7 @@
 //! The attributes of an object as users see them. No I/O.
+//!
+//! An object's `sent` has the properties that were last sent to its provider, and its `echo` has the response. A
+//! *group* is one resource that manages several objects, such as a Terraform module.
 
 use crate::TypeCatalog;
 use crate::deploy::clear_credentials;
@@ -32,7 +35,7 @@ pub(crate) fn shown_properties(object: &Object, catalog: &TypeCatalog) -> Json {
     clear_credentials::masked(object.sent.masked(), object, catalog)
 }
 
-/// The same for one object in a group's response. It lacks the secrets that the response leaves out.
+/// The masked attributes of one object in a group's response. The secrets that the response leaves out are missing.
 pub(crate) fn shown_inner_attributes(response: &Stored, address: &str, hints: &PluginHints) -> Option<Json> {
     let mut attributes = response.at(&Path::of([RESOURCES, address]))?.masked();
     if let Some(omitted) = response.at(&Path::of([OMITTED_SECRETS, RESOURCES, address])) {

@@ -1,4 +1,7 @@
 //! Turns the steps of a plan into the changes that users see, one for each resource.
+//!
+//! A *row* is the state's record of one resource, and an *observation* is the result of reading its object. A
+//! resource's *settings* exist only in the state, as its deletion policy does.
 
 use super::details::checkout;
 use crate::deploy::{ChangeDetails, Describer, PreparedPlan, PropertyChange, ResourceDrift, ShownAction};
@@ -57,14 +60,15 @@ struct PlanWithState<'a> {
     settings: Option<&'a StoredSettings>,
 }
 
-/// The changes of resources' settings in a plan: for each step, their names with the old and new values. A plan does not
-/// have the old ones.
+/// The changes of resources' settings in a plan: for each step, their names with the old and new values. A plan does
+/// not have the old ones.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct StoredSettings(BTreeMap<StepId, Vec<StoredSetting>>);
 
 type StoredSetting = (String, Option<Json>, Option<Json>);
 
 impl StoredSettings {
+    /// Collects the changed settings of each step, with secrets masked.
     pub(crate) fn of(conventions: &dyn crate::deploy::StackConventions, prepared: &PreparedPlan) -> Self {
         let rows: HashMap<_, _> = prepared.rows.iter().map(|row| (&row.id, row)).collect();
         let label_of = labels(&prepared.plan, &rows);
@@ -88,13 +92,14 @@ impl StoredSettings {
         self.0.is_empty()
     }
 
+    /// The changed settings of one step.
     fn of_step(&self, step: StepId) -> Vec<PropertyChange> {
         let stored = self.0.get(&step).into_iter().flatten().cloned();
         stored.filter_map(|(name, before, after)| PropertyChange::between(&name, before, after)).collect()
     }
 }
 
-/// Finds the label of a row that a step refers to.
+/// Returns a function that finds the label of a row that a step refers to.
 fn labels<'a>(plan: &'a Plan, rows: &'a HashMap<&RowId, &Row>) -> impl Fn(&RowRef) -> String + 'a {
     let new = plan.steps.iter().filter(|step| matches!(step.row, RowRef::New(_)));
     let new_labels: HashMap<_, _> = new.map(|step| (&step.row, &step.label)).collect();
@@ -175,11 +180,13 @@ impl Describer {
         })
     }
 
+    /// Builds one change for each resource, merging the steps that belong together.
     fn changes_of(&self, basis: &PlanWithState<'_>) -> Vec<PlanChange> {
         let rows: HashMap<_, _> = basis.rows.iter().map(|row| (&row.id, row)).collect();
         let mut changes: Vec<PlanChange> = Vec::with_capacity(basis.plan.steps.len());
         let label_of = labels(basis.plan, &rows);
         let recreated = &basis.recreated;
+        // The targets at which each stack has objects.
         let mut targets: HashMap<&StackId, BTreeSet<&str>> = HashMap::new();
         for row in basis.rows {
             if let Some(object) =
@@ -193,6 +200,7 @@ impl Describer {
             let row = step.row.existing().and_then(|id| rows.get(id).copied());
             if let Some(adoption) = changes.last_mut().filter(|last| follows_adoption(basis.plan, step, last))
             {
+                // An import and the step after it are shown as one change.
                 adoption.follow(step);
                 adoption.details.follow(basis.plan, step);
                 adoption.details.add_partial_texts(step, basis.partial_texts);
@@ -379,7 +387,7 @@ impl PlanChange {
     }
 }
 
-/// The declared properties, with secrets masked. For an unchanged resource, those last sent.
+/// The declared properties, with secrets masked. For an unchanged resource, the properties last sent.
 fn desired(step: &Step, row: Option<&Row>) -> Json {
     match (&step.after, row.and_then(|row| row.current.as_ref())) {
         (Some(after), _) => after.masked(),

@@ -1,4 +1,8 @@
 //! Finds drift, by comparing the live properties of an object (its *observation*) with those last applied.
+//!
+//! A *row* is the state's record of one resource. Its object's `sent` has the properties last sent to the provider, and
+//! `echo` has the response. Drift is *absorbed* once the declaration contains it. A *group* is one resource that
+//! manages several objects, such as a Terraform module.
 
 use super::attributes::shown_inner_attributes;
 use crate::deploy::Describer;
@@ -189,7 +193,7 @@ impl Describer {
         self.describe_drift(row, self.changed(row, seen, &[])?, &[])
     }
 
-    /// A finding about a row's object, with the times between which it came about.
+    /// Builds the drift report for a row's object, with the times between which the drift occurred.
     pub(crate) fn describe_drift(
         &self,
         row: &Row,
@@ -197,6 +201,7 @@ impl Describer {
         reverted: &[Arc<str>],
     ) -> Option<ResourceDrift> {
         let object = row.current.as_ref()?;
+        // The last recorded observation, if it still had no drift.
         let as_applied =
             object.observed.as_ref().filter(|(seen, _)| self.changed(row, seen, reverted).is_none());
         Some(ResourceDrift {
@@ -264,7 +269,8 @@ pub(in crate::deploy) fn keeps_secret(step: &Step, live: &Stored, change: &Patch
     is_untouched || is_declared || is_declared_away(change, declared)
 }
 
-/// Whether a secret that was removed outside is certainly no longer declared. A value that is secret as a whole hides its keys.
+/// Whether a secret that was removed outside is certainly no longer declared. A value that is secret as a whole hides
+/// its keys.
 fn is_declared_away(change: &PatchOp, declared: &Planned) -> bool {
     let segments = change.path.segments();
     let mut outer = (1..segments.len()).map(|length| segments[..length].iter().cloned().collect::<Path>());
@@ -273,7 +279,7 @@ fn is_declared_away(change: &PatchOp, declared: &Planned) -> bool {
         && !outer.any(|path| matches!(declared.at(&path), Some(Planned::Leaf(_))))
 }
 
-/// Notes a changed secret, which keeps its property from being absorbed.
+/// Adds a changed secret to the unabsorbed drift `open`, with its value masked.
 fn add_secret(open: &mut Vec<DriftedProperty>, path: &Path) {
     let Some(Segment::Key(name)) = path.segments().first() else { return };
     let amendment = Amendment { path: path.clone(), op: Amend::Replace(mask()) };

@@ -1,5 +1,7 @@
-//! The drift of a stack that syncs have already found. It distinguishes new drift, and remembers deleted objects, of
-//! which a row has no observation.
+//! The stored record of the drift that *syncs* (refreshes) have found in a stack.
+//!
+//! It tells new drift from known drift. It also remembers deleted objects, which a *row* (the state's record of one
+//! resource) cannot record.
 
 use crate::damaged::to_replace;
 use formwork_core_model::{Generation, NativeId, ProjectId, Row, RowId, StackId, Timestamp};
@@ -17,6 +19,7 @@ struct DriftFinding {
 }
 
 impl DriftFinding {
+    /// Whether the finding is about the row's current generation and object.
     fn is_about(&self, row: &Row) -> bool {
         row.generation == self.generation
             && row.current.as_ref().is_some_and(|object| object.native_id == self.native_id)
@@ -90,8 +93,9 @@ impl KnownDrift {
         self.findings.is_empty() && !self.is_damaged
     }
 
-    /// Returns the write that records a sync, and the rows whose drift is new; `None` if nothing differs. `rows` are all of
-    /// the stack's, and `seen` has the generation at which each object was read. The write fails if the record has changed.
+    /// Returns the write that records a sync, and the rows whose drift is new; `None` if nothing differs. `rows` are
+    /// all of the stack's, and `seen` has the generation at which each object was read. The write fails if the record
+    /// has changed.
     pub(crate) fn updated<'r>(
         self,
         project: &ProjectId,
@@ -107,6 +111,7 @@ impl KnownDrift {
             let seen = seen.get(&row.id).filter(|(generation, _)| *generation == row.generation);
             let finding = match (seen.map(|(_, seen)| *seen), known) {
                 (Some(Seen::AsApplied), _) | (None, None) => continue,
+                // The object was not read, or has the same kind of drift as before: keep the finding and its time.
                 (seen, Some(known)) if seen.is_none_or(|result| (result == Seen::Gone) == known.is_gone) => {
                     known.clone()
                 }

@@ -1,5 +1,7 @@
 //! Finds drift in undeclared properties, for the types whose providers plan. Only the provider knows whether an apply
 //! would undo such a change.
+//!
+//! A *row* is the state's record of one resource, and an *observation* (`seen`) is the result of reading its object.
 
 use crate::deploy::{Clearance, Describer, Observer, ResourceDrift};
 use crate::{ControlError, DriftFound};
@@ -14,8 +16,8 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 impl Observer {
-    /// The drift of each observed row, including what the next apply would revert outside the declaration. `all` has the
-    /// rows of their targets.
+    /// The drift of each observed row, including what the next apply would revert outside the declaration. `all` has
+    /// the rows of their targets.
     ///
     /// # Errors
     /// `RATE_LIMITED`.
@@ -29,12 +31,14 @@ impl Observer {
         share: Share,
     ) -> Result<BTreeMap<RowId, ResourceDrift>, ControlError> {
         let mut found = BTreeMap::new();
+        // The rows with changes outside their declaration, about which the provider must be asked.
         let mut doubtful = Vec::new();
         let mut stacks = BTreeMap::new();
         for row in rows {
             let Some(seen) = observed.get(&row.id) else { continue };
             let mut drift = self.describer.row_drift(row, seen, &[]);
             if drift.is_some() && row.current.as_ref().is_some_and(|object| !object.unset.is_empty()) {
+                // Values that other resources of the stack have put in the object are not drift.
                 let siblings = match stacks.entry(&row.stack) {
                     Entry::Occupied(known) => known.into_mut(),
                     Entry::Vacant(place) => place.insert(self.reader.rows(&row.stack).await?),
@@ -50,6 +54,7 @@ impl Observer {
         // A provider plans from the private bytes of a read, which the first one did not keep.
         let fresh = Arc::<FreshPrivate>::default();
         let again = self.observe_into(p, project, doubtful.clone(), all, share, &fresh).await?;
+        // Ask each provider to plan the row's last declaration against the live object.
         let mut asked = Vec::new();
         let mut questions = Vec::new();
         for row in &doubtful {

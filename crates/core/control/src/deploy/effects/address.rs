@@ -37,7 +37,7 @@ enum Setting {
 }
 
 impl Setting {
-    /// `None` for a null, which is the same as no setting.
+    /// Classifies a configuration value. Returns `None` for a null, which is the same as no setting.
     fn of(has_secret: bool, value: Option<&Json>) -> Option<Self> {
         match value {
             _ if has_secret => Some(Self::Secret),
@@ -89,6 +89,7 @@ impl TargetAddress {
         })
     }
 
+    /// Splits a target's configuration into create-only and other keys. `setting` converts each value.
     fn of<L: Clone>(
         properties: &Tree<L>,
         catalog: &dyn Catalog,
@@ -109,7 +110,8 @@ impl TargetAddress {
         self.place != before.place
     }
 
-    /// Whether it stays within `before`. A wider directory, another place or another user does not.
+    /// Whether this address reaches no more than `before` did. A wider directory, another place or another user
+    /// reaches more.
     pub(super) fn stays_within(&self, before: &Self) -> bool {
         let now = self.resolved();
         let was = before.resolved();
@@ -160,6 +162,7 @@ impl TargetAddress {
         };
         let user =
             stored.others.iter().find(|(key, _)| USERS.iter().any(|name| key.eq_ignore_ascii_case(name)));
+        // Compare only the user if the stored target names one and has a readable place, and otherwise all other keys.
         let is_alike = match user {
             Some((key, user)) if has_plain_text(&stored.place) => {
                 self.others.get(key).is_none_or(|own| own.overlaps(user))
@@ -167,13 +170,12 @@ impl TargetAddress {
             _ => overlap(&self.others, &stored.others),
         };
         let has_secret = self.others.values().any(|setting| *setting == Setting::Secret);
-        self.namespace == stored.namespace
-            && overlap(&self.place, &stored.place)
-            && if has_plain_text(&stored.place) {
-                is_alike || !has_secret
-            } else {
-                is_alike && has_plain_text(&stored.others)
-            }
+        let lacks_own_identity = if has_plain_text(&stored.place) {
+            is_alike || !has_secret
+        } else {
+            is_alike && has_plain_text(&stored.others)
+        };
+        self.namespace == stored.namespace && overlap(&self.place, &stored.place) && lacks_own_identity
     }
 }
 

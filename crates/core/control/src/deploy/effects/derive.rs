@@ -1,5 +1,8 @@
 //! Derives a request's *effects*, the things that it does and that need a permission. They are derived first from its
 //! desired state, before anything is read, and again from its finished plan. No I/O.
+//!
+//! A *row* is the state's record of one resource or target. The project's shared targets are the rows of an internal
+//! stack, the *target stack*.
 
 use super::address::{TargetAddress, has_leaf};
 use super::list::{Effect, Effects, each_ref};
@@ -89,10 +92,12 @@ impl EffectAuthoriser {
         let address = TargetAddress::declared(&target.properties, &*self.catalog);
         let before = stored.map(|sent| TargetAddress::stored(sent, &*self.catalog));
         if is_target_stack(stack) {
+            // The request declares the target itself, as opposed to rebuilding it from its row.
             let is_own = target.handling.follows.is_none();
             let changes =
                 stored.is_none_or(|sent| !changed_keys(&target.properties, sent, &self.key).is_empty());
             let is_literal = !has_leaf(&target.properties, |leaf| !matches!(leaf, ExprLeaf::Secret(_)));
+            // Where only the plan can show whether the target changes, the effect is marked as possible.
             if is_own && changes {
                 effects.add(Effect::ChangeTarget(label.clone()));
             } else if changes || !is_literal {
@@ -138,7 +143,8 @@ impl EffectAuthoriser {
         };
         let targets = resources().filter(|(_, target)| is_target(target)).filter(is_unstored);
         let unstored: BTreeSet<&str> = targets.map(|(_, target)| target.label.as_str()).collect();
-        // A template keeps its `import` after the resource has an object. A forma's has been dropped by now.
+        // A template keeps its `import` after the resource has an object, so such an import is skipped. For a forma
+        // (a Pkl source), it was dropped earlier.
         let is_spent = |stack: &StackId, label: &Label| {
             !self.conventions.shares_targets(stack)
                 && rows.iter().any(|row| row.label == *label && row.current.is_some())
@@ -199,7 +205,7 @@ impl EffectAuthoriser {
         let address = TargetAddress::planned(after, &*self.catalog);
         let before =
             stored_target(rows, &step.stack, &label).map(|sent| TargetAddress::stored(sent, &*self.catalog));
-        // A plan does not tell a kept secret from one that is declared again. The declaration did.
+        // A plan does not distinguish a kept secret from one that is declared again, so rely on the declared effects.
         let moves = Effect::MoveSecrets(label.clone());
         if before.as_ref().is_some_and(|before| address.may_move_from(before))
             && known.0.contains(&moves.clone().perhaps())
@@ -214,7 +220,8 @@ impl EffectAuthoriser {
         }
     }
 
-    /// Whether a reference yields a secret. One to a secret that a row keeps or reports need not be marked as opaque.
+    /// Whether a reference yields a secret: it is marked as opaque, or it selects a secret that a row stores or that
+    /// its provider reports.
     fn is_secret(
         &self,
         project: &ProjectId,
@@ -250,6 +257,7 @@ struct SecretPaths<'r> {
 }
 
 impl<'r> SecretPaths<'r> {
+    /// Indexes the secrets that providers report, and those that rows store encrypted.
     fn of(rows: &'r [Row]) -> Self {
         let mut all = Self { by_label: BTreeMap::new(), paths: BTreeMap::new() };
         for row in rows {
@@ -316,6 +324,7 @@ pub(super) fn uses_target(step: &Step) -> bool {
     }
 }
 
+/// The references in one leaf of a step's inputs, each with the row that it resolves to.
 fn bound_references(leaf: &InputLeaf) -> Vec<&BoundRef> {
     match leaf {
         InputLeaf::Ref(bound) => vec![bound],

@@ -39,6 +39,7 @@ struct Arrival<'p> {
     from: Option<&'p str>,
 }
 
+/// Reads the guests of a project.
 pub(super) async fn guests(reader: &dyn Reader, project: &ProjectId) -> Result<Guests, ControlError> {
     Ok(guests_in(&guest_records(reader, project).await?))
 }
@@ -73,6 +74,7 @@ impl Clearance {
         }
         let records = guest_records(&*self.authoriser.reader, &self.project).await?;
         let before = guests_in(&records);
+        // A stack is a guest at a target only if all of its arrivals there are as a guest.
         let mut are_guests: BTreeMap<(&StackId, &str), bool> = BTreeMap::new();
         for arrival in &arrivals {
             let is_guest = self.is_guest(arrival, &before).await?;
@@ -89,6 +91,7 @@ impl Clearance {
         }
         let mut writes = Vec::new();
         for (stack, targets) in after {
+            // An existing record is replaced by a delete and an insert.
             let earlier = records.iter().find(|record| record.doc.stack == stack);
             if earlier.is_some() {
                 writes.push(forgotten_guest(&stack));

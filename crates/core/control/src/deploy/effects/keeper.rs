@@ -30,6 +30,7 @@ impl Record for TargetOwner {
 }
 
 impl TargetOwner {
+    /// The caller's credential, as an owner.
     pub(crate) fn of(p: &Principal) -> Self {
         let actor = p.actor.clone();
         let owner = Some(p.owner.clone());
@@ -55,14 +56,17 @@ impl TargetOwner {
         Ok(Self { is_gone, ..self })
     }
 
-    /// Whether a caller is this credential or takes its place: it has the same owner, and the same policies or no limit.
-    /// One more policy could be a denial.
+    /// Whether a caller is this credential or its successor. A successor acts for the same user, and is limited by the
+    /// same sets of policies or by fewer. An additional policy in a set does not qualify, since it could be a denial.
     ///
-    /// An admin creates keys for different people. One of those succeeds another only when that has ended.
+    /// An admin creates keys for different people, so one such key succeeds another only after that has stopped
+    /// working.
     pub(super) fn matches_caller(&self, p: &Principal) -> bool {
-        self.actor == p.actor
-            || self.owner.as_ref() == Some(&p.owner)
-                && p.subject.ceilings().is_subset(&self.ceilings)
-                && (p.role == Role::User || self.is_gone)
+        if self.actor == p.actor {
+            return true;
+        }
+        self.owner.as_ref() == Some(&p.owner)
+            && p.subject.ceilings().is_subset(&self.ceilings)
+            && (p.role == Role::User || self.is_gone)
     }
 }

@@ -11,8 +11,8 @@ use formwork_iam::{Context, Srn};
 use std::sync::Arc;
 
 impl EffectAuthoriser {
-    /// Authorises a caller who has this purpose for some stack. The permission to apply stands in for that to plan, since
-    /// an apply evaluates its forma too.
+    /// Authorises a lookup by a caller who is allowed this purpose on at least one stack. The permission to apply also
+    /// counts as permission to plan, since an apply evaluates its forma (its Pkl source) too.
     ///
     /// # Errors
     /// `FORBIDDEN`.

@@ -3,8 +3,11 @@
 //! `list.rs` names the effects, `derive.rs` finds them in a desired state and in a plan, and `rules.rs` says which
 //! permission each needs. [`Clearance::cover`] is the one place that checks them.
 //!
-//! **Architecture invariant:** the functions of the pipeline that connect to a target, finish a plan or start one take a
-//! [`Clearance`], which only [`EffectAuthoriser::clear`] creates. The first guard derives them again from the plan.
+//! **Architecture invariant:** the functions of the pipeline that connect to a target, finish a plan or start one take
+//! a [`Clearance`], which only [`EffectAuthoriser::clear`] creates. The first guard derives the effects again from the
+//! plan.
+//!
+//! To *cover* an effect is to authorise it and add it to the clearance. A *formation* is a deployed template.
 
 mod address;
 mod derive;
@@ -162,10 +165,11 @@ impl Clearance {
         self.cover(self.authoriser.declared_effects(desired, rows)).await
     }
 
-    /// Authorises declaring outputs, each with the label of its stack. They need what a resource with the same references
-    /// needs. The stacks that they refer to are read only once that is allowed.
+    /// Authorises declaring outputs, each with the label of its stack. They need what a resource with the same
+    /// references needs. The stacks that they refer to are read only once that is allowed.
     pub(crate) async fn cover_outputs(&self, outputs: &[(&str, &Expr)]) -> Result<(), ControlError> {
         let Self { authoriser, project, .. } = self;
+        // Without rows, only the references that are marked as secret count as such. The second pass finds the rest.
         let marked = authoriser.output_effects(project, outputs, &[]);
         self.cover(marked.clone()).await?;
         let mut rows = Vec::new();
@@ -187,7 +191,7 @@ impl Clearance {
         let connects = !effects.0.is_empty();
         self.cover(effects).await?;
         if connects && !self.may_connect() {
-            // So far the declared targets have passed as ones that nothing connects to.
+            // The earlier check of host access assumed that nothing connects to the declared targets, so repeat it.
             let stored: Vec<Row> = rows.iter().filter(|row| !is_stand_in(row)).cloned().collect();
             self.authoriser.host.check_host_access(self, desired, &stored, &[], true).await?;
         }
@@ -198,7 +202,8 @@ impl Clearance {
     pub(super) async fn cover_plan(&self, plan: &Plan, rows: &[Row]) -> Result<(), ControlError> {
         let effects = self.authoriser.planned_effects(plan, rows, &self.covered().effects);
         let of_moves = effects.of_moves(plan);
-        // Whoever may apply a stack may read its secrets, unless that is denied. One refusal for both would ask for too much.
+        // Permission to apply a stack implies permission to read its secrets, unless that is denied. The moves are
+        // checked second, so that a refusal does not ask for both permissions.
         self.cover(effects).await?;
         self.cover(of_moves).await
     }
@@ -343,6 +348,7 @@ impl Clearance {
         by_stack.into_iter().map(record).collect()
     }
 
+    /// The audit record of the decision on an action on a stack.
     fn record(&self, action: &str, stack: &str) -> AuditRecord {
         audit_record(self, &stack_request(action, &self.project, stack), stack, self.authoriser.clock.now())
     }
@@ -353,6 +359,7 @@ impl Clearance {
         if self.is_unlimited() {
             return Ok(verdict);
         }
+        // If this safety law is switched off, only the permissions on stacks and formations are checked.
         let is_enforced = Law::Effects.is_enforced();
         let is_checked =
             |effect: &&Effect| is_enforced || matches!(effect, Effect::Stack(_) | Effect::Formation(_));
@@ -403,11 +410,13 @@ impl Clearance {
         Ok(forbidden_all(&missing))
     }
 
+    /// Locks the effects that are authorised so far.
     fn covered(&self) -> MutexGuard<'_, CoveredEffects> {
         self.covered.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
+/// Whether checking an effect may need the stored targets and their users.
 fn is_about_target(effect: &Effect) -> bool {
     matches!(
         effect,

@@ -1,7 +1,8 @@
 //! A request's *reach*: the stacks that it may read although it does not change them.
 //!
-//! Before a delete, and before some creates, the engine compares the object with those of other stacks. It may connect only to the targets of
-//! stacks that the caller could plan. An operation outlasts its request, so it keeps a record of those stacks.
+//! Before a delete, and before some creates, the engine compares the object with those of other stacks. It may connect
+//! only to the targets of stacks that the caller could plan. An operation outlasts its request, so it keeps a record of
+//! those stacks.
 
 use super::Clearance;
 use super::rules::may_all;

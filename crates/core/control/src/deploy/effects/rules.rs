@@ -1,7 +1,9 @@
 //! Decides which permission each [`Effect`] of a request needs. Neither the store nor a plugin is called.
 //!
-//! Permission on a stack implies permission on the things that only such stacks depend on. An action of its own grants
-//! the rest, and a statement that denies that action always wins.
+//! A caller who may act on all stacks that use a target or a policy is implicitly permitted on that target or policy.
+//! Anyone else needs its specific action, such as `targets:UseTarget`. An explicit denial of that action always wins.
+//!
+//! A *guest* is a stack that was put on a target by a caller who may use the target, but not change it.
 
 use super::address::TargetAddress;
 use super::keeper::TargetOwner;
@@ -40,6 +42,7 @@ impl Purpose {
         }
     }
 
+    /// The action that the request needs on its own stacks.
     pub(super) fn action(self) -> &'static str {
         self.actions()[0]
     }
@@ -49,10 +52,12 @@ impl Purpose {
         if self.changes() { self } else { Self::Apply }
     }
 
+    /// Whether the request changes anything, as opposed to only reading or planning.
     pub(super) fn changes(self) -> bool {
         matches!(self, Self::Apply | Self::Destroy)
     }
 
+    /// The action that the request needs on a formation (a deployed template), which `exists` or is new.
     fn formation_action(self, exists: bool) -> &'static str {
         match self {
             Self::List | Self::Plan => "formations:PlanFormation",
@@ -78,6 +83,7 @@ impl MissingPermission {
         Self { action, srn_type, name: name.to_owned(), reason: reason.into() }
     }
 
+    /// The access request for this permission.
     pub(super) fn question<'a>(&self, project: &'a ProjectId) -> AccessRequest<'a> {
         AccessRequest::new(self.action, project, Srn::new(project, self.srn_type, &self.name))
     }
@@ -99,8 +105,8 @@ pub(super) struct EffectChecker<'a> {
     pub(super) targets: &'a BTreeMap<String, SharedTarget>,
 }
 
-/// Whether a caller has one of these actions on every stack that there is or will be. The name `*` would not do: a
-/// statement that denies `*-prod` does not match it.
+/// Whether a caller has one of these actions on every present and future stack. Checking the name `*` would not be
+/// enough, because a statement that denies `*-prod` does not match that name.
 pub(super) fn may_all(p: &Principal, project: &ProjectId, actions: &[&str]) -> bool {
     let srn = Srn::unknown(project, STACK_SRN_TYPE);
     actions.iter().any(|action| access::may(p, &AccessRequest::new(*action, project, srn.clone())))
@@ -179,21 +185,24 @@ impl<'a> EffectChecker<'a> {
         access::may(self.p, &AccessRequest::new(action, self.project, Srn::new(self.project, srn_type, name)))
     }
 
+    /// Whether a policy explicitly denies an action, as opposed to only not allowing it.
     fn is_denied(self, action: &str, srn_type: &str, name: &str) -> bool {
         self.p.subject.is_denied(action, &Srn::new(self.project, srn_type, name), &Context::new())
     }
 
+    /// Whether the caller has at least one of these actions on a stack.
     fn may_stack(self, actions: &[&str], stack: &str) -> bool {
         actions.iter().any(|action| self.may(action, STACK_SRN_TYPE, stack))
     }
 
-    /// An apply can delete any resource of its stack, so it is enough unless destroying is denied.
+    /// Whether the caller may schedule deletes in a stack. An apply can delete any resource of its stack, so that
+    /// permission is enough unless destroying is explicitly denied.
     fn may_expire(self, stack: &str) -> bool {
         self.may_stack(&[DESTROY, APPLY], stack) && !self.is_denied(DESTROY, STACK_SRN_TYPE, stack)
     }
 
-    /// Whether an action that affects `stacks` is implied or granted. A policy that allows `*` and denies some stacks
-    /// was not written to open those, so a grant by `*` alone yields to such a denial.
+    /// Whether an action that affects `stacks` is implied or granted. A grant through a wildcard does not count if the
+    /// caller is explicitly denied applying one of those stacks: such a policy is not meant to give access to them.
     fn is_permitted<'s>(
         self,
         action: &str,
@@ -232,6 +241,7 @@ impl<'a> EffectChecker<'a> {
         self.usage.users.get(label).into_iter().chain(self.usage.guests.get(label)).flatten()
     }
 
+    /// Whether the caller may use a target. The permission to change it includes that, unless its use is denied.
     fn may_use(self, label: &str) -> bool {
         self.is_permitted_on_target(USE_TARGET, label)
             || self.is_permitted_on_target(CHANGE_TARGET, label)

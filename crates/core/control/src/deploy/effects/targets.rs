@@ -37,6 +37,7 @@ pub(super) struct SharedTarget {
 }
 
 impl EffectAuthoriser {
+    /// Reads all stacks and formations of a project, to find which targets each one uses.
     pub(super) async fn usage(&self, project: &ProjectId) -> Result<TargetUsage, ControlError> {
         let mut usage = TargetUsage::default();
         let guests = guests(&*self.reader, project).await?;
@@ -78,6 +79,7 @@ impl EffectAuthoriser {
         Ok(targets)
     }
 
+    /// The label and the address of each stored target among these state records.
     fn addresses<'r>(&'r self, rows: &'r [Row]) -> impl Iterator<Item = (String, TargetAddress)> + 'r {
         rows.iter().filter(|row| is_target_named(row, row.label.as_str())).filter_map(|row| {
             Some((row.label.to_string(), TargetAddress::stored(&row.current.as_ref()?.sent, &*self.catalog)))
@@ -94,6 +96,7 @@ impl EffectAuthoriser {
             return Ok(Some(record.doc.checked(&self.authenticator, self.clock.now()).await?));
         }
         let stack = target_stack(project);
+        // Search the latest operations on targets, newest first, for one that configured this target.
         let total = self.reader.operations(&stack, 1, 0).await?.total;
         let latest = self
             .reader
@@ -110,8 +113,8 @@ impl EffectAuthoriser {
     }
 }
 
-/// The writes that record a caller for the shared targets that a plan configures. A change counts as much as a creation:
-/// otherwise whoever first took a label would get the credentials that somebody else stored under it later.
+/// The writes that record a caller for the shared targets that a plan configures. A change counts as much as a
+/// creation: otherwise whoever first took a label would get the credentials that somebody else stored under it later.
 pub(in crate::deploy) fn target_owner_writes(plan: &Plan, p: &Principal) -> Vec<ObjectWrite> {
     let record = |step: &Step| {
         // Nothing is kept of an earlier record: it describes another credential.

@@ -1,4 +1,7 @@
 //! The stacks and targets that a caller may learn about from messages and lists.
+//!
+//! A stack comes from a *forma* (a Pkl file), or is a *formation* (a deployed template). A *row* is the state's record
+//! of one resource or target.
 
 use super::rules::may_all;
 use super::{Clearance, Effect, Effects, Purpose};
@@ -73,6 +76,7 @@ impl Clearance {
         Ok(names.into_keys().collect())
     }
 
+    /// Whether messages may name the resources of a formation.
     fn sees_formation(&self, id: &StackId) -> bool {
         let srn = Srn::new(&self.project, FORMATION_SRN_TYPE, id.as_str());
         let may = |action| access::may(self, &AccessRequest::new(action, &self.project, srn.clone()));
@@ -80,11 +84,12 @@ impl Clearance {
             || ["formations:GetFormation", "formations:PlanFormation"].into_iter().any(may)
     }
 
+    /// Whether this is the formation that the request plans or changes.
     fn is_own_formation(&self, id: &StackId) -> bool {
         self.covered().effects.0.contains(&Effect::Formation(Some(id.clone())))
     }
 
-    /// Replaces the names of those other owners of objects that the caller may not see.
+    /// Replaces an owner's name with [`HIDDEN_RESOURCE`] wherever the caller may not see the owner's stack.
     pub(in crate::deploy) async fn conceal(
         &self,
         owners: &mut [Vec<OtherOwner>],

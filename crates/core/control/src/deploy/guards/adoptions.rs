@@ -10,6 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The most properties that a message names.
 const MAX_NAMED: usize = 5;
 
+/// Rejects each update of an object that may only be adopted unchanged.
+///
 /// # Errors
 /// `VALIDATION_FAILED`, with a diagnostic for each such object that the plan changes.
 pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Result<(), ControlError> {
@@ -21,6 +23,7 @@ pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Res
     Err(ControlError::validation(message).with_diagnostics(found))
 }
 
+/// An error for each resource in `unchanged` that the plan both adopts and updates.
 fn changed_adoptions(plan: &Plan, unchanged: &BTreeSet<ResourceKey>) -> Vec<Diagnostic> {
     let adopted: BTreeMap<&RowRef, &NativeId> = (plan.steps.iter())
         .filter_map(|step| match &step.action {
@@ -32,6 +35,7 @@ fn changed_adoptions(plan: &Plan, unchanged: &BTreeSet<ResourceKey>) -> Vec<Diag
     updates.filter_map(|step| Some(changed_adoption(step, adopted.get(&step.row)?))).collect()
 }
 
+/// The error for one such update, which names the changed properties.
 fn changed_adoption(step: &Step, native_id: &NativeId) -> Diagnostic {
     let changes = if let Patch::Final(patch) = &step.patch { patch.as_slice() } else { &[] };
     let mut names: Vec<String> =

@@ -47,6 +47,7 @@ pub(super) async fn check(
     let has_approved_values = changed.iter().all(|name| guarded.contains_key(name));
     assessment.stacks = AffectedStacks { changed, guarded: guarded.keys().cloned().collect() };
 
+    // First case: the request applies a review.
     let needs_operation = prepared.needs_operation(assessor.conventions);
     if needs_operation && let Some(id) = &context.options.review_id {
         let record = approved_review(context, id, &required, &guarded).await?;
@@ -80,6 +81,7 @@ pub(super) async fn check(
     );
 
     let advice = if needs_operation {
+        // Auto-reconcile needs no approval to restore values that were approved before.
         if clearance.actor.as_str() == RECONCILER && has_approved_values && only_restores(prepared) {
             return Ok(());
         }
@@ -89,6 +91,7 @@ pub(super) async fn check(
             "Add `--submit` to request a review."
         }
     } else {
+        // A plan that starts no operation needs approval only if it takes a target over.
         if taken_over.is_empty() {
             return Ok(());
         }
@@ -146,7 +149,8 @@ async fn approved_review(
     Ok(record)
 }
 
-/// The requirements of the project, if the plan changes their record. A stack's new name must not lift its requirement.
+/// Carries the requirements of renamed stacks over to their new names, so that a rename cannot lift one. Returns the
+/// project's requirements if they now differ from the stored ones.
 fn changed_requirements(
     context: &GuardContext<'_>,
     mut required: Requirements,
@@ -166,7 +170,8 @@ fn changed_requirements(
     (is_carried || required.places != *stored_places).then_some(required)
 }
 
-/// Whether a plan sends only the values that were last sent, and so approved. A reference may have another value by now.
+/// Whether a plan sends only the values that were last sent, and so approved. A reference may have another value by
+/// now.
 fn only_restores(prepared: &PreparedPlan) -> bool {
     let rows: BTreeMap<_, _> = prepared.rows.iter().map(|row| (&row.id, row)).collect();
     prepared.plan.steps.iter().filter(|step| changes_state(step)).all(|step| {

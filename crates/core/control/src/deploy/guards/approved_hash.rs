@@ -4,6 +4,7 @@ use crate::ControlError;
 use crate::deploy::{Assessment, GuardContext};
 use formwork_core_model::{Plan, Step, WireCode};
 
+/// Fails with `PLAN_OUTDATED`, and names the first step that differs, if the request has another hash than the plan.
 pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Result<(), ControlError> {
     let planned = context.prepared.hash;
     let Some(approved) = context.options.plan_hash.filter(|approved| *approved != planned) else {

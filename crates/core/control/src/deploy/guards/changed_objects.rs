@@ -1,5 +1,8 @@
-//! The dry run of a saved plan reads the objects that the plan changes, as the engine will before each step. So does the
-//! run of a review, which would otherwise use up its approval on a part of its plan.
+//! Checks that the objects which a saved plan changes are still as the plan saw them, as the engine will before each
+//! step.
+//!
+//! It applies to dry runs, and to the run of a *review* (a plan submitted for approval), which would otherwise use up
+//! its approval on a part of its plan. A *row* is the state's record of one resource.
 
 use crate::ControlError;
 use crate::deploy::{Assessment, GuardContext, RefusalKind};
@@ -20,7 +23,8 @@ pub(super) async fn check(
 ) -> Result<(), ControlError> {
     let GuardContext { plan, prepared, clearance, options, assessor, .. } = *context;
     let is_review = options.review_id.is_some();
-    // The holder of a lock may be changing the objects. A review reads them anyway: the lock may be gone when it starts.
+    // The holder of a lock may be changing the objects. A review reads them anyway: the lock may be gone when it
+    // starts.
     let is_wanted = is_review || options.dry_run && !assessment.facts.is_locked;
     if !is_wanted || options.saved_at.is_none() {
         return Ok(());
@@ -45,7 +49,8 @@ pub(super) async fn check(
     };
     let rows: Vec<Row> = prepared.rows.iter().filter(is_read).cloned().collect();
     let _phase = progress::enter(Phase::Reading);
-    // The record of a target that is taken over has the old place until the start. The place guard has checked the new one.
+    // The record of a target that is taken over has the old place until the start. The place guard has checked the new
+    // one.
     let taken_over = assessment.facts.places.taken_over();
     let is_taken_over = |row: &Row| row.target().is_some_and(|target| taken_over.contains(target.as_str()));
     let (moved, others): (Vec<Row>, Vec<Row>) = rows.iter().cloned().partition(is_taken_over);
@@ -128,7 +133,7 @@ pub(super) fn redirected_rows<'a>(plan: &Plan, rows: &'a [Row]) -> BTreeSet<&'a 
     rows.iter().filter(is_redirected).map(|row| &row.id).collect()
 }
 
-/// The engine's test of a step's guard.
+/// Whether the live properties still satisfy the step's precondition (its `guard`). This mirrors the engine's test.
 fn is_as_planned(plan: &Plan, step: &Step, object: &Object, live: &Stored) -> bool {
     let Guard::Unchanged { baseline: Some(baseline), .. } = &step.guard else { return true };
     if step.before.as_ref().is_some_and(|before| has_other_secrets(&object.sent, before, live)) {

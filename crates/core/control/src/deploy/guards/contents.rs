@@ -2,6 +2,9 @@
 //!
 //! Plugins say which objects those are (`ask.rs`). Where they say nothing, the parents in their schemas do
 //! (`parents.rs`). A plan without deletes costs one pass over its steps.
+//!
+//! A *scope* is the id of the place that a target leads to, such as a cluster. A *row* is the state's record of a
+//! resource.
 
 mod ask;
 mod inventory;
@@ -73,6 +76,7 @@ impl Assessor {
         let rows: Vec<&Row> = prepared.rows.iter().chain(&others).collect();
         let residents = inventory::residents(prepared, &rows, &*self.catalog);
 
+        // Group the deletes by target and plugin, so that each group needs one call.
         let mut by_target: BTreeMap<_, Vec<&Deletion<'_>>> = BTreeMap::new();
         for deletion in &deletions {
             let target = self.target_key(&deletion.step.stack, &deletion.object.target.name);
@@ -95,6 +99,7 @@ impl Assessor {
                         let inner = loss.resident.location(project);
                         let outer = loss.deletion.location(project);
                         let stack = loss.resident.stack;
+                        // The caller may not connect to that stack's target, so use only its recorded scope.
                         if !reach.includes(stack) && plan.stacks.iter().all(|planned| planned.id != *stack) {
                             reported.use_only_record_of(inner).await?;
                         }
@@ -139,7 +144,8 @@ impl Assessor {
         Ok(others)
     }
 
-    /// Adds the residents of the same plugin that are not known to be elsewhere to the deletes at one target.
+    /// Pairs the deletes at one target with the residents that could go with them: those of the same plugin that are
+    /// not known to be in another scope.
     async fn site<'a>(
         &self,
         scopes: &mut Scopes<'_>,
@@ -176,6 +182,7 @@ impl Assessor {
         Ok(DeletionSite { deletions, residents })
     }
 
+    /// Identifies a target: by its name if it is shared, and otherwise also by the stack that declares it.
     fn target_key<'a>(&self, stack: &'a StackId, target: &'a TargetName) -> TargetKey<'a> {
         ((!self.conventions.shares_targets(stack)).then_some(stack), target)
     }

@@ -1,4 +1,5 @@
-//! Warns of each delete that takes along what was written at run time, such as a memory's entries.
+//! Warns of each delete of a built-in platform object that also deletes data written at run time, such as the entries
+//! of an agent's memory.
 
 use super::in_use::{PlatformChanges, how_to_keep};
 use crate::ControlError;

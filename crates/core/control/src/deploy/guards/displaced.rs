@@ -4,6 +4,8 @@
 //! Suppose that dev points a target at its own directory with `--take-over`. Prod's destroy would then forget the files
 //! that it does not find there, and delete those that have the same names. So the change records prod's resources, and
 //! they stay out of reach until the target leads back, or an apply of prod accepts the new place.
+//!
+//! A *row* is the state's record of a resource or target. A *scope* is the id that a plugin reports for a place.
 
 use crate::ControlError;
 use crate::deploy::locate::displacement::{Displacement, Displacements, FormerPlace};
@@ -21,6 +23,8 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The most resources that an error names.
 const MAX_NAMED: usize = 5;
 
+/// Checks each shared target that the plan uses or changes, and updates its record of displaced resources.
+///
 /// # Errors
 /// `VALIDATION_FAILED` if the plan would act on a resource that its target has left behind.
 pub(super) async fn check(
@@ -64,10 +68,12 @@ struct TargetLocation {
 }
 
 impl TargetLocation {
+    /// The digest of a setting, set or not; `None` if only the run knows its value.
     fn setting(&self, key: &str) -> Option<Digest> {
         self.settings.get(key).copied().unwrap_or(Some(self.unset))
     }
 
+    /// Whether the target leads to a former place: it has that scope, or all of those settings.
     fn is_at(&self, place: &FormerPlace) -> bool {
         match place {
             FormerPlace::Scope(scope) => self.scope.as_ref() == Some(scope),
@@ -91,6 +97,8 @@ struct TargetChange<'a> {
 }
 
 impl<'a> TargetChange<'a> {
+    /// Finds the scope and the settings of a target before and after the plan. `step` is the target's last step, if
+    /// any.
     async fn of(
         context: &'a GuardContext<'a>,
         places: &Places,
@@ -139,6 +147,7 @@ impl<'a> TargetChange<'a> {
     /// Refuses the steps on displaced resources, and takes those out of the record that the plan settles.
     async fn check(&self, record: &mut Displacements) -> Result<(), ControlError> {
         let GuardContext { plan, prepared, .. } = *self.context;
+        // Nothing is displaced if the objects were found at the new address, or the target already leads back.
         record.entries.retain(|entry| !self.is_readdressed && !self.before.is_at(&entry.from));
         for entry in &mut record.entries {
             for row in prepared.rows.iter().filter(|row| !has_object_at(row, self.target)) {
@@ -155,6 +164,8 @@ impl<'a> TargetChange<'a> {
             };
             let steps: Vec<&Step> = plan.steps.iter().filter(is_affected).collect();
             let is_accepted = prepared.target_consent.accepts(self.target.label.as_str(), &entry.from);
+            // A strict entry refuses every step without consent. Otherwise only removals of missing objects are
+            // refused.
             let refused =
                 if entry.is_strict && !is_accepted { steps.clone() } else { self.missing(&steps).await };
             if !refused.is_empty() {
@@ -208,7 +219,7 @@ impl<'a> TargetChange<'a> {
             let is_of_other_environment =
                 environments.get(&row.stack).is_some_and(|environment| !own.contains(&environment));
             let is_strict = is_of_other_environment && may_be_address;
-            // A takeover holds for the whole environment, and so do its credentials.
+            // A takeover, or a change of only the credentials, is meant for all stacks of the same environment.
             let is_meant = !is_of_other_environment && (self.has_scope || !may_be_address);
             let is_recorded = (record.entries.iter())
                 .any(|entry| entry.rows.contains(&row.id) && (entry.is_strict || !is_strict));
@@ -230,7 +241,7 @@ impl<'a> TargetChange<'a> {
         Ok(())
     }
 
-    /// The place that the plan points the target away from, and whether more changes than its secrets.
+    /// The place that the plan points the target away from, if any. The flag is false if only secret settings change.
     fn place_left(&self) -> Option<(FormerPlace, bool)> {
         if self.is_readdressed {
             return None;
@@ -260,6 +271,7 @@ impl<'a> TargetChange<'a> {
         (!secret.is_empty()).then_some((FormerPlace::Settings(secret), false))
     }
 
+    /// The error for steps on displaced resources, which says how to point the target back or give them up.
     fn refusal(&self, entry: &Displacement, steps: &[&Step]) -> ControlError {
         let mut addresses = Vec::new();
         for step in steps {
@@ -292,6 +304,7 @@ impl<'a> TargetChange<'a> {
     }
 }
 
+/// Whether a step acts through this target.
 fn is_at(step: &Step, target: &Row) -> bool {
     step.target.name.as_str() == target.label.as_str()
 }

@@ -1,5 +1,5 @@
-//! Checks the steps of *generators*, the resources that produce random secrets. Only a forma may declare one, and a plan
-//! that generates a new value must include every resource that uses it.
+//! Checks the steps of *generators*, the resources that produce random secrets. Only a forma may declare one, and a
+//! plan that generates a new value must include every resource that uses it.
 //!
 //! Planning adds those resources. A saved plan or a review lacks the ones that have been bound since.
 
@@ -9,6 +9,7 @@ use formwork_core_model::generator::{draws_again, is_generator};
 use formwork_core_model::{Row, RowId, WireCode, target_stack};
 use std::collections::BTreeSet;
 
+/// Rejects a generator in a template, and a plan that generates a new value but omits a resource that uses it.
 pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Result<(), ControlError> {
     let GuardContext { plan, assessor, .. } = *context;
     for step in &plan.steps {
@@ -23,6 +24,7 @@ pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Res
         if !draws_again(step) {
             continue;
         }
+        // The possible users: the resources of the generator's stack, and those of other stacks that refer to it.
         let mut users = assessor.reader.rows(&step.stack).await?;
         for (referrer, referred) in assessor.reader.inbound(&step.stack).await? {
             if referred == *generator {
@@ -30,6 +32,7 @@ pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Res
             }
         }
         let targets = assessor.reader.rows(&target_stack(&plan.project)).await?;
+        // A resource whose target was given up as unreachable is not managed any more, so the plan need not have it.
         let is_reaped = |row: &Row| {
             let name = row.target().map_or("", |name| name.as_str());
             row.is_reaped()

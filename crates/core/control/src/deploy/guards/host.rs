@@ -3,6 +3,7 @@
 use crate::ControlError;
 use crate::deploy::{Assessment, GuardContext, Intent};
 
+/// Checks the caller's access to the machine, and records the targets that can be checked only during the run.
 pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,

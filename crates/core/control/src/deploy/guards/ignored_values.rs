@@ -1,7 +1,8 @@
 //! Refuses a plan that gives a resource another label, stack or target and also overwrites a value whose changes the
 //! resource has ignored so far (INV-37).
 //!
-//! Its new declaration may lack a path only because nobody copied it, or because it was written for another object.
+//! The new declaration may lack an ignored path by accident: nobody copied the path, or the declaration was written for
+//! another object. A *row* is the state's record of one resource.
 
 use crate::ControlError;
 use crate::deploy::{Assessment, GuardContext};
@@ -12,6 +13,8 @@ use formwork_core_model::{
 use formwork_planner::IgnoredChanges;
 use std::collections::{HashMap, HashSet};
 
+/// Checks the update of each resource that the plan renames or moves.
+///
 /// # Errors
 /// `VALIDATION_FAILED` with each resource whose update would overwrite such a value.
 pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Result<(), ControlError> {
@@ -54,6 +57,7 @@ fn overwritten_path(step: &Step, row: &Row, seen: Option<&Observation>, pinned: 
         _ => &object.echo,
     };
 
+    // Compare the object as the update leaves it (`updated`) with the same under the old ignored paths (`kept`).
     let schema = &*pinned.schema;
     let updated = match &declared {
         Some(declared) => declared.planned_with_live(schema, after, live),
@@ -81,7 +85,7 @@ fn overwritten_path(step: &Step, row: &Row, seen: Option<&Observation>, pinned: 
     properties.find(differs).or_else(|| secrets.first().cloned())
 }
 
-/// The paths in a declaration's metadata, or those that its provider is `sent`.
+/// The ignored paths in a declaration's metadata or, failing that, the paths `sent` to a provider that plans.
 fn ignored(metadata: &Metadata, sent: Option<&Json>, pinned: &PinnedType) -> Option<IgnoredChanges> {
     match IgnoredChanges::of(metadata) {
         None if pinned.abilities.plans => IgnoredChanges::of_provider(sent?),

@@ -1,9 +1,11 @@
-//! Foresees the failure of an update to an immutable property of a built-in platform type, which rejects it when it runs.
+//! Foresees the failure of an update to an immutable property of a built-in platform type, which rejects it when it
+//! runs.
 
 use crate::ControlError;
 use crate::deploy::{Assessment, GuardContext, RefusalKind};
 use formwork_core_model::{Action, Condition, ImmutableRule, Patch, Plan, Step};
 
+/// Adds a foreseen failure for each update that changes an immutable property of a platform type.
 pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,

@@ -1,8 +1,8 @@
 //! A plan may not delete or replace an object of the platform that unfinished work needs, such as a waiting run, or
 //! that its history keeps, such as an agent with generations.
 //!
-//! Work starts and ends without a lock, so each delete is checked again when it runs. This check refuses the plan before
-//! any of its steps has changed something.
+//! Work starts and ends without a lock, so each delete is checked again when it runs. This check refuses the plan
+//! before any of its steps has changed something.
 
 use crate::ControlError;
 use crate::deploy::{Assessment, GuardContext, Intent, RefusalKind};
@@ -20,6 +20,7 @@ pub(super) struct PlatformChanges<'p> {
     updated: Vec<NativeId>,
 }
 
+/// Blocks the plan for each deleted platform object that is in use, or that its history keeps.
 pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
@@ -63,6 +64,7 @@ pub(super) async fn check(
 }
 
 impl<'p> PlatformChanges<'p> {
+    /// Collects the platform objects that a plan deletes and updates. The result is empty for a plan that deletes none.
     pub(super) fn of(context: &GuardContext<'p>) -> Self {
         let plan = context.plan;
         let rows = &context.prepared.rows;
@@ -92,6 +94,7 @@ impl<'p> PlatformChanges<'p> {
     }
 }
 
+/// Whether a step deletes its object, and is not only a fallback for a name collision.
 fn is_delete(step: &Step) -> bool {
     step.deletes_object()
         && step.deletion_policy != DeletionPolicy::Retain
@@ -103,6 +106,7 @@ fn is_leftover(step: &Step) -> bool {
     matches!(step.action, Action::Cleanup { .. }) && step.when == Condition::Always
 }
 
+/// The advice for a user who did not mean to delete the step's object.
 pub(super) fn how_to_keep(step: &Step) -> String {
     format!(
         "If you renamed it, set `alias` to `{}` on the new resource. To keep the object, first apply it with \
@@ -111,6 +115,7 @@ pub(super) fn how_to_keep(step: &Step) -> String {
     )
 }
 
+/// The error for the delete of an object that its history keeps.
 fn kept_by_history(step: &Step, id: &NativeId, kept: &KeptByHistory) -> ControlError {
     let KeptByHistory { code, reason, remedy } = kept;
     let message =

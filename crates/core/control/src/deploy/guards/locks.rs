@@ -1,9 +1,11 @@
-//! Checks that no other operation holds a lock that the plan needs. The engine checks that again when it takes the locks.
+//! Checks that no other operation holds a lock that the plan needs. The engine checks that again when it takes the
+//! locks.
 
 use crate::ControlError;
 use crate::deploy::{Assessment, GuardContext, RefusalKind};
 use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path};
 
+/// Warns if another operation holds a needed lock, and foresees the failure if the lock will still be held.
 pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
@@ -11,6 +13,7 @@ pub(super) async fn check(
     let locks = &context.assessor.locks;
     let Some(holder) = locks.blocker(context.plan, &context.prepared.rows).await? else { return Ok(()) };
     assessment.facts.is_locked = true;
+    // The error that a start would fail with.
     let held = locks.held(context.clearance, &holder).await;
     let is_alive = context.assessor.engine.is_alive(&holder);
     assessment.warn_before_start(unfinished_work(&held, is_alive));
@@ -22,6 +25,7 @@ pub(super) async fn check(
     Ok(())
 }
 
+/// The warning that the plan may show the unfinished work of a running or interrupted operation.
 fn unfinished_work(held: &ControlError, is_alive: bool) -> Diagnostic {
     // The error has the id only if the caller may know it.
     let id = held.meta.as_ref().and_then(|meta| meta["operation_id"].as_str());

@@ -37,7 +37,7 @@ guards! {
     // No plugin is called for a caller who lacks a permission on a stack or a target.
     effects,
     provider_versions,
-    // At the wrong place, the facts of the other laws describe other objects.
+    // If a target leads to the wrong account or cluster, the later guards would examine the wrong objects.
     place,
     displaced,
     refresh,
@@ -52,7 +52,7 @@ guards! {
     deleted_history,
     // Drift and dependents explain why a plan is not the approved one, so they come before the hash.
     request_scope,
-    // A denial is reported before anything that may pass by itself.
+    // A denied permission is reported before temporary obstacles, such as a lock.
     step_permissions,
     approved_hash,
     plugin_reviews,
@@ -76,7 +76,8 @@ guards! {
     host,
 }
 
-/// Runs the guards whose findings change while a saved plan waits. Unless it is a dry run, they need only the stored state.
+/// Runs the guards whose findings change while a saved plan waits. Unless it is a dry run, they need only the stored
+/// state.
 pub(super) async fn run_on_state(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
@@ -96,7 +97,8 @@ pub(super) async fn run_on_state(
     Ok(())
 }
 
-/// Counts the time until it is dropped for the safety check, and logs it. `cargo xtask bench safety` adds up these lines.
+/// Counts the time until it is dropped for the safety check, and logs it. `cargo xtask bench safety` adds up these
+/// lines.
 pub(super) struct Timer {
     since: Instant,
     _phase: OpenPhase,

@@ -1,8 +1,8 @@
-//! Refuses a create whose object would have the same name as that of a remaining resource (its *namesake*). For an object
-//! that the plan retains, it refuses or warns.
+//! Refuses a create whose object would have the same name as that of a remaining resource (its *namesake*). For an
+//! object that the plan retains, it refuses or warns.
 //!
-//! A provider's create may overwrite an object of the same name. Where the name or the place is known only during the run,
-//! the engine makes this check before the call.
+//! A provider's create may overwrite an object of the same name. Where the name or the place is known only during the
+//! run, the engine makes this check before the call.
 
 use crate::ControlError;
 use crate::deploy::locate::scopes::declared_target;
@@ -19,6 +19,8 @@ use std::sync::Arc;
 /// The actor that plugins see in the calls of this check.
 const ACTOR: &str = "agent:plan";
 
+/// Searches for the namesakes of the plan's creates. A certain conflict is an error, and a possible one is a warning.
+///
 /// # Errors
 /// `VALIDATION_FAILED`, with a diagnostic for each such create. `PLAN_OUTDATED` if a saved plan would create a file in
 /// another directory than it was made for.
@@ -121,6 +123,7 @@ fn declared_targets(prepared: &PreparedPlan) -> DeclaredTargets {
     declared
 }
 
+/// The error for a create that would certainly overwrite the object of `owner`.
 fn overwrites(step: &Step, namesake: &Namesake, owner: &str) -> Diagnostic {
     let label = step.label.as_str();
     let object = if namesake.kind == NamesakeKind::Retained { "retained object" } else { "object" };
@@ -130,6 +133,7 @@ fn overwrites(step: &Step, namesake: &Namesake, owner: &str) -> Diagnostic {
         .at(step.place.clone())
 }
 
+/// The warning for a create that overwrites the object of `owner` if their targets lead to the same place.
 fn may_overwrite(step: &Step, owner: &str) -> Diagnostic {
     let label = step.label.as_str();
     let message = format!(
@@ -141,6 +145,7 @@ fn may_overwrite(step: &Step, owner: &str) -> Diagnostic {
         .hint("the targets do not show whether they are; if in doubt, give the object another name")
 }
 
+/// The warning for a new object that has the name of the retained object of `owner`.
 fn inherits(step: &Step, owner: &str) -> Diagnostic {
     let label = step.label.as_str();
     let message =
@@ -151,7 +156,8 @@ fn inherits(step: &Step, owner: &str) -> Diagnostic {
         .hint("to keep the old object as it is, give the new one another name")
 }
 
-/// The ways out. `are_formae` says whether the create's stack, and that of its namesake, come from formae.
+/// The hint on how to resolve a conflict. `are_formae` says whether the create's stack, and that of its namesake, come
+/// from Pkl sources (formae) and not from templates.
 fn remedy(namesake: &Namesake, stack: &str, are_formae: [bool; 2]) -> String {
     let address = format!("{stack}/{}", namesake.label);
     let handover = match are_formae {

@@ -2,6 +2,8 @@
 //!
 //! The engine enforces this before each delete, because a create may return an object that exists. This check tells the
 //! user what is already known, and refuses the plans that the engine could stop only halfway.
+//!
+//! To *forget* an object is to remove its *row* (the state's record of the resource) without deleting the object.
 
 use crate::ControlError;
 use crate::deploy::{Assessment, GuardContext};
@@ -53,6 +55,7 @@ pub(super) async fn check(
         // A search that fails proves nothing, and the engine repeats it before the delete.
         owners.extend(join_all(searches).await.into_iter().map(Result::unwrap_or_default));
     }
+    // Hide the names of resources that the caller may not see.
     clearance.conceal(&mut owners).await?;
     let found = judge(&prepared.plan, &deletions, &owners, &*assessor.catalog);
     if found.has_errors() {
@@ -62,6 +65,7 @@ pub(super) async fn check(
     Ok(())
 }
 
+/// The unconditional deletes of objects that another resource may also have.
 fn deletions<'p>(plan: &'p Plan, rows: &'p [Row]) -> Vec<Deletion<'p>> {
     let deletes = |step: &&Step| {
         step.deletes_object()
@@ -85,7 +89,8 @@ fn deletions<'p>(plan: &'p Plan, rows: &'p [Row]) -> Vec<Deletion<'p>> {
     steps.into_iter().filter_map(deletion).collect()
 }
 
-/// Judges each deletion by the other owners of its object, which `owners` lists in the same order.
+/// Reports a warning or an error for each deleted object that has other owners. `owners` lists those for each deletion,
+/// in the same order.
 fn judge(
     plan: &Plan,
     deletions: &[Deletion<'_>],

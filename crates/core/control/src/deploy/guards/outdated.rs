@@ -1,7 +1,7 @@
 //! Refuses a saved plan if a later operation, or a later apply without changes, covered the resources that it changes.
 //!
-//! The revisions of the rows do not show that. An apply that declares a resource again as it is leaves its row alone, and
-//! an older plan would still delete it.
+//! The revisions of the *rows* (the state's records of resources) do not show that. An apply that declares a resource
+//! again as it is leaves its row alone, and an older plan would still delete it.
 
 use crate::ControlError;
 use crate::deploy::approval::changes_state;
@@ -13,6 +13,8 @@ use std::collections::BTreeSet;
 /// The most later operations of a stack that are examined. A plan that is older is outdated.
 const MAX_LATER: usize = 100;
 
+/// Checks a saved plan against later operations, later applies without changes, and changed settings.
+///
 /// # Errors
 /// `PLAN_OUTDATED`.
 pub(super) async fn check(
@@ -83,6 +85,7 @@ async fn is_superseded(
             return Ok(true);
         }
     }
+    // If the limit was reached, a later operation may have been missed.
     Ok(!is_whole)
 }
 
@@ -90,6 +93,7 @@ fn removes(step: &Step) -> bool {
     step.deletes_object() || matches!(step.action, Action::Replace | Action::Forget)
 }
 
+/// Whether an operation, which has this history number, came after the plan was saved.
 fn is_later(saved_at: SavedAt, number: u64, operation: &OperationRecord) -> bool {
     match saved_at {
         SavedAt::AfterOperation(earlier) => number > earlier,

@@ -8,6 +8,7 @@ use crate::deploy::{Assessment, GuardContext, Intent, RefusalKind};
 use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path, WireCode};
 
+/// Blocks a run, and warns any other request, for each pending restore that overlaps the plan.
 pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
@@ -21,7 +22,7 @@ pub(super) async fn check(
             continue;
         }
         let Some(apply) = assessor.reader.operation(&note.apply).await? else { continue };
-        // A preview has named the lock already. A run may find that released.
+        // The apply is unfinished, so the lock guard has warned a preview already. A run may find the lock released.
         if !apply.status.is_final() && context.intent != Intent::Run {
             continue;
         }

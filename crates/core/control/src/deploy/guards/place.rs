@@ -18,8 +18,8 @@ use formwork_rules::Law;
 /// Finds where the plan's targets lead, and warns of each that is taken over.
 ///
 /// # Errors
-/// A target leads elsewhere, or the plan forgets a resource at one that cannot be verified; `FORBIDDEN` if the caller may
-/// not take a target over.
+/// A target leads elsewhere, or the plan forgets a resource at one that cannot be verified; `FORBIDDEN` if the caller
+/// may not take a target over.
 pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
@@ -104,6 +104,7 @@ fn taken_over(places: &Places) -> impl Iterator<Item = Diagnostic> {
     })
 }
 
+/// Fails with these errors, if there are any.
 fn reject(found: Vec<Diagnostic>) -> Result<(), ControlError> {
     if found.is_empty() {
         return Ok(());

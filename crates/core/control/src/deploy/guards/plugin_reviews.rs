@@ -20,7 +20,7 @@ pub(super) async fn check(
 ) -> Result<(), ControlError> {
     let GuardContext { prepared, assessor, .. } = *context;
     // Nobody reads the warnings of a stack policy's plan, and one rejection must not keep the rest from being restored.
-    // The answer to a formation's deploy has no plan, and a rejected step fails by itself.
+    // The response to the deploy of a template (a formation) has no plan, and a rejected step fails when it runs.
     let deploys_formation = context.intent == Intent::Run
         && !context.options.dry_run
         && prepared.is_of_formation(assessor.conventions);
@@ -31,6 +31,8 @@ pub(super) async fn check(
     Ok(())
 }
 
+/// Describes the plan's changes, and adds the plugins' warnings to them. Fails if a plugin rejects an unconditional
+/// step.
 async fn reviewed_changes(context: &GuardContext<'_>) -> Result<Vec<PlanChange>, ControlError> {
     let GuardContext { prepared, clearance, assessor, .. } = *context;
     let mut changes = assessor.describer.changes(prepared);

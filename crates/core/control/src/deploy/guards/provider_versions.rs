@@ -1,4 +1,5 @@
-//! Checks that the versions of a plan's providers are installed, and that none is older than the one that wrote its state.
+//! Checks that the versions of a plan's providers are installed, and that none is older than the one that wrote its
+//! state.
 
 use crate::ControlError;
 use crate::deploy::{Assessment, GuardContext};

@@ -1,5 +1,5 @@
-//! Enforces the limits of `--refresh`: a plan may change only objects that it has read, and a plan without any reads can
-//! only be shown.
+//! Enforces the limits of `--refresh`: a plan may change only objects that it has read, and a plan without any reads
+//! can only be shown.
 
 use crate::deploy::{Assessment, GuardContext, Intent};
 use crate::{ControlError, Refresh};

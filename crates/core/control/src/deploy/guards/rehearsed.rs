@@ -1,8 +1,8 @@
-//! Foresees the steps that the built-in platform would refuse, such as one with a taken name, by *rehearsing* them against
-//! the store without keeping the changes.
+//! Foresees the steps that the built-in platform would refuse, such as one with a taken name, by *rehearsing* them
+//! against the store without keeping the changes.
 //!
-//! A deploy that is refused at a step still answers as a failed one, as the API specifies. Only a return to a revision
-//! does not start, since half of one would be no revision at all.
+//! A deploy with such a step still starts and then fails, as the API specifies. Only a return to an earlier revision is
+//! refused beforehand, since a partial return would match no revision.
 
 use crate::ControlError;
 use crate::deploy::rehearsal::{MAX_CALLS, RefusedStep, Script, advice};
@@ -11,13 +11,14 @@ use formwork_core_model::{Action, Diagnostic, DiagnosticCode, Path, Severity, St
 use formwork_platform::Platform;
 use serde_json::json;
 
+/// Rehearses the plan, and reports each refused step as a warning, a foreseen failure or a rejection.
 pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
 ) -> Result<(), ControlError> {
     let prepared = context.prepared;
     let revision = prepared.notes.origin.as_ref().and_then(|origin| origin.revision);
-    // An ordinary run meets the refusals itself, and an earlier guard explains its own better.
+    // An ordinary run finds the refusals by itself. If an earlier guard has refused the plan, its message is better.
     let is_needless =
         context.intent == Intent::Run && !context.options.dry_run || assessment.has_listed_refusal();
     if is_needless && revision.is_none() || prepared.is_incomplete || assessment.facts.is_locked {
@@ -66,6 +67,7 @@ pub(super) async fn check(
     Ok(())
 }
 
+/// The warning for a step that the platform refused in the rehearsal.
 fn warning(context: &GuardContext<'_>, step: &Step, refused: &RefusedStep) -> Diagnostic {
     let (code, failure) = match step.action {
         Action::Cleanup { .. } => (DiagnosticCode::BlockedDeletion, "Cannot delete the old object of"),

@@ -1,4 +1,5 @@
-//! Refuses a replacement that would delete an object's history: a change of one property may not cost a session its messages.
+//! Refuses a replacement that would delete the history of a built-in platform object. For example, changing one
+//! property of an agent's session must not delete the session's messages.
 
 use crate::ControlError;
 use crate::deploy::{Assessment, GuardContext};

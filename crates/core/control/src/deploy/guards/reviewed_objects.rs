@@ -1,8 +1,11 @@
 //! Refuses to start a *review* (a plan submitted for approval) if its objects have changed since its submission.
 //!
-//! `changed_objects` checks what the steps themselves compare. That leaves out the objects of a destroy, which is planned
-//! without reads, the objects inside a module, and those that have no row yet. The submission reads these and keeps a mark
-//! of each, and the start compares the marks. So what was already true at the submission never outdates a review.
+//! `changed_objects` checks what the steps themselves compare. That leaves out the objects of a destroy, which is
+//! planned without reads, the objects inside a module, and those that have no row yet. The submission reads these and
+//! keeps a mark of each, and the start compares the marks. So what was already true at the submission never outdates a
+//! review.
+//!
+//! A *row* is the state's record of one resource. A *mark* says whether an object exists, with a digest of its drift.
 
 use super::changed_objects::{changed_targets, redirected_rows};
 use crate::ControlError;
@@ -40,6 +43,7 @@ pub(crate) struct ObjectMarks {
     unowned: BTreeMap<StepId, Mark>,
 }
 
+/// At a submission, records the marks. When the review is applied, rejects it for each object whose mark has changed.
 pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
@@ -182,6 +186,7 @@ async fn unowned_marks(context: &GuardContext<'_>) -> Result<BTreeMap<StepId, Ma
         if changed_targets.contains(step.target.name.as_str()) {
             continue;
         }
+        // Only rows can be read, so make a temporary one for the object.
         let id = RowId::from(format!("reviewed/{}", step.id.0));
         let mut row =
             stand_in(id.clone(), &step.stack, &step.type_name, &step.label, &step.target.name, native_id);
@@ -234,8 +239,8 @@ fn unowned_id(context: &GuardContext<'_>, step: &Step) -> Option<NativeId> {
     }
 }
 
-/// The id that a new object is likely to get: its name, after its namespace if it has one. A wrong id does no harm, since
-/// no object has it at either time.
+/// The id that a new object is likely to get: its name, after its namespace if it has one. A wrong id does no harm,
+/// since no object has it at either time.
 fn likely_id(rules: &dyn TypeRules, step: &Step) -> Option<NativeId> {
     let text = |path: &Path| Some(step.after.as_ref()?.at(path)?.into_plain()?.as_str()?.to_owned());
     if let LookupRule::ByNativeId(path) = &rules.capabilities().lookup {

@@ -1,5 +1,7 @@
 //! Authorises a plan. Each step requires the action that the direct route would, so a deploy can do only what
 //! its caller could do directly. All missing actions are reported together.
+//!
+//! The *direct route* is the REST call that would make the same change. A *row* is the state's record of one resource.
 
 use crate::access::actions::{Access, PlannedProperties, Target, Verb, deleting, object_of, retagging};
 use crate::access::authorise::AccessRequest;
@@ -52,10 +54,11 @@ struct PermissionCheck<'a> {
     decided: HashMap<String, bool>,
 }
 
-/// A caller who may only plan learns which actions it lacks, since another one may run the plan.
+/// Checks the permission for every step. A request that only plans gets the denied actions as a list, since another
+/// caller may run the plan.
 ///
 /// # Errors
-/// `FORBIDDEN` for any other caller, listing every denied action in `meta.denied_actions`. The denial is audited.
+/// `FORBIDDEN` for any other request, listing every denied action in `meta.denied_actions`. The denial is audited.
 pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
@@ -106,6 +109,7 @@ async fn plan_permissions<'a>(context: &GuardContext<'a>) -> Result<PlanPermissi
 }
 
 impl<'a> PlanPermissions<'a> {
+    /// Counts a required action, and lists it as denied unless it is `allowed`.
     fn note(&mut self, label: &'a Label, type_name: &TypeName, action: &str, allowed: bool) {
         *self.counts.entry(action.to_owned()).or_default() += 1;
         if !allowed && self.reported.insert((label, type_name.clone(), action.to_owned())) {
@@ -204,6 +208,7 @@ impl<'a> PermissionCheck<'a> {
         }
         let request = self.access_request(&access, step, verb, native_id)?;
         let mut allowed = access::may(self.principal, &request);
+        // The caller also needs the permission under the tags that the update sets.
         if let Some(tags) = self.tags_after(step, verb)
             && let Some(request) = retagging(self.principal, &request, tags)
         {
@@ -302,6 +307,7 @@ impl<'a> PermissionCheck<'a> {
         Ok(())
     }
 
+    /// The permissions that a type requires, cached; `None` for a type without IAM actions.
     fn access_of(&mut self, type_name: &'a TypeName) -> Option<Arc<Access>> {
         let catalog = &self.assessor.catalog;
         let found = self.access.entry(type_name).or_insert_with(|| {

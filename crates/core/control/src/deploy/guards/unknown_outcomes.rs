@@ -12,6 +12,7 @@ use formwork_rules::shell_word;
 use serde_json::json;
 use std::collections::HashMap;
 
+/// Matches the decisions to the plan, reports the creates that lack one, and records the decisions for the start.
 pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
@@ -35,6 +36,7 @@ pub(super) async fn check(
         }
     }
     for refusal in modules.refusals {
+        // A plan file gets its decisions only when it is applied.
         if prepared.takes_decisions_later {
             assessment.warn_before_start(Diagnostic::warning(
                 DiagnosticCode::OutcomeUnknown,

@@ -1,6 +1,6 @@
 //! Refuses a plan that treats an object as unchanged although reading it failed.
 //!
-//! A step that writes or removes the object needs no read to be right, and fails by itself if the provider is away.
+//! A step that writes or removes the object needs no read to be right, and fails by itself if the provider is down.
 //! Whether it may overwrite unseen changes is a question of drift.
 
 use crate::ControlError;
@@ -34,6 +34,7 @@ pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Res
         .with_diagnostics(found))
 }
 
+/// One error for each target with objects that could not be read, and that the plan may leave unchanged.
 fn violations(plan: &Plan, rows: &[Row], observed: &BTreeMap<RowId, Observation>) -> Vec<Diagnostic> {
     let unread: BTreeMap<&RowId, &str> = (observed.iter())
         .filter_map(|(row, seen)| match seen {
@@ -73,6 +74,7 @@ fn may_keep(step: &Step) -> bool {
     }
 }
 
+/// Whether a step unconditionally updates, replaces, deletes or forgets its object.
 fn always_writes(step: &Step) -> bool {
     let writes =
         matches!(step.action, Action::Update | Action::Replace | Action::Delete { .. } | Action::Forget);

@@ -1,7 +1,7 @@
 //! Warns of a target that cannot be reached, if the plan creates its first resources.
 //!
-//! Such a plan has nothing to read, and so would not notice. It is no refusal, since the server may exist by the time of
-//! the apply.
+//! Such a plan has nothing to read, and so would not notice. It is no refusal, since the server may exist by the time
+//! of the apply.
 
 use crate::ControlError;
 use crate::deploy::locate::places::PlaceFinding;
@@ -12,6 +12,7 @@ use formwork_engine::Endpoint;
 use futures_util::future::join_all;
 use std::collections::BTreeMap;
 
+/// Probes the unused targets at which the plan creates objects, concurrently, and warns of each that fails.
 pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
@@ -57,6 +58,7 @@ fn is_unchecked_create(plan: &Plan, step: &Step) -> bool {
         && !waits_for_object(plan, step)
 }
 
+/// Whether a step directly waits for a change of something other than a target.
 fn waits_for_object(plan: &Plan, step: &Step) -> bool {
     let mut earlier = step.after_steps.iter().filter_map(|id| plan.step(*id));
     earlier.any(|earlier| earlier.action.has_effect() && earlier.type_name.as_str() != TARGET_TYPE)

@@ -1,11 +1,12 @@
-//! Foresees the failure of the steps at a target whose plugin could not report which account or cluster it leads to. The
-//! engine sends no call to such a target, and finishes the steps at the others.
+//! Foresees the failure of the steps at a target whose plugin could not report which account or cluster it leads to.
+//! The engine sends no call to such a target, and finishes the steps at the others.
 
 use crate::ControlError;
 use crate::deploy::locate::places::PlaceFinding;
 use crate::deploy::{Assessment, GuardContext, RefusalKind};
 use formwork_core_model::{Condition, Plan, Step, TARGET_TYPE, WireCode};
 
+/// Adds a foreseen failure for the first call to each unverified target that the plan does not change.
 pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,

@@ -48,6 +48,7 @@ pub struct StartedIn {
 }
 
 impl Provenance {
+    /// Collects the circumstances from the caller's client, the plan and the review that it applies, if any.
     pub(super) fn of(
         person: Option<String>,
         p: &Principal,
@@ -57,6 +58,7 @@ impl Provenance {
         let notes = &prepared.notes;
         let mut report = p.via.report.as_deref().cloned().unwrap_or_default();
         let own = StartedIn { project: report.project.clone(), environment: report.environment.clone() };
+        // For a review or a saved plan, describe the source as the planning client reported it.
         if let Some(source) = review.map(|review| &review.doc.report).or(notes.planned_from.as_ref()) {
             let host = report.host;
             let account = report.account;
@@ -87,6 +89,7 @@ impl Provenance {
     pub(crate) fn count(plan: &formwork_core_model::Plan) -> BTreeMap<String, usize> {
         let mut counts = BTreeMap::new();
         for step in &plan.steps {
+            // These steps are part of another change, or change no object.
             let is_part = matches!(step.when, Condition::Collided(_))
                 || matches!(
                     step.action,

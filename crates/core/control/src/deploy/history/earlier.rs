@@ -1,4 +1,7 @@
 //! The rows of a stack as they were before an operation. Undoing later operations gives the stack at any time.
+//!
+//! A *row* is the state's record of one resource. A *group* is a resource with several objects, such as a Terraform
+//! module.
 
 use super::ChangedRow;
 use formwork_core_model::group::GroupChanges;
@@ -23,6 +26,7 @@ pub(crate) struct EarlierRows {
 }
 
 impl EarlierRows {
+    /// Records the earlier state of the `touched` rows that are in `stack` before or after the plan.
     pub(super) fn of(plan: &Plan, stack: &StackId, touched: &[ChangedRow<'_>]) -> Self {
         let mut earlier = Self::default();
         for ChangedRow { id, row, steps } in touched {

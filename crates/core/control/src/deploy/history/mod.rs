@@ -1,7 +1,9 @@
 //! The history entries of an operation, which are stored when it begins.
 //!
-//! An entry says what an operation set out to do, and what the state was before. A reader learns the outcome by comparing
-//! that with a later state, so nothing is written when a step or an operation ends.
+//! An entry says what an operation set out to do, and what the state was before. A reader learns the outcome by
+//! comparing that with a later state, so nothing is written when a step or an operation ends.
+//!
+//! A *row* is the state's record of one resource.
 
 mod about;
 mod earlier;
@@ -27,7 +29,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, HashMap};
 
-/// The kinds of entries, with their subjects. Pruning knows their names: see `crates/core/store/src/sql/admin/prune.rs`.
+/// The kinds of entries, with their subjects. Pruning knows their names: see
+/// `crates/core/store/src/sql/admin/prune.rs`.
 #[derive(Clone, Copy)]
 pub(crate) enum Subject<'a> {
     /// A [`Provenance`].
@@ -47,6 +50,7 @@ pub(crate) enum Subject<'a> {
 }
 
 impl Subject<'_> {
+    /// The key under which entries of this kind and subject are stored.
     pub(crate) fn key(self) -> HistoryKey {
         match self {
             Self::About(project) => HistoryKey::new("about", project.as_str(), ""),
@@ -59,6 +63,7 @@ impl Subject<'_> {
         }
     }
 
+    /// An entry with this key and a JSON body.
     fn entry(self, body: &impl Serialize) -> HistoryEntry {
         HistoryEntry::new(self.key(), serde_json::json!(body))
     }
@@ -78,6 +83,7 @@ struct ChangedRow<'a> {
     steps: Vec<&'a Step>,
 }
 
+/// Groups the steps that change the state by their row. `minted` has the ids of the plan's new rows.
 fn touched<'a>(prepared: &'a PreparedPlan, minted: &'a [RowId]) -> Vec<ChangedRow<'a>> {
     let rows: HashMap<&RowId, &Row> = prepared.rows.iter().map(|row| (&row.id, row)).collect();
     let mut all: BTreeMap<&RowId, ChangedRow<'a>> = BTreeMap::new();

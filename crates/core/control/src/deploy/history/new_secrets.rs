@@ -1,4 +1,5 @@
-//! The secrets that an operation brings into a stack. With them, an old message is checked without reading any row.
+//! The digests of the secrets that an operation brings into a stack. They show whether an older error message quotes a
+//! value that has since become secret, without reading any *row* (the state's record of a resource).
 
 use super::ChangedRow;
 use formwork_core_model::{Digest, PlannedLeaf, StackId};
@@ -12,6 +13,7 @@ pub(crate) struct NewSecrets {
 }
 
 impl NewSecrets {
+    /// Collects the secrets that the steps in `stack` declare, apart from those already sent to the same resource.
     pub(super) fn of(stack: &StackId, touched: &[ChangedRow<'_>]) -> Self {
         let mut digests = Vec::new();
         for ChangedRow { row, steps, .. } in touched {

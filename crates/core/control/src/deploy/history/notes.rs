@@ -24,7 +24,8 @@ impl From<&Place> for Line {
 pub(crate) struct Notes {
     /// The variables, with secrets masked.
     pub(crate) variables: BTreeMap<String, Json>,
-    /// For each step, the lines of its properties by their JSON pointers. A property without one is on its parent's line.
+    /// For each step, the lines of its properties by their JSON pointers. A property without one is on its parent's
+    /// line.
     pub(crate) lines: BTreeMap<StepId, BTreeMap<String, Line>>,
     /// The report of the client that made a saved plan.
     pub(crate) planned_from: Option<ClientReport>,
@@ -59,7 +60,8 @@ pub(crate) struct TemplateOrigin {
 }
 
 impl Notes {
-    /// Finds the lines of the properties that a plan sets. `path_of` gives the path of a step's properties in the source.
+    /// Finds the lines of the properties that a plan sets. `path_of` gives the path of a step's properties in the
+    /// source.
     pub(crate) fn locate(
         &mut self,
         plan: &Plan,
@@ -80,7 +82,8 @@ impl Notes {
         }
     }
 
-    /// The notes of a plan that is saved, and may be applied from another checkout.
+    /// A copy of the notes for a plan that is saved. It adds the client's report and the working directory, since the
+    /// plan may be applied from another checkout.
     pub(crate) fn saved(&self, p: &Principal) -> Self {
         Self {
             planned_from: Some(p.via.report.as_deref().cloned().unwrap_or_default()),

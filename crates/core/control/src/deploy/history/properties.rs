@@ -1,4 +1,7 @@
 //! The history entries that record which operation set each property, so that it is found without reading any plan.
+//!
+//! A *row* is the state's record of one resource. `sent` has the properties last sent to its provider, and `echo` has
+//! the response.
 
 use super::{ChangedRow, Line, Notes, Subject};
 use formwork_core_model::{Action, Json, Leaf, Patch, Path, Step, StepId, Stored, StoredLeaf, Tree, same};
@@ -64,7 +67,7 @@ pub(crate) fn leaves<L: Leaf>(value: &Tree<L>) -> Vec<Path> {
 }
 
 impl PropertyEntry {
-    /// The entry for a property as far as a step alone shows it, which has the live value and not the applied one.
+    /// Builds a property's entry from the step alone. Its `before` is then the live value, not the last applied one.
     pub(crate) fn of_patch(step: &Step, path: &Path) -> Option<Self> {
         let mut entry = Self::of(step, [step.before.as_ref(), None], path)?;
         if let Patch::Final(patch) = &step.patch {
@@ -145,6 +148,7 @@ pub(super) fn add_entries(
     // A later step of the row can be a fallback, which the first one makes unnecessary.
     let acting = row.steps.iter().find(|step| step.after.is_some() && step.action.has_effect());
     let Some(step) = acting.or(declaring) else { return };
+    // Keep the old values of the properties that this step makes secret out of the history.
     let [sent, echo] = [sent, echo].map(|properties| {
         let mut value = properties?.clone();
         formwork_planner::conceal_like(step, &mut value, None);

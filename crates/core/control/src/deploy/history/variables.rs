@@ -1,7 +1,7 @@
 //! Decides which variables the history shows.
 //!
-//! A variable can reach a secret in a form that cannot be recognised, such as base64. So where a source has any secret, a
-//! variable is shown only if it is in none, and is plainly visible in a label or a public value.
+//! A variable can reach a secret in a form that cannot be recognised, such as base64. So where a source has any secret,
+//! a variable is shown only if it occurs in no secret, and is plainly visible in a label or a public value.
 
 use formwork_core_model::{Catalog, Desired, Expr, ExprLeaf, Json, Part, Path, Secret, as_text, mask};
 use std::cell::Cell;
@@ -9,13 +9,14 @@ use std::collections::BTreeMap;
 
 /// The length from which a value counts as found within a longer text.
 const SHORTEST_PART: usize = 4;
-/// The length from which a part of a marked secret, such as a webhook's URL, is taken for its token, and not for a name.
+/// The length from which a part of a marked secret, such as a webhook's URL, is taken for its token, and not for a
+/// name.
 const SHORTEST_CREDENTIAL: usize = 20;
 /// The most bytes of a variable's JSON that are kept.
 const MAX_BYTES: usize = 4096;
 
-/// The variables as the history shows them. A secret one is given as `None`. `more` has the values that the declarations
-/// lack, such as outputs.
+/// The variables as the history shows them. A secret one is given as `None`. `more` has the values that the
+/// declarations lack, such as outputs.
 pub(crate) fn shown_variables(
     variables: Vec<(String, Option<Json>)>,
     desired: &Desired,
@@ -78,6 +79,7 @@ pub(crate) struct Literals {
 }
 
 impl Literals {
+    /// Collects the literal values of all declared resources, and those among them that are secret.
     pub(crate) fn of(desired: &Desired, catalog: &dyn Catalog) -> Self {
         let mut all = Vec::new();
         let mut secret = Vec::new();
@@ -100,6 +102,7 @@ impl Literals {
             let found = Cell::new(0_usize);
             for value in values {
                 any_scalar(value, &|within| {
+                    // Count the match, and return `false` so that every scalar is visited.
                     found.set(found.get() + usize::from(occurs(text, within)));
                     false
                 });
@@ -112,6 +115,7 @@ impl Literals {
     }
 }
 
+/// Whether `text` equals `within`, or is a part of it that is too long to be there by chance.
 fn occurs(text: &str, within: &str) -> bool {
     within == text || text.len() >= SHORTEST_PART && within.contains(text)
 }
@@ -137,6 +141,7 @@ fn literals(value: &Expr) -> Json {
     }
 }
 
+/// Appends the plaintexts of the marked secrets in a value to `found`.
 fn add_secrets(value: &Expr, found: &mut Vec<Json>) {
     value.for_each_leaf(&mut |_, leaf| match leaf {
         ExprLeaf::Secret(secret) => found.push(secret.expose().clone()),
@@ -170,6 +175,7 @@ fn any_text(value: &Json, test: &dyn Fn(&str) -> bool) -> bool {
     }
 }
 
+/// Whether any scalar in a value, as text, passes a test. Keys and nulls are not tested.
 fn any_scalar(value: &Json, test: &dyn Fn(&str) -> bool) -> bool {
     match value {
         Json::Null => false,

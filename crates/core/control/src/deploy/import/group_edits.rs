@@ -1,5 +1,8 @@
 //! The plugin calls of a state edit, such as `state mv`, on the objects of a *group*: a resource with several objects,
 //! such as a Terraform module. None of the calls changes or stores anything.
+//!
+//! A *row* is the state's record of one resource, and a *stand-in* is a temporary row. *Private* bytes are a provider's
+//! own opaque data about an object.
 
 use super::stand_in;
 use crate::ControlError;
@@ -43,8 +46,8 @@ impl Importer {
         self.host.check_host_for_modules(context.clearance, context.project, vec![(&type_name, target)]).await
     }
 
-    /// Asks for an edit. `group` is a [stand-in](stand_in) with the type, the id and the target to ask with; an edit that
-    /// needs no target gets none, and so works while that is out of reach.
+    /// Asks for an edit. `group` is a [stand-in](stand_in) with the type, the id and the target to ask with; an edit
+    /// that needs no target gets none, and so works while that is out of reach.
     ///
     /// # Errors
     /// `FORBIDDEN`, `RATE_LIMITED`.
@@ -67,7 +70,8 @@ impl Importer {
         Ok(slot.look(self.engine.edit_group(request, question)).await)
     }
 
-    /// Reads an object that a group has converted, and finds a declaration for it. `resource` is a stand-in for its new row.
+    /// Reads an object that a group has converted, and finds a declaration for it. `resource` is a stand-in for its new
+    /// row.
     ///
     /// # Errors
     /// `FORBIDDEN`, `RATE_LIMITED`.
@@ -80,6 +84,7 @@ impl Importer {
         let EditContext { clearance, project, targets } = context;
         let failure = |message: &str| Failure::new(WireCode::ValidationFailed, message);
         let gone = || failure("it no longer exists. Apply its call, or remove it from the state");
+        // Import the Terraform instance as a plain resource, and have its plugin write a declaration.
         let instance = instance.expose().as_str().and_then(|text| read_stored::<Json>(text).ok());
         let source = ImportSource::TerraformState(Secret::new(instance.unwrap_or_default()));
         let question = ImportQuestion { source, wants_declaration: true, secret_paths: Vec::new() };
@@ -118,7 +123,7 @@ impl Importer {
         object.sent = sent;
         row.current = Some(object.clone());
 
-        // An import's properties lack the marks by which a read shows that secrets are unchanged.
+        // Read the object too: an import's properties lack the marks by which a read shows that secrets are unchanged.
         let fresh = Arc::new(FreshPrivate::default());
         fresh.insert(&resource.type_name, &target, &found.native_id, private.clone());
         let mut seen =

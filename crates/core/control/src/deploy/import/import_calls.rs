@@ -1,5 +1,7 @@
 //! Imports that a plugin performs itself: it turns the provider's id, or an instance of a Terraform state, into an
-//! object with a native id and private bytes.
+//! object with a native id and *private bytes* (the provider's own opaque data about it).
+//!
+//! A *row* is the state's record of one resource. An object without one is imported through a temporary row.
 
 use crate::deploy::Importer;
 use crate::deploy::import::stand_in;
@@ -72,6 +74,7 @@ impl Importer {
         fresh: &FreshPrivate,
     ) -> Result<BTreeMap<ImportKey, ImportResult>, ControlError> {
         let ImportInputs { rows, targets, instances, known } = inputs;
+        // Collect a question for each new import of a type whose plugin imports by itself.
         let mut asked = Vec::new();
         let mut resources = Vec::new();
         let mut declarations = Vec::new();
@@ -109,6 +112,7 @@ impl Importer {
         }
         let mut answers =
             self.import_in_rounds(p, &desired.project, asked, declarations, rows, targets).await?;
+        // Write the answers back into the declarations.
         let mut all = BTreeMap::new();
         for (id, resource, own) in resources {
             let answer = answers.remove(&id).unwrap_or(Ok(None)).map_err(|failure| failure.message);
@@ -128,6 +132,7 @@ impl Importer {
     }
 }
 
+/// Builds the import request for a resource: how to find its object, and which of its properties are secret.
 fn question(resource: &ResourceDesired, instance: Option<&Instance>) -> ImportQuestion {
     let id = resource.import.clone().unwrap_or_else(|| NativeId::new(""));
     let source = match instance {

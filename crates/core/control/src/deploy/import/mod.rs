@@ -1,4 +1,6 @@
 //! Imports: reads the objects that declarations import, and checks that the caller may import them.
+//!
+//! A *row* is the state's record of one resource or target. A *stand-in* is a temporary row for one that has none yet.
 
 pub(crate) mod group_edits;
 pub(crate) mod import_calls;
@@ -226,6 +228,7 @@ impl Importer {
         Ok(rows)
     }
 
+    /// Whether a declared target has no references, and has the namespace and the configuration of a stored one.
     fn has_same_config(&self, target: &ResourceDesired, row: &Row) -> bool {
         let Some(object) = &row.current else { return false };
         let mut is_known = true;
@@ -261,6 +264,7 @@ fn not_found_message(wanted: &ImportRequest<'_>) -> String {
     format!("matches no `{}` in this project", wanted.resource.type_name)
 }
 
+/// Converts a plugin's import result for the planner. An instance of a Terraform state is adopted unchanged.
 fn from_plugin_import(wanted: &ImportRequest<'_>, answer: ImportResult, instances: &Instances) -> Import {
     let ImportRequest { stack, resource, native_id, row, .. } = *wanted;
     let ImportedObject { stored, at, .. } = match answer {

@@ -1,5 +1,6 @@
-//! Imports of module calls. A Terraform state does not have a module's outputs, so its plugin computes them from the
-//! call's inputs. Those may refer to other imported objects, so the calls are imported after them.
+//! Imports of *calls*, the resources that run Terraform modules. A Terraform state does not have a module's outputs, so
+//! its plugin computes them from the call's inputs. Those may refer to other imported objects, so the calls are
+//! imported after them.
 
 use super::import_calls::is_secret;
 use crate::deploy::Importer;
@@ -19,7 +20,8 @@ use std::convert::Infallible;
 type KnownProperties = BTreeMap<(TypeName, Label), Stored>;
 
 impl Importer {
-    /// Imports an object for each row. `declarations` has, in the same order, the properties of those that are module calls.
+    /// Imports an object for each row. `declarations` has, in the same order, the properties of those that are module
+    /// calls.
     ///
     /// # Errors
     /// `FORBIDDEN`; `RATE_LIMITED`.
@@ -41,13 +43,14 @@ impl Importer {
             own.filter_map(|row| Some((name(row), row.current.as_ref()?.echo.clone()))).collect();
         let mut waiting: Vec<_> = asked.into_iter().zip(declarations).collect();
         let mut answers = ImportAnswers::new();
+        // Each round imports the resources that refer to none which is still waiting.
         while !waiting.is_empty() {
             let open: Vec<Label> = waiting.iter().map(|((row, _), _)| row.label.clone()).collect();
             let (mut ready, mut later): (Vec<_>, Vec<_>) =
                 (waiting.into_iter()).partition(|(_, declared)| {
                     declared.as_ref().is_none_or(|declared| !refers_to_any(declared, &open))
                 });
-            // The planner reports a cycle.
+            // The rest form a cycle. Import them anyway, and leave the error to the planner.
             if ready.is_empty() {
                 ready = std::mem::take(&mut later);
             }
@@ -84,7 +87,8 @@ fn refers_to_any(declared: &Expr, labels: &[Label]) -> bool {
     found
 }
 
-/// A call's properties, with the paths of the values that are secret, and of those that cannot be found.
+/// Evaluates a call's declaration for its plugin: the properties, the paths of the values that cannot be resolved, and
+/// the paths of the secret ones.
 fn resolved(declared: &Expr, known: &KnownProperties) -> Json {
     let mut unknown = Vec::new();
     let mut secret = Vec::new();
@@ -102,6 +106,7 @@ fn resolved(declared: &Expr, known: &KnownProperties) -> Json {
     json!({ "properties": properties, "unknown": unknown, "secret": secret })
 }
 
+/// Evaluates a secret, a reference or an interpolated string; `None` if its value is not known.
 fn value_of(leaf: &ExprLeaf, known: &KnownProperties) -> Option<Json> {
     let part = |part: &Part| match part {
         Part::Text(text) => Some(text.to_string()),
@@ -117,6 +122,7 @@ fn value_of(leaf: &ExprLeaf, known: &KnownProperties) -> Option<Json> {
     }
 }
 
+/// The plain value of a reference to a known object, if there is one.
 fn referred(reference: &Ref, known: &KnownProperties) -> Option<Json> {
     let Ref { to: RefTarget::Resource { type_name: Some(type_name), label, .. }, path, json: None, .. } =
         reference

@@ -1,4 +1,9 @@
-//! Decides which values of an old record are secret: by their paths, by their digests, and by the values that they contain.
+//! Decides which values of an old record are secret: by their paths, by their digests, and by the values that they
+//! contain.
+//!
+//! To *conceal* a value is to replace it with a mask or a digest. A *row* is the state's record of one resource. In
+//! this file, `places` are the property paths at which a resource has had secrets, and `at` is the path of the value at
+//! hand.
 
 use crate::TypeCatalog;
 use crate::deploy::clear_credentials;
@@ -73,6 +78,7 @@ pub(crate) struct LaterSecrets {
 }
 
 impl LaterSecrets {
+    /// Prepares to recognise the secrets of these rows.
     pub(super) fn new(mut rows: SecretRows, key: &InstanceKey) -> Self {
         rows.digests.sort_by_cached_key(Digest::hex);
         rows.digests.dedup();
@@ -85,6 +91,7 @@ impl LaterSecrets {
         Self { recogniser, ..Self::new(SecretRows::default(), key) }
     }
 
+    /// Whether no row has had a secret at any path.
     pub(crate) fn is_empty(&self) -> bool {
         self.rows.paths.is_empty()
     }
@@ -123,14 +130,14 @@ impl LaterSecrets {
         }
     }
 
-    /// The paths of the secrets in such a value, from that value.
+    /// The paths of the secrets in a value, relative to that value.
     pub(crate) fn paths_in(&self, value: &Json, at: &Path, places: &[Path]) -> Vec<Path> {
         self.find(value, at, places, &|scalar| {
             scalar.as_str().is_some_and(|text| !self.secrets_in(text).is_empty())
         })
     }
 
-    /// Replaces the secrets in such a value.
+    /// Replaces each secret in a value with the result of `mask`.
     pub(crate) fn conceal(
         &self,
         value: &mut Json,
@@ -145,7 +152,7 @@ impl LaterSecrets {
         }
     }
 
-    /// Replaces the secrets in the plain parts of a tree, which is `shown` so, with their digests.
+    /// Replaces the secrets in the plain parts of a tree with their digests. `shown` is the tree as masked JSON.
     pub(crate) fn conceal_tree<L>(
         &self,
         tree: &mut Tree<L>,
@@ -189,6 +196,7 @@ impl LaterSecrets {
         found
     }
 
+    /// Whether the present state shows this value in the clear.
     fn is_public(&self, scalar: &Json) -> bool {
         self.rows.public.contains(&canonical(scalar))
     }
@@ -229,8 +237,8 @@ impl LaterSecrets {
         }
     }
 
-    /// Whether a scalar in a list may be a secret. Its element may have moved and changed since, so it counts as one at any
-    /// position, unless the state shows it.
+    /// Whether a scalar in a list may be a secret. Its element may have moved and changed since, so it counts as one at
+    /// any position, unless the state shows it.
     fn is_listed_secret(&self, scalar: &Json, at: &Path, places: &[Path]) -> bool {
         places.iter().any(|place| is_in_list(place) && keys(place).contains(&keys(at)))
             && (!self.is_public(scalar) || self.rows.digests.contains(&digest_of(&self.key, scalar)))

@@ -1,7 +1,8 @@
 //! Keeps the records of the past from showing values that have become secret since.
 //!
-//! Those records are never rewritten, so each reader conceals what it shows. Every state that a row has had since is either
-//! its present one or in the history entry of the operation that changed it, so a deleted resource still counts.
+//! Those records are never rewritten, so each reader masks what it shows. Every state that a *row* (the record of one
+//! resource) has had since is either its present one or in the history entry of the operation that changed it, so a
+//! deleted resource still counts.
 
 mod concealment;
 mod plans;
@@ -34,6 +35,7 @@ pub(crate) struct Moment<'a> {
 }
 
 impl<'a> Moment<'a> {
+    /// The moment at which an operation started.
     pub(crate) fn of(record: &'a OperationRecord) -> Self {
         Self { operation: Some(&record.id), at: record.started_at }
     }
@@ -79,8 +81,9 @@ impl SecretHistory {
         self.with_paths_of(&mut Scan::default(), stacks, &BTreeSet::new(), moment).await
     }
 
-    /// The same, with the paths of the secrets in `other` stacks. Their values are not looked for, because a reader could
-    /// test guesses at them that way. Nor are those of targets, which all stacks share.
+    /// Like [`since`](Self::since), and also collects the paths of the secrets in `other` stacks. The values of those
+    /// are not searched for, because a reader could test guesses that way. Nor are those of targets, which all stacks
+    /// share.
     async fn with_paths_of(
         &self,
         scan: &mut Scan,
@@ -103,6 +106,7 @@ impl SecretHistory {
             let entries: Vec<EarlierRows> =
                 self.entries(&Subject::Earlier(&stack).key(), moment, &mut progress.before).await?;
             let earlier: Vec<Row> = entries.into_iter().flat_map(|entry| entry.rows).collect();
+            // Follow the rows that have left the stack to the stack that has them now.
             for row in &earlier {
                 if is_own && !progress.present.contains(&row.id) && departed.insert(row.id.clone()) {
                     pending.extend(self.reader.row(&row.id).await?.map(|moved| moved.stack));
@@ -129,7 +133,8 @@ impl SecretHistory {
         Ok(entries.into_iter().flat_map(|entry| entry.rows).collect())
     }
 
-    /// The entries of the operations after a moment, the latest first. `before` is the number of the last one that was read.
+    /// The entries of the operations after a moment, the latest first. `before` is the number of the last one that was
+    /// read.
     async fn entries<T: DeserializeOwned>(
         &self,
         key: &HistoryKey,

@@ -1,4 +1,6 @@
-//! Conceals the later secrets in the plan of a past operation.
+//! Masks, in the plan of a past operation, the values that have become secret since.
+//!
+//! A *row* is the state's record of one resource. `places` are the property paths at which a resource has had secrets.
 
 use super::{LaterSecrets, Moment, Scan, SecretHistory};
 use crate::ControlError;
@@ -11,13 +13,15 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 impl SecretHistory {
-    /// Conceals the later secrets in an operation's plan, and returns them. The plan is then fit to be shown, not to be run.
+    /// Conceals the later secrets in an operation's plan, and returns them. The plan is then fit to be shown, not to be
+    /// run.
     pub(crate) async fn conceal_plan(
         &self,
         scan: &mut Scan,
         record: &OperationRecord,
         plan: &mut Arc<Plan>,
     ) -> Result<LaterSecrets, ControlError> {
+        // A value may come from a secret of another stack, so find the stacks that the plan refers to.
         let own: BTreeSet<&RowId> = plan.steps.iter().filter_map(|step| step.row.existing()).collect();
         let referred = plan.steps.iter().flat_map(|step| &step.references).filter_map(|row| row.existing());
         let foreign: BTreeSet<&RowId> = referred.filter(|row| !own.contains(row)).collect();
@@ -29,6 +33,7 @@ impl SecretHistory {
         if secrets.is_empty() {
             return Ok(secrets);
         }
+        // Learn the plaintexts from all steps first, so that a copy in any other step is masked too.
         let places: Vec<Vec<Path>> = plan.steps.iter().map(|step| secrets.of_step(step)).collect();
         for (step, places) in plan.steps.iter().zip(&places) {
             let before = step.before.as_ref().map(Stored::masked);
@@ -90,6 +95,7 @@ impl LaterSecrets {
         places
     }
 
+    /// Whether a reference selects a secret, a part of one, or a value that contains one.
     fn leads_to_secret(&self, bound: &BoundRef) -> bool {
         let path = match &bound.reference.path {
             RefPath::NativeId => return false,
@@ -102,6 +108,7 @@ impl LaterSecrets {
         places.iter().any(|place| place.contains(&path) || path.contains(place))
     }
 
+    /// Replaces the secrets in a step's values and property changes with digests, and empties its inputs.
     fn conceal_step(&self, step: &mut Step, places: &[Path]) {
         // Readers need only to know that there were inputs.
         if step.has_inputs() {

@@ -40,7 +40,8 @@ pub(crate) struct TargetConsent {
 }
 
 impl TargetConsent {
-    /// Whether it accepts that a target has left a place. Settings cannot say which scope they mean.
+    /// Whether the apply accepts that a target has left a place. Declaring the target is enough only if the place is
+    /// known by its settings: a declaration does not say which scope it means.
     pub(in crate::deploy) fn accepts(&self, target: &str, from: &FormerPlace) -> bool {
         self.takes_over || matches!(from, FormerPlace::Settings(_)) && self.declared.contains(target)
     }

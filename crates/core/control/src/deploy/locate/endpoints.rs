@@ -1,5 +1,5 @@
-//! Builds *endpoints*, which are target configurations with their secrets, for connecting to a target as it is declared,
-//! before that declaration is stored.
+//! Builds *endpoints*, which are target configurations with their secrets, for connecting to a target as it is
+//! declared, before that declaration is stored. A *row* is the state's record of one resource or target.
 
 use super::scopes::is_target_named;
 use crate::deploy::StackConventions;
@@ -122,10 +122,13 @@ struct StoredConfigBuilder<'a> {
 }
 
 impl StoredConfigBuilder<'_> {
+    /// Converts the value at the path `base`; `None` if any part of it is not known yet.
     fn value(&mut self, value: &Expr, base: &Path) -> Option<Stored> {
         value.try_map(&mut |path, leaf| self.leaf(leaf, &base.join(path)).map(Some).ok_or(())).ok()?
     }
 
+    /// Converts one secret, reference or computed value, and collects the plaintext of a secret. `None` if the value is
+    /// not known yet.
     fn leaf(&mut self, leaf: &ExprLeaf, path: &Path) -> Option<Stored> {
         let key = self.endpoints.key;
         let previous = self.previous;
@@ -159,6 +162,7 @@ impl StoredConfigBuilder<'_> {
         }
     }
 
+    /// The current value of a reference, if it is known and not secret.
     fn plain_value(&self, reference: &Ref) -> Option<Json> {
         referred_value(self.endpoints.referred(self.stack, reference)?, reference)
     }

@@ -2,6 +2,8 @@
 //!
 //! A *scope* is the id of the place, such as a cluster or an account, that a target leads to. Nothing else replaces the
 //! recorded scope of a target that has resources. The engine only fills in a missing one.
+//!
+//! An *arrival* is a change of a target's scope. A *released* target may lead to any place once it is reconfigured.
 
 use super::displacement::Displacements;
 use super::places::{Arrival, PlaceFinding, Places, Reason, known};
@@ -37,6 +39,7 @@ impl Locator {
         self.store_scopes(&prepared.plan.project, records).await
     }
 
+    /// Stores scope records, each under the id of its target's row, in one transaction.
     pub(in crate::deploy) async fn store_scopes(
         &self,
         project: &ProjectId,
@@ -86,6 +89,7 @@ impl Locator {
                     records.push((target.id.clone(), after));
                 }
             } else if let Some((step, arrival)) = step.zip(arrival) {
+                // The plan creates the target.
                 let id = step.row.id(minted);
                 records
                     .extend(id.map(|id| (id.clone(), ScopeRecord::new(arrival.to.clone().map(Scope::new)))));
@@ -101,7 +105,8 @@ fn configures(step: &Step) -> bool {
         && matches!(step.action, Action::Create | Action::Update | Action::Replace)
 }
 
-/// A record after an arrival, and the scope that holds only once the target is reconfigured.
+/// Applies an arrival to a record, unless the record has changed since. Also returns the new scope if that takes effect
+/// only once the target is reconfigured.
 fn with_arrival(mut record: ScopeRecord, arrival: Option<&Arrival>) -> (ScopeRecord, Option<Scope>) {
     let Some(arrival) = arrival.filter(|arrival| arrival.from == record.scope.as_ref().and_then(known))
     else {

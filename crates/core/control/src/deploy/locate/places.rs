@@ -1,8 +1,10 @@
-//! Finds out which *place* (cluster, server or account) each target of a request leads to, and compares the *scope*, the id
-//! that its plugin reports for that place, with the recorded one. `guards/place.rs` enforces the result.
+//! Finds out which *place* (cluster, server or account) each target of a request leads to, and compares the *scope*,
+//! the id that its plugin reports for that place, with the recorded one. `guards/place.rs` enforces the result.
 //!
 //! A request that reads does so before its first read, and hands the result to the safety check. The check covers the
 //! remaining targets. Each target costs one call, however many resources it has.
+//!
+//! A *row* is the state's record of one resource or target. An *endpoint* is a target's configuration with its secrets.
 
 use super::endpoints::{Endpoints, NewEndpoint};
 use super::scopes::{ACTOR, is_target_named};
@@ -192,6 +194,7 @@ impl Locator {
         let record = self.scope_record(target, state.take_over).await?;
         let borrower = only_borrower(endpoints, name);
         let mut finding = self.find_through(project, target, &record, declared.as_ref(), borrower).await?;
+        // Another place is accepted if all objects are found there, or with `--take-over`.
         if let PlaceFinding::Redirected { recorded, now, .. } = &finding {
             let is_readdressed = match &declared {
                 // A create-only key changes, and the objects were read at the new address already.
@@ -321,6 +324,7 @@ impl Locator {
             (Some(recorded), Standing::Elsewhere(now)) => (recorded.clone(), Ok(now)),
             (Some(recorded), Standing::Unverified(failure)) => (recorded.clone(), Err(failure)),
         };
+        // A target without resources may lead anywhere.
         if self.resources_at(project, target).await?.is_empty() {
             return Ok(arrived(record, now.ok().as_ref().and_then(known), is_reconfigured, Reason::Vacant));
         }
@@ -444,8 +448,9 @@ fn named_targets<'a>(
     named
 }
 
-/// The type of a target's resources, if all only borrow it, as calls of modules do, and one of them exists. The plan then has
-/// no other use for the target's own plugin, whose provider would keep hundreds of megabytes until the command ends.
+/// The type of a target's resources, if all are of one type that only *borrows* the target (as calls of Terraform
+/// modules do), and one of them exists. That type's plugin is then asked for the scope. The plan has no other use for
+/// the target's own plugin, whose provider would hold hundreds of megabytes until the command ends.
 fn only_borrower<'a>(endpoints: Endpoints<'a>, name: &str) -> Option<&'a TypeName> {
     let stored = || endpoints.rows.iter().filter(|row| targets_of(row).any(|target| target == name));
     let type_name = &stored().next()?.type_name;
@@ -464,6 +469,7 @@ fn targets_of(row: &Row) -> impl Iterator<Item = &str> {
     objects.chain(row.intent.iter().map(|intent| &intent.target)).map(|target| target.name.as_str())
 }
 
+/// The finding that a target's recorded scope will change to `to`.
 fn arrived(record: &ScopeRecord, to: Option<String>, is_reconfigured: bool, reason: Reason) -> PlaceFinding {
     PlaceFinding::Arrived(Arrival {
         from: record.scope.as_ref().and_then(known),

@@ -1,4 +1,5 @@
-//! The directories of targets whose objects have paths as their ids. One object has another id under each root above it.
+//! *Roots*: the directories of targets whose objects have relative paths as their ids. If one root is inside another,
+//! the same object has a different id under each.
 
 use crate::access::host_config::{Config, keys_of};
 use formwork_core_model::{PluginHints, Row, TypeName};
@@ -13,13 +14,15 @@ const MAX_LINKS: u32 = 40;
 pub(crate) struct Root<'h> {
     /// Its path, with links resolved. It need not exist.
     pub(crate) directory: PathBuf,
-    /// The directories and links that lead there, and itself. A change of any of them can change where the target leads.
+    /// The directories and links that lead there, and itself. A change of any of them can change where the target
+    /// leads.
     pub(crate) route: BTreeSet<PathBuf>,
     /// The patterns of the types whose native ids are relative to it.
     types: &'h [String],
 }
 
 impl<'h> Root<'h> {
+    /// Resolves a path, and records every directory and link on the way.
     pub(crate) fn new(path: &str, types: &'h [String]) -> Self {
         let mut root = Self { directory: PathBuf::new(), route: BTreeSet::new(), types };
         let mut links_left = MAX_LINKS;

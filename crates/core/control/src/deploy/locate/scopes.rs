@@ -1,8 +1,9 @@
-//! Compares the *scopes* of targets: the ids of the clusters, servers or accounts that they lead to. An object's identity
-//! is its scope, its type and its native id.
+//! Compares the *scopes* of targets: the ids of the clusters, servers or accounts that they lead to. An object's
+//! identity is its scope, its type and its native id.
 //!
-//! A row names its target, and the target has the scope. It is recorded beside the target's row, so it is still known
-//! when the address no longer answers. Objects count as different only if both scopes are known and apart.
+//! A *row* (the state's record of a resource) names its target, and the target has the scope. The scope is recorded
+//! beside the target's own row, so it is known even when the address stops responding. Objects count as different only
+//! if both scopes are known and distinct.
 
 use super::roots::Root;
 use crate::ControlError;
@@ -112,6 +113,8 @@ impl<'a> Scopes<'a> {
                 continue;
             }
             let path = root.path_of(native_id.as_str());
+            // Each directory above the object could be another target's root, and gives the id that it would have
+            // there.
             for directory in path.ancestors().skip(1) {
                 let id = path.strip_prefix(directory).ok().and_then(std::path::Path::to_str);
                 let Some(id) = id.filter(|id| *id != native_id.as_str()) else { continue };
@@ -254,7 +257,8 @@ impl<'a> Scopes<'a> {
             .collect();
         for target in targets {
             let theirs = Location { project: &project, stack: &row.stack, target };
-            // A new target says nothing about where an existing object is, even if it has the name of that one's target.
+            // A new target says nothing about where an existing object is, even if it has the name of that one's
+            // target.
             let is_lost = self.target(theirs).await?.is_some_and(|target| is_stand_in(&target));
             if is_lost || !self.differ(location, theirs).await? {
                 return Ok(false);
@@ -263,6 +267,7 @@ impl<'a> Scopes<'a> {
         Ok(true)
     }
 
+    /// The project of a stack, cached.
     async fn project_of(&mut self, stack: &StackId) -> Result<Option<ProjectId>, ControlError> {
         if !self.projects.contains_key(stack) {
             let record = self.locator.reader.object(stack.as_str()).await?;
@@ -344,6 +349,7 @@ impl Locator {
                         rows.push(owner.id.clone());
                     }
                 }
+                // The plan itself may adopt the same id in another scope.
                 for other in steps {
                     if scopes.differ(location(plan, step), location(plan, other)).await? {
                         rows.extend(other.row.id(minted).cloned());

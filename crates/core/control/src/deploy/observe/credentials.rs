@@ -1,7 +1,9 @@
-//! Lets a destroy use the credentials that its forma declares, where the stored ones no longer work.
+//! Lets a destroy use the credentials that its *forma* (its Pkl source) declares, where the stored ones have stopped
+//! working.
 //!
-//! The stored ones come first, because others may belong to another account, where the objects would seem to be gone. The
-//! new ones go into the operation's slots under the names of the stored ones, so the target is not changed.
+//! The stored ones come first, because others may belong to another account, where the objects would seem to be gone.
+//! The new ones go into the operation's *slots* (its named secrets) under the names of the stored ones, so the target
+//! is not changed.
 
 use crate::ControlError;
 use crate::access::host_config::Config;
@@ -96,7 +98,7 @@ impl Observer {
         let after = Config::declared(sent, Some(stored));
         after.matches_but_for_credentials(&Config::stored(stored), &self.key).filter(|is_same| *is_same)?;
         let mut secrets = SecretSlots::new();
-        let mut is_clear = true;
+        let mut is_consistent = true;
         let mut is_new = false;
         stored.for_each_leaf(&mut |path, leaf| {
             if let StoredLeaf::Sealed { slot, .. } = leaf
@@ -105,10 +107,10 @@ impl Observer {
             {
                 is_new |= new != *slot;
                 let other = secrets.insert(slot.clone(), value.clone());
-                is_clear &= other.is_none_or(|other| other.expose() == value.expose());
+                is_consistent &= other.is_none_or(|other| other.expose() == value.expose());
             }
         });
-        (is_clear && is_new).then_some(secrets)
+        (is_consistent && is_new).then_some(secrets)
     }
 
     /// Reads objects at an endpoint.
@@ -127,7 +129,7 @@ impl Observer {
     }
 }
 
-/// An object that is gone says nothing against the credentials that it was read with.
+/// Whether a read failed. An object that is gone does not count, since the credentials worked.
 fn has_failed(seen: &Observation) -> bool {
     matches!(seen, Observation::Failed { .. })
 }
@@ -136,6 +138,7 @@ fn is_present(seen: &Observation) -> bool {
     matches!(seen, Observation::Present { .. })
 }
 
+/// The slots of the encrypted secrets in stored properties.
 fn slots_in(stored: &Stored) -> Vec<SlotId> {
     let mut slots = Vec::new();
     stored.for_each_leaf(&mut |_, leaf| {

@@ -1,4 +1,7 @@
-//! The checks of a target before a data source is read there outside a plan.
+//! The checks of a target before a *lookup*: the read of a data source there, outside a plan.
+//!
+//! The *host rules* limit a target's access to the server's machine. The *place check* verifies that the target still
+//! leads to the account or cluster that has its resources.
 
 use super::relocation::Relocations;
 use crate::ControlError;
@@ -18,8 +21,8 @@ pub(crate) enum LookupPlace {
 }
 
 impl Observer {
-    /// Applies the host rules and the place check to the target of a lookup. Returns the failure if it is not known where
-    /// the target leads.
+    /// Applies the host rules and the place check to the target of a lookup. Returns the failure if it is not known
+    /// where the target leads.
     ///
     /// # Errors
     /// `FORBIDDEN`; `VALIDATION_FAILED` if the target leads elsewhere.
@@ -43,6 +46,7 @@ impl Observer {
             Some(PlaceFinding::Arrived(arrival))
                 if arrival.reason == crate::deploy::locate::places::Reason::TakenOver =>
             {
+                // A takeover needs the permission to change the target.
                 p.cover(Effect::ChangeTarget(target.to_owned()).into()).await?;
                 if p.may_connect() { Ok(None) } else { Err(p.refusal_to_connect(target).await?) }
             }

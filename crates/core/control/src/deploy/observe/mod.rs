@@ -1,4 +1,7 @@
 //! Reads the live state of managed objects from their providers. The result for one object is an *observation*.
+//!
+//! A *row* is the state's record of one resource or target. *Private bytes* are a provider's opaque data about an
+//! object.
 
 pub(super) mod credentials;
 pub(super) mod lookups;
@@ -58,6 +61,7 @@ impl Observer {
         share: Share,
     ) -> Result<BTreeMap<RowId, Observation>, ControlError> {
         let mut request = self.locator.observing(p, project, live, all, share);
+        // Reads at a target that leads elsewhere, or that cannot be verified, are reported as failed.
         let unproven = self.keep_in_place(&mut request).await;
         let mut seen = self.observe_into(p, project, request.rows, all, share, &Arc::default()).await?;
         unproven.mark(&mut seen);
@@ -133,6 +137,7 @@ impl Observer {
             declared.filter(|(_, resource)| resource.type_name.as_str() == TARGET_TYPE).collect();
         for (stack, target) in targets {
             let name = target.label.as_str();
+            // A target with `fixed` paths is replaced, so its objects are read with the stored configuration, below.
             let is_in_place = relocations.may_connect && target.handling.fixed.is_empty();
             if !is_in_place {
                 continue;

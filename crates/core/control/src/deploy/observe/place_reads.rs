@@ -1,5 +1,7 @@
-//! Reads and scans that are made only at the place that has a target's resources. An object anywhere else is another
-//! object, so the result is "could not be read", and never "deleted" or "unchanged".
+//! Restricts reads, discovery and imports to the *place* (account, cluster or server) that has a target's resources.
+//!
+//! An object anywhere else is another object, so the result there is "could not be read", and never "deleted" or
+//! "unchanged". A *scope* is the id of a place, and a *row* is the state's record of one resource or target.
 
 use crate::ControlError;
 use crate::deploy::guards::place::check_none_redirected;
@@ -72,7 +74,8 @@ impl Observer {
         unproven
     }
 
-    /// Finds the unmanaged objects at a target. If it is not known to lead to its resources, the type `*` is left out.
+    /// Finds the unmanaged objects at a target. If the target is not known to lead to its resources, nothing is found,
+    /// and all types (`*`) are reported as left out.
     ///
     /// # Errors
     /// The store fails.

@@ -1,7 +1,8 @@
 //! Determines whether objects stay the same when their address changes: a resource names another target, or a
 //! target gets another configuration. If both addresses have the same scope, only the state changes.
 //!
-//! A *scope* is the id of the cluster, server or account that a target leads to.
+//! A *scope* is the id of the cluster, server or account that a target leads to. A *row* is the state's record of one
+//! resource or target.
 //!
 //! Where that cannot be determined and the objects may be at the new address, planning fails. A guess could replace
 //! objects that are still declared.
@@ -76,9 +77,9 @@ struct RelocationCheck<'a> {
 
 impl Observer {
     /// Determines which rows move to another target and which targets only change their address; the latter lose
-    /// their [`fixed`](formwork_core_model::PlanOverrides::fixed) paths. Objects that were read at their new address are
-    /// added to `observed`, because the old one may no longer respond, and their private bytes to `fresh`, because a provider
-    /// that plans from the stored ones would miss their drift. Then checks where each target leads.
+    /// their [`fixed`](formwork_core_model::PlanOverrides::fixed) paths. Objects that were read at their new address
+    /// are added to `observed`, because the old one may no longer respond, and their private bytes to `fresh`, because
+    /// a provider that plans from the stored ones would miss their drift. Then checks where each target leads.
     ///
     /// # Errors
     /// `VALIDATION_FAILED` if that cannot be determined, or if a target leads elsewhere; `FORBIDDEN`.
@@ -142,6 +143,7 @@ impl Observer {
                 }
             }
         }
+        // A target that only changes its address is updated in place, not replaced.
         for stack in &mut desired.stacks {
             for target in stack.resources.iter_mut().filter(|resource| !resource.handling.fixed.is_empty()) {
                 if in_place.iter().any(|row| row.stack == stack.id && row.label == target.label) {
@@ -378,6 +380,7 @@ impl RelocationCheck<'_> {
             Some(scope) => Ok(scope.clone()),
             None => observer.locator.scope(self.project, &old_endpoint).await,
         };
+        // Without a scope for the old target, only the configurations can be compared.
         if first.as_ref().map_or(old.is_reaped(), Scope::is_empty) {
             let Some(sameness) = self.compare_configs(old, new, rows) else { return Ok(None) };
             return Ok(self.connect(new).await?.map(|endpoint| (endpoint, sameness)));
@@ -442,12 +445,14 @@ impl RelocationCheck<'_> {
         self.read(endpoint, rows).await
     }
 
+    /// Reads the objects of these rows through an endpoint, which need not be that of their stored target.
     async fn read(&self, endpoint: &Endpoint, rows: &[&Row]) -> Observations {
         let rows = rows.iter().map(|row| (*row).clone()).collect();
         let request = self.observer.locator.observing(self.principal, self.project, rows, &[], Share::Whole);
         self.observer.engine.locate_at(request, endpoint, Some(Arc::clone(self.fresh))).await
     }
 
+    /// The error for a move that cannot be verified, located at the target's declaration.
     fn error(
         &self,
         target: Option<&ResourceDesired>,

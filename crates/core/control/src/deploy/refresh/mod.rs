@@ -1,7 +1,7 @@
 //! Decides which objects a plan reads, if not all of them.
 //!
-//! Planning starts from the stored state, and *trusts* each row that gives no reason for doubt. It then reads what the plan
-//! would change, and plans again until it needs nothing more (`needs.rs`).
+//! Planning starts from the stored state, and *trusts* each row (the record of one resource) that gives no reason for
+//! doubt. It then reads what the plan would change, and plans again until it needs nothing more (`needs.rs`).
 //!
 //! **Architecture invariant:** an object that is not read has no observation. Its stored state therefore cannot
 //! be mistaken for a fresh read.
@@ -130,6 +130,7 @@ impl Observer {
             if deferred.forces_all && !known_drift.contains_key(&row.stack) {
                 known_drift.insert(&row.stack, KnownDrift::load(&*self.reader, &row.stack).await?);
             }
+            // The request would overwrite drift that the last sync found, so the object must be read.
             let is_overwritten = known_drift
                 .get(&row.stack)
                 .is_some_and(|known| object.drifted_since.is_some() || known.gone_since(row).is_some());
@@ -172,7 +173,8 @@ impl Observer {
             && !depends_on_outside
     }
 
-    /// The rows that a shared target may have left behind. An apply accepts the new place for them, and so must look there.
+    /// The rows that a shared target may have left behind. An apply accepts the new place for them, and so must look
+    /// there.
     async fn displaced_rows(&self, targets: &[&Row]) -> Result<BTreeSet<RowId>, ControlError> {
         let mut displaced = BTreeSet::new();
         for target in targets {

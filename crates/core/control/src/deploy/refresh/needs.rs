@@ -1,4 +1,7 @@
-//! After a round of planning, finds the *trusted* rows (those whose reads were skipped) that must be read after all. No I/O.
+//! After a round of planning, finds the *trusted* rows (those whose reads were skipped) that must be read after all. No
+//! I/O.
+//!
+//! A *row* is the state's record of one resource or target. A *question* is one that the planner has for a provider.
 
 use super::Refresh;
 use crate::deploy::guards::unread::is_pending_target;
@@ -42,6 +45,7 @@ impl Consultation {
             needs.add_changed_targets(&output.plan);
         }
         if self.deferred.mode == Refresh::Changed {
+            // A question about a trusted row, or about a new object, means a change: read the row and its references.
             for question in questions.iter() {
                 let row = question.properties.row.as_ref();
                 let is_edited = row.is_some_and(|row| self.opinions.trusted.contains(row));
@@ -85,8 +89,8 @@ impl<'a> NeededRows<'a> {
         self.by_id.get(step.row.existing()?).copied()
     }
 
-    /// Adds rows that a change refers to. A target or a data source only passes on the values of others, so those count too.
-    /// A group gives its stored outputs: reading it would run all of it.
+    /// Adds rows that a change refers to. A target or a data source only passes on the values of others, so those count
+    /// too. A group gives its stored outputs: reading it would run all of it.
     fn add_referred(&mut self, referred: impl Iterator<Item = &'a RowId>) {
         let mut open: Vec<&RowId> = referred.collect();
         while let Some(id) = open.pop() {
@@ -128,7 +132,8 @@ impl<'a> NeededRows<'a> {
         }
     }
 
-    /// Adds the rows that the errors of a round may be about. A read can lift one, as for a protected object that is gone.
+    /// Adds the rows that the errors of a round may be about. A read can resolve such an error, for example by showing
+    /// that a protected object is already gone.
     fn add_rejected(&mut self, found: &Diagnostics) {
         let request = self.request;
         let matched = matched_rows(request);
@@ -158,8 +163,8 @@ impl<'a> NeededRows<'a> {
     }
 }
 
-/// Whether a step might be another one if its object were read. A record without inputs changes only the row's settings, such
-/// as its position, of which only the ignored paths bear on the object.
+/// Whether reading a step's object might change the step. A `Record` step without inputs changes only the row's
+/// settings, and of those only the ignored paths affect the object.
 fn depends_on_live_state(step: &Step, row: Option<&Row>) -> bool {
     match step.action {
         Action::NoOp => false,

@@ -1,7 +1,8 @@
 //! The record of what the applies of a stack have read, and with which providers they have planned.
 //!
-//! An unchanged row is never written, so it shows neither. The record only saves reads: without it, a provider is asked about
-//! each of its objects, and the time of the last read is unknown.
+//! A *row* (the state's record of one resource) is not written while it is unchanged, so it cannot hold these facts.
+//! The record is only an optimisation: without it, a provider is asked about each of its objects, and the time of the
+//! last read is unknown.
 
 use super::target_of;
 use crate::ControlError;
@@ -27,10 +28,11 @@ pub(super) struct ReadLog {
     rows: BTreeMap<RowId, Option<Timestamp>>,
     /// For each type and target, the [`PlanningBasis`] on which all of its rows were last planned.
     bases: BTreeMap<String, String>,
-    /// The rows that an operation was to change although their declarations were as applied. If it has not succeeded, only
-    /// a read shows whether it got to them.
+    /// The rows that an operation was to change although their declarations were as applied. If it has not succeeded,
+    /// only a read shows whether it got to them.
     unfinished: BTreeMap<OperationId, BTreeSet<RowId>>,
-    /// The last operation, if it deletes an object of a provider. If it has not succeeded, that may have damaged others.
+    /// The last operation, if it deletes an object of a provider. If it has not succeeded, that may have damaged
+    /// others.
     deleting: Option<OperationId>,
 }
 
@@ -185,6 +187,7 @@ impl<'a> StackPlan<'a> {
         }
     }
 
+    /// A type's schema and abilities, as the plan recorded them.
     fn pinned(&self, type_name: &TypeName) -> Option<&'a PinnedType> {
         self.prepared.plan.types.get(type_name)
     }
@@ -216,7 +219,8 @@ impl<'a> StackPlan<'a> {
         }
     }
 
-    /// A row with a step has been planned on the present basis, or was trusted because it had been before.
+    /// Records the basis of each type and target whose rows the plan has all covered. A row with a step has been
+    /// planned on the present basis, or was trusted because it had been before.
     fn add_bases(&self, log: &mut ReadLog) {
         let planned: HashSet<&RowId> = self.steps.iter().filter_map(|step| step.row.existing()).collect();
         let unproven = self.unproven_targets();
@@ -345,7 +349,8 @@ impl Starter {
     ) -> Result<Vec<ObjectWrite>, ControlError> {
         let mut writes = Vec::new();
         for (stack, RevisedLog { log, .. }) in self.revised_logs(prepared, Some(beginning)).await? {
-            // Not an update, whose version an apply without changes could outdate at any moment.
+            // Delete and insert: an update checks the version, which an apply without changes could raise at any
+            // moment.
             writes.push(deletion(&stack));
             writes
                 .push(ObjectWrite::Insert(log.new_object(&record_id(&stack), Some(&prepared.plan.project))));
@@ -355,7 +360,7 @@ impl Starter {
 
     /// Records the reads of an apply without changes. A record that has changed meanwhile is newer, and stays.
     pub(in crate::deploy) async fn log_reads(&self, prepared: &PreparedPlan) -> Result<(), ControlError> {
-        // A stack policy checks every few seconds.
+        // A stack policy checks every few seconds, which is too often to record.
         if prepared.is_unattended {
             return Ok(());
         }

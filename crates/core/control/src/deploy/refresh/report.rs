@@ -1,4 +1,5 @@
-//! Reports the objects that a plan has not read because of `--refresh`, with the drift that the last sync found in them.
+//! Reports the objects that a plan has not read because of `--refresh`, with the drift that the last sync found in
+//! them.
 
 use super::Refresh;
 use crate::deploy::describe::known_drift::KnownDrift;
@@ -61,6 +62,7 @@ impl RefreshReport {
         warnings
     }
 
+    /// Counts one skipped resource, which was last read at `read_at` if that is known.
     fn add_read(&mut self, read_at: Option<Timestamp>) {
         self.unread += 1;
         match (read_at, self.last_read) {
@@ -72,6 +74,7 @@ impl RefreshReport {
 }
 
 impl KnownChange {
+    /// The warning about this drift. With `names_stack`, the resource's name includes its stack.
     fn warning(&self, names_stack: bool) -> Diagnostic {
         let label = self.label.as_str();
         let name = if names_stack { format!("{}/{label}", self.stack) } else { label.to_owned() };
@@ -127,6 +130,7 @@ impl Observer {
         Ok(())
     }
 
+    /// The drift that the last sync recorded for a resource, if any.
     fn known_change(&self, stack: &str, row: &Row, known: &KnownDrift) -> Option<KnownChange> {
         let gone_since = known.gone_since(row);
         let since = gone_since.or(row.current.as_ref()?.drifted_since)?;

@@ -1,8 +1,9 @@
-//! The record of a stack's *stranded* rows: their target got a place from a request that did not plan them, so their objects may
-//! not be there. They are read until an apply has planned them.
+//! The record of a stack's *stranded* rows. A *row* is the state's record of one resource. It is stranded if a request
+//! that did not plan it has recorded a new account or cluster (a *place*) for its target, so that its object may not be
+//! there. Stranded rows are always read, until an apply has planned them.
 //!
-//! Requests for other stacks write it too, and losing an entry would hide a missing object. So it is apart from the record of
-//! reads, and each write checks its version.
+//! Requests for other stacks write it too, and losing an entry would hide a missing object. So it is apart from the
+//! record of reads, and each write checks its version.
 
 use crate::ControlError;
 use crate::damaged::to_replace;
@@ -34,6 +35,7 @@ pub(crate) fn deletion(stack: &StackId) -> ObjectWrite {
 }
 
 impl StrandedRows {
+    /// Reads a stack's record, with its stored version. A missing or damaged one counts as empty.
     pub(super) async fn of(
         reader: &dyn Reader,
         stack: &StackId,

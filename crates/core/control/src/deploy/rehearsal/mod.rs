@@ -1,8 +1,8 @@
-//! *Rehearses* a plan: runs its steps for the built-in platform types, in their real order, in a transaction that is then
-//! rolled back. That finds the steps which the platform would refuse.
+//! *Rehearses* a plan: runs its steps for the built-in platform types, in their real order, in a transaction that is
+//! then rolled back. That finds the steps which the platform would refuse.
 //!
-//! A value that only a plugin or a handler will know is left out, and makes its object *inexact*. A refusal that may come
-//! from that is not reported.
+//! A value that only a plugin or a handler will know is left out, and makes its object *inexact*. A refusal that may
+//! come from that is not reported. A *row* is the state's record of one resource.
 
 pub(super) mod advice;
 mod properties;
@@ -126,6 +126,7 @@ impl Script {
                 Err(RehearsalError::Store(failure)) => return Err(failure),
                 Err(RehearsalError::Refused(objection)) => {
                     self.refuse(step, objection);
+                    // After a refused write, no later wave runs.
                     if !step.deletes_object() {
                         last_wave = step.wave;
                     }
@@ -135,7 +136,8 @@ impl Script {
         Ok(self.refused)
     }
 
-    /// A plan without reads does not know that an object is gone. The deploy would create it again.
+    /// Marks the objects that are no longer in the store as absent. A plan without reads does not know that they are
+    /// gone, and the deploy would create them again.
     fn forget_missing_objects(
         &mut self,
         steps: &[&Step],
@@ -155,6 +157,7 @@ impl Script {
         Ok(())
     }
 
+    /// Simulates one step. If it is not certain that the step runs, its object becomes inexact instead.
     fn play_step(&mut self, step: &Step, stage: &mut Rehearsal<'_>) -> Result<(), RehearsalError> {
         if !is_of_platform(step) {
             // The row may have had an object of the platform, whose id is then no longer its own.
@@ -187,6 +190,7 @@ impl Script {
         }
     }
 
+    /// The simulated object of a step's row, created empty if there is none.
     fn object(&mut self, step: &Step) -> &mut RowObject {
         self.objects.entry(step.row.clone()).or_default()
     }
@@ -195,7 +199,7 @@ impl Script {
     fn runs(&self, step: &Step) -> Runs {
         match &step.when {
             Condition::Always => Runs::Yes,
-            // The platform answers a taken key as an invalid request.
+            // The platform reports a taken unique value as an invalid request, never as a collision.
             Condition::Collided(_) => Runs::No,
             Condition::Replaced(on) => self.makes_new_object(*on),
             Condition::RefChanged(listed) => {
@@ -209,6 +213,7 @@ impl Script {
         }
     }
 
+    /// Whether the step with this id has given its row a new object.
     fn makes_new_object(&self, id: StepId) -> Runs {
         let Some(step) = self.plan.step(id) else { return Runs::Perhaps };
         match self.objects.get(&step.row) {
@@ -257,6 +262,7 @@ impl Script {
         }
     }
 
+    /// Plays a delete or a cleanup. A refusal is dropped if only inexact objects refer to the deleted one.
     fn delete(&mut self, step: &Step, stage: &mut Rehearsal<'_>) -> Result<(), RehearsalError> {
         if step.deletion_policy == DeletionPolicy::Retain {
             return Ok(());
@@ -311,6 +317,7 @@ impl Script {
     }
 }
 
+/// Whether a step's type is one of the built-in platform types.
 fn is_of_platform(step: &Step) -> bool {
     Platform::catalog().get(&step.type_name).is_some()
 }

@@ -58,7 +58,8 @@ impl Script {
         (RehearsedWrite { properties, secret_paths, kept_paths, removed }, unknown)
     }
 
-    /// The properties that an update clears: a forma's declaration owns all that it was sent and that have no default.
+    /// The properties that an update clears: those that were sent before, are not declared now, and have neither a
+    /// provider default nor the create-only hint. Only a declaration with full ownership, as in Pkl, clears any.
     fn removed(&self, step: &Step, inputs: &Inputs) -> Vec<String> {
         let (Some(object), Some(pinned)) =
             (self.objects.get(&step.row), self.plan.types.get(&step.type_name))
@@ -96,6 +97,7 @@ impl Script {
         }
     }
 
+    /// The text of one part of an interpolated string; `None` if it is not known.
     fn text_of(&self, part: &InputPart) -> Option<String> {
         match part {
             InputPart::Text(text) => Some(text.to_string()),
@@ -104,6 +106,7 @@ impl Script {
         }
     }
 
+    /// Whether a reference is to a platform object that does not exist at this point of the rehearsal.
     fn is_gone(&self, bound: &BoundRef) -> bool {
         self.objects.get(&bound.row).is_some_and(|object| object.id.is_none())
     }

@@ -1,8 +1,9 @@
-//! The records of `--on-failure restore`, which undoes a failed apply with a second operation, the *restore*. A note says
-//! that a restore may still be needed, and a report then takes its place.
+//! The records of `--on-failure restore`, which undoes a failed apply with a second operation, the *restore*. A note
+//! says that a restore may still be needed, and a report then takes its place.
 //!
-//! **Architecture invariant:** an apply's note is stored in the transaction that begins the apply. It is deleted in the one
-//! that ends the apply successfully, or in the one that stores the report. That begins the restore, if there is one.
+//! **Architecture invariant:** an apply's note is stored in the transaction that begins the apply. It is deleted in the
+//! one that ends the apply successfully, or in the one that stores the report. That begins the restore, if there is
+//! one.
 
 mod report;
 
@@ -87,7 +88,8 @@ impl RestoreNote {
     }
 }
 
-/// The write to the note of an apply that ends, if it has one.
+/// The write to an apply's note when the apply ends, if it has one. Success deletes the note. Otherwise the note
+/// records which process is attending the apply, and whether it was canceled by force.
 pub(crate) async fn ending_write(
     reader: &dyn Reader,
     attendance: &Attendance,

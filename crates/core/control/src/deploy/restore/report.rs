@@ -1,5 +1,5 @@
-//! The report of a *restore*, the operation that undoes a failed apply. It is stored with the intended outcomes when the
-//! restore begins, and corrected from the restore's journal when it is read.
+//! The report of a *restore*, the operation that undoes a failed apply. It is stored with the intended outcomes when
+//! the restore begins, and corrected from the restore's journal when it is read.
 
 use super::RestoreNote;
 use crate::ControlError;
@@ -98,6 +98,7 @@ impl Record for ReportDoc {
 }
 
 impl ReportDoc {
+    /// The report of a restore that undoes nothing, for this reason.
     pub(crate) fn skipped(reason: impl Into<String>) -> Self {
         Self { skipped: Some(reason.into()), entries: Vec::new() }
     }
@@ -114,6 +115,7 @@ impl ReportDoc {
         }
     }
 
+    /// The write that stores the report for an apply.
     pub(super) fn insertion(&self, apply: &OperationId) -> ObjectWrite {
         ObjectWrite::Insert(self.new_object(&Self::id_of(apply), None))
     }

@@ -115,6 +115,7 @@ impl<'a> KnownTypes<'a> {
         moved.or_else(|| Suggest::default().nearest(pattern, listed).map(str::to_owned))
     }
 
+    /// Builds the shape of a type from the catalog; `None` if its plugin is unavailable and its schema is empty.
     fn shape_of(&self, rules: &dyn TypeRules, is_inner: bool) -> Option<TypeShape> {
         let schema = Arc::clone(rules.schema());
         if rules.unavailable().is_some() && schema.properties.is_empty() {
@@ -133,10 +134,12 @@ impl<'a> KnownTypes<'a> {
         Some(TypeShape { schema, outputs, nesting, is_inner })
     }
 
+    /// The names of all types in the catalog, cached.
     fn listed(&self) -> &[TypeName] {
         self.listed.get_or_init(|| self.catalog.names())
     }
 
+    /// Maps the Terraform names of the providers' types, such as `cloud_disk`, to their names in the catalog. Cached.
     fn inner(&self) -> &BTreeMap<String, TypeName> {
         self.inner.get_or_init(|| {
             let mut inner = BTreeMap::new();

@@ -55,7 +55,8 @@ pub(crate) struct RuleRunner {
     conventions: &'static dyn StackConventions,
     engine: Option<Arc<dyn RuleEngine>>,
     for_stored: BlockingPool,
-    /// A separate pool for the rules that requests send, so that a caller's slow rules do not delay the operations of others.
+    /// A separate pool for the rules that requests send, so that a caller's slow rules do not delay the operations of
+    /// others.
     for_sent: BlockingPool,
 }
 
@@ -71,6 +72,7 @@ impl RuleRunner {
         }
     }
 
+    /// Evaluates a rule's source. The error is a message for the user.
     fn load(&self, source: &str) -> Result<Box<dyn LoadedRule>, String> {
         self.engine.as_ref().ok_or("this server cannot evaluate rules")?.load(source)
     }
@@ -99,11 +101,13 @@ impl RuleRunner {
             return Err(ControlError::validation(format!("A project can have at most {MAX_RULES} rules.")));
         }
         sent.iter().try_for_each(|(name, source)| check_rule(name, source))?;
+        // A rule that is also stored, with the same text, runs only once.
         sent.retain(|(name, source)| stored.get(*name).is_none_or(|rule| rule.source != *source));
         if stored.is_empty() && sent.is_empty() {
             return Ok(RuleResults::default());
         }
         let known = self.known_types();
+        // The changes of the plan, in the form that rules get.
         let subjects = subjects::subjects(self.conventions, &known, &prepared.plan, Some(prepared));
         let inputs = RuleInputs { subjects: &subjects, notes: &prepared.notes, known: &known };
         let mut all_found = Diagnostics::default();

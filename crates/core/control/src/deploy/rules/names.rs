@@ -1,4 +1,5 @@
-//! Checks the types and the properties that a rule names against the schemas, so that it cannot pass by matching nothing.
+//! Checks the types and the properties that a rule names against the schemas, so that it cannot pass by matching
+//! nothing.
 
 use super::known_types::{KnownTypes, TypeShape};
 use super::properties::names_key;
@@ -31,7 +32,8 @@ struct MissingKey {
 }
 
 impl NameCheck<'_> {
-    /// The diagnostics. An unknown property has the rule's level if the rule has judged a change. The rest are warnings.
+    /// The diagnostics. An unknown property has the rule's level if the rule has judged a change. The rest are
+    /// warnings.
     pub(super) fn run(&self) -> Vec<Diagnostic> {
         let unknown_types: Vec<&str> = (self.settings.types.iter().map(String::as_str))
             .filter(|pattern| !self.judged_types().any(|name| name == *pattern) && !self.known.has(pattern))
@@ -52,6 +54,7 @@ impl NameCheck<'_> {
         self.judged.into_iter().flatten().copied()
     }
 
+    /// One warning for all type names or patterns that match no type, with suggestions.
     fn unknown_types(&self, patterns: &[&str]) -> Option<Diagnostic> {
         let noun = match patterns.len() {
             0 => return None,
@@ -75,6 +78,7 @@ impl NameCheck<'_> {
         // The types of the plan come first: they are loaded already, and most often have the path.
         let mut deepest: Option<MissingKey> = None;
         let rank = |missing: &MissingKey| (missing.depth, missing.suggestion.is_some());
+        // Whether a type may have the path. If not, `deepest` keeps the closest miss, for the message.
         let mut has_path = |type_name: &str, suggests: bool| {
             let Some(mut missing) =
                 self.known.shape(type_name).and_then(|shape| find_missing_key(&shape, path))
@@ -93,7 +97,7 @@ impl NameCheck<'_> {
         if self.judged_types().any(|name| has_path(name, true)) {
             return None;
         }
-        // Among all types, one has a key near any word.
+        // A rule for all types gets no suggestions from types outside the plan: some type has a key near any word.
         let suggests = !is_for_all || self.judged.is_none();
         if self.selected_types().into_iter().any(|name| has_path(name, suggests)) {
             return None;
@@ -104,7 +108,8 @@ impl NameCheck<'_> {
         let is_typo = near.is_some_and(|key| has_all_types || !self.mentions_key(key));
         // A rule for all types may be shared with projects that have other plugins.
         let is_missing = missing.depth == 0 && !is_for_all;
-        // The path may belong to a type whose plugin is missing, unless the rule has nothing else to read of a known one.
+        // The path may belong to a type whose plugin is missing, unless the rule has nothing else to read of a known
+        // one.
         let is_explained = !has_all_types && !self.judged_types().any(|name| self.reads_nothing_of(name));
         if is_explained && !is_typo {
             return None;
@@ -133,11 +138,13 @@ impl NameCheck<'_> {
         Some(with_level(undecided(Path::root(), message), rejects).hint(hint))
     }
 
+    /// Whether any word in the rule's strings names this key.
     fn mentions_key(&self, key: &str) -> bool {
         self.mentions.words.iter().any(|word| names_key(word, key))
     }
 
-    /// Whether the rule mentions no property of a type. It can choose a property by the type, so any of its words counts.
+    /// Whether the rule mentions no property of a type. It can choose a property by the type, so any of its words
+    /// counts.
     fn reads_nothing_of(&self, type_name: &str) -> bool {
         self.known.shape(type_name).is_some_and(|shape| {
             let mut keys = shape.schema.names().chain(shape.outputs.iter().map(|name| &**name));
@@ -145,6 +152,7 @@ impl NameCheck<'_> {
         })
     }
 
+    /// The known types that the rule's patterns select. Wildcards leave out the types that can have any attribute.
     fn selected_types(&self) -> Vec<&str> {
         if self.settings.types.is_empty() {
             let mut all = self.known.matching("*");
@@ -164,7 +172,8 @@ impl NameCheck<'_> {
         selected
     }
 
-    /// The warnings for types that the rule names, and that have none of the properties which it reads for its other types.
+    /// The warnings for types that the rule names, and that have none of the properties which it reads for its other
+    /// types.
     fn unread_types(&self) -> Vec<Diagnostic> {
         let read: BTreeSet<&str> =
             self.mentions.paths.iter().filter_map(|path| Some(path.first()?.as_str())).collect();
@@ -224,7 +233,8 @@ fn find_missing_key(shape: &TypeShape, path: &[String]) -> Option<MissingKey> {
     None
 }
 
-/// Whether hints have every key of their object. Those of a very large type have only secrets, and the keys that lead there.
+/// Whether hints have every key of their object. Those of a very large type have only secrets, and the keys that lead
+/// there.
 fn lists_all_keys(hints: &NestedHints) -> bool {
     hints.named.values().any(|key| {
         let is_leaf = key.within.named.is_empty() && key.within.any.is_none();

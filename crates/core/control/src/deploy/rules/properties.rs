@@ -1,7 +1,8 @@
 //! The properties of a change as one rule gets them.
 //!
-//! The provider's own values, and the forma's spellings of keys, are added only under names that the rule mentions. So a rule
-//! that goes through all keys sees each declared property once.
+//! The provider's own values, and the forma's spellings of keys, are added only under names that the rule mentions. So
+//! a rule that goes through all keys sees each declared property once. A *forma* is a Pkl source, which spells keys in
+//! camel case.
 
 use super::known_types::{Nesting, TypeShape};
 use crate::deploy::describe::details::provider::is_set;
@@ -35,7 +36,8 @@ impl Properties {
         unknown().into()
     }
 
-    /// The nodes that a rule gets. `pending` are the outputs that count as unknown unless they are provided.
+    /// [Encodes](encode) the properties for a rule, with the provider's values and the spellings that its `words`
+    /// mention. `pending` are the outputs that count as unknown unless they are provided.
     pub(super) fn for_rule(&self, words: &Words, shape: Option<&TypeShape>, pending: &[Arc<str>]) -> Json {
         let mut completed = self.provided.as_ref().map(|provided| complete(&self.own, provided, words));
         for name in pending.iter().filter(|name| words.mention(name)) {
@@ -80,6 +82,7 @@ impl Words {
         candidates.map(String::as_str).filter(|word| names_key(word, key)).collect()
     }
 
+    /// Whether any word names this key.
     fn mention(&self, key: &str) -> bool {
         !self.naming(key).is_empty()
     }
@@ -142,8 +145,8 @@ fn is_null(value: &Planned) -> bool {
     value.as_plain().is_some_and(Json::is_null)
 }
 
-/// The place of an object in a type's schema. Only the keys of fields have another spelling in a forma: `cost_center` and
-/// `costCenter` are different tags.
+/// The place of an object in a type's schema. Only the keys of fields have another spelling in a forma: `cost_center`
+/// and `costCenter` are different tags.
 #[derive(Clone, Copy)]
 enum Level<'a> {
     Top(Option<&'a TypeShape>),
@@ -159,6 +162,7 @@ struct Respelling<'a> {
 }
 
 impl Respelling<'_> {
+    /// Adds the spellings within one [encoded](encode) node.
     fn node(&self, node: &mut Json, level: Level<'_>) {
         for (kind, content) in node.as_object_mut().into_iter().flatten() {
             self.value(content, kind != "p", level);
@@ -224,6 +228,7 @@ impl Respelling<'_> {
     }
 }
 
+/// Whether a value may be a string: it is one, is null, or is hidden. With `is_node`, it is in [encoded](encode) form.
 fn may_be_text(member: &Json, is_node: bool) -> bool {
     if is_node {
         member.get("h").is_some() || member.get("p").is_some_and(|plain| may_be_text(plain, false))
@@ -232,8 +237,8 @@ fn may_be_text(member: &Json, is_node: bool) -> bool {
     }
 }
 
-/// Encodes a value as the *nodes* that a rule gets: objects whose one key is `p` for a plain value, `h` for a hidden one,
-/// `a` for an array or `o` for an object.
+/// Encodes a value as the *nodes* that a rule gets: objects whose one key is `p` for a plain value, `h` for a hidden
+/// one, `a` for an array or `o` for an object.
 fn encode(value: &Planned) -> Json {
     match value {
         Tree::Plain(plain) => json!({ "p": plain }),
@@ -246,7 +251,7 @@ fn encode(value: &Planned) -> Json {
     }
 }
 
-/// Unlike `json!`, this does not copy the content.
+/// Wraps content in an object with the one key `kind`. Unlike `json!`, this does not copy the content.
 fn node(kind: &str, content: Json) -> Json {
     [(kind, content)].into_iter().collect()
 }

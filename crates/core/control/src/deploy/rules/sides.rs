@@ -1,4 +1,7 @@
-//! The properties of a resource before and after its step, as far as a rule may read them.
+//! The properties of a resource before and after its step, as far as a plan rule may read them.
+//!
+//! A *row* is the state's record of one resource. Its object's `sent` has the properties last sent to the provider, and
+//! `echo` has the response. A *patch* is a list of changes at property paths.
 
 use super::properties::{Properties, secret};
 use crate::TypeCatalog;
@@ -41,8 +44,8 @@ impl<'a> Sides<'a> {
         Some(object.observed.as_ref().map_or(&object.echo, |(properties, _)| properties))
     }
 
-    /// The existing properties. They do not depend on the command: a destroy and a state edit read no object, and their steps
-    /// have only the declared ones.
+    /// The existing properties. They do not depend on the command: a destroy and a state edit read no object, and their
+    /// steps have only the declared ones.
     pub(super) fn before(&self, step: &Step) -> Properties {
         let sent = self.object(step).map(|object| &object.sent);
         let Some(recorded) = step.before.as_ref().or(sent).and_then(planned) else {
@@ -105,6 +108,7 @@ impl<'a> Sides<'a> {
             is_scalar || is_changed || is_declared(declared, name)
         });
         old.extend(members_of(before.provided.as_ref()));
+        // Apply the patch to what remains of the old object.
         let changes = patch.iter().map(|change| (change.path.segments(), change.after.as_ref()));
         let object = patched(Tree::object(old), changes.collect())?;
         let mut members = members_of(Some(&with_provider_values(&object, step, values).unwrap_or(object)));
@@ -113,7 +117,8 @@ impl<'a> Sides<'a> {
         Some(Tree::object(members))
     }
 
-    /// The outputs among an object's members. Those that are computed from a secret among the `declared` ones are secret.
+    /// The outputs among an object's members. Those that are computed from a secret among the `declared` ones are
+    /// secret.
     fn outputs(&self, step: &Step, members: &Members, declared: &Json) -> Members {
         let names =
             self.catalog.get(&step.type_name).map(|rules| rules.provider_outputs()).unwrap_or_default();

@@ -1,4 +1,7 @@
 //! The changes of a plan as rules see them: its resources, the objects in its groups, and the objects of its hooks.
+//!
+//! A *group* is one resource with several objects, such as a Terraform module. A *hook* is an object, such as a
+//! Kubernetes job, that a step runs besides its own change.
 
 use super::known_types::KnownTypes;
 use super::properties::{Properties, secret};
@@ -72,6 +75,7 @@ impl JudgedChange<'_> {
     }
 }
 
+/// Whether a rule applies to an action. A rule that names none applies to those in [`DECLARING`].
 fn judges_action(rule: &RuleSettings, action: &str) -> bool {
     if rule.actions.is_empty() {
         DECLARING.contains(&action)

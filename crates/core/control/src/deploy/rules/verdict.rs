@@ -31,6 +31,7 @@ pub(super) struct RuleVerdict {
 }
 
 impl RuleInputs<'_> {
+    /// Runs a rule over the changes that it selects, and checks the names that it uses against the schemas.
     pub(super) fn verdict(&self, name: &str, rule: &dyn LoadedRule) -> RuleVerdict {
         let settings = rule.settings();
         let judged: Vec<_> = self.subjects.iter().filter(|subject| subject.is_judged_by(settings)).collect();
@@ -140,7 +141,7 @@ fn diagnostic(
             (rule.rejects_unknown, cannot_judge(&format!("`{value}` is not known until the apply")))
         }
         FindingKind::Secret(value) => (rule.rejects_unknown, cannot_judge(&format!("`{value}` is secret"))),
-        // The operation has the name, and is judged again before it starts.
+        // Only a warning: the deploy supplies the name, and the rule runs again before that starts.
         FindingKind::Unnamed => {
             (false, cannot_judge("the new formation has no name yet. The rule runs again before the deploy"))
         }
@@ -155,11 +156,12 @@ pub(super) fn undecided(path: Path, message: String) -> Diagnostic {
     Diagnostic::error(DiagnosticCode::EvaluationFailed, path, message).refined(ErrorCode::RuleUndecided)
 }
 
+/// Makes a diagnostic an error if `rejects`, and otherwise a warning.
 pub(super) fn with_level(found: Diagnostic, rejects: bool) -> Diagnostic {
     Diagnostic { severity: if rejects { Severity::Error } else { Severity::Warning }, ..found }
 }
 
-/// The place of a declared property, of the nearest one around it, or else of the resource.
+/// The source location of a declared property, of the nearest one around it, or else of the resource.
 fn place(subject: &JudgedChange<'_>, path: Option<&str>, notes: &Notes) -> Option<Place> {
     let step = subject.step;
     if subject.is_inner {

@@ -1,7 +1,7 @@
 //! Recognises a target whose working directory is the same one in another checkout of its project.
 //!
-//! Providers need an absolute path, which the state must keep up to date. Counted as a change, it would keep every plan of a
-//! colleague or of CI from being empty. Objects that differ there still have changes of their own.
+//! Providers need an absolute path, which the state must keep up to date. If that counted as a change, no plan of a
+//! colleague or of CI would ever be empty. Objects that differ between checkouts still have changes of their own.
 
 use super::ChangeDetails;
 use formwork_core_model::{Json, Planned, Step, Stored, TARGET_TYPE};

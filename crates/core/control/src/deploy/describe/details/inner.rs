@@ -27,6 +27,7 @@ impl InnerChange {
         Self { address: address.to_owned(), action, moved_from: None, id: None, properties: Vec::new() }
     }
 
+    /// Converts the planned change of one object, grouping its changed paths by top-level attribute.
     fn of(object: &ObjectChange<'_>) -> Self {
         let mut properties: Vec<PropertyChange> = Vec::new();
         for change in &object.attributes {

@@ -1,4 +1,7 @@
 //! The details of a change: the properties and settings that differ, the target, and plugin warnings.
+//!
+//! A *row* is the state's record of one resource. *Settings* exist only in the state, and are not sent to a provider.
+//! A *group* is one resource that manages several objects, such as a Terraform module.
 
 pub(super) mod checkout;
 mod effect;
@@ -134,7 +137,8 @@ impl ChangeDetails {
         }
     }
 
-    /// Adds the known parts of a step's unknown and secret strings to its properties. `texts` are in the order of their rows.
+    /// Adds the known parts of a step's unknown and secret strings to its properties. `texts` are in the order of their
+    /// rows.
     pub(crate) fn add_partial_texts(&mut self, step: &Step, texts: &[PartialText]) {
         let (Some(properties), Some(declared)) = (&mut self.properties, &step.after) else { return };
         let first = texts.partition_point(|text| text.row < step.row);
@@ -191,6 +195,7 @@ pub(in crate::deploy) fn settings(
         return Vec::new();
     }
     let mut changes = Vec::new();
+    // Without an existing object, only a deletion policy other than the default is shown.
     let Some((row, object)) = row.and_then(|row| Some((row, row.current.as_ref()?))) else {
         let policy =
             (step.deletion_policy != DeletionPolicy::Delete).then(|| serde_json::json!(step.deletion_policy));
@@ -199,7 +204,7 @@ pub(in crate::deploy) fn settings(
     let [before, after] =
         [object.deletion_policy, step.deletion_policy].map(|policy| Some(serde_json::json!(policy)));
     changes.extend(PropertyChange::between(DELETION_POLICY, before, after));
-    // The other settings of such a row were never declared, so their first record is no change.
+    // The other settings of a provisional row were never declared, so recording them is not a change.
     if row.is_provisional() {
         return changes;
     }
@@ -214,11 +219,11 @@ pub(in crate::deploy) fn settings(
     changes.extend(PropertyChange::between("ignored changes", before, after));
     // If the object changes, in this step or the next, the diff of its properties shows how they are declared.
     let next = plan.step(StepId(step.id.0 + 1)).filter(|next| next.row == step.row);
-    // A new form that the plugin has found to change nothing is not the user's edit.
+    // A differently written declaration that the plugin has found to change nothing is not shown as an edit.
     let is_edit = step.action == Action::Record && step.unchanged.is_empty();
     if is_edit && !next.is_some_and(|next| next.action.has_effect()) {
         let [mut before, after] = conventions.changed_forms(&step.stack, metadata.map(Metadata::annotations));
-        // The earlier form of a text that becomes secret has its literal parts.
+        // If a text becomes secret, its earlier declaration would reveal its literal parts, so mask it.
         if let (Some(Json::Object(forms)), Some(declared)) = (&mut before, &step.after) {
             declared.for_each_leaf(&mut |path, _| {
                 if let Some(form) = forms.get_mut(&path.to_string()).filter(|form| **form != "setOnce") {

@@ -1,4 +1,7 @@
 //! The properties that a step changes, each with its old and its new value.
+//!
+//! A *patch* is a list of changes at property paths. An object's `sent` has the properties that were last sent to its
+//! provider, and its `echo` has the response.
 
 use formwork_core_model::{
     Action, Json, Object, Observation, Patch, PatchOp, Path, Place, Plan, Planned, Segment, Step, Stored,
@@ -49,6 +52,7 @@ pub(super) fn changes(
 ) -> Option<Vec<PropertyChange>> {
     match step.action {
         Action::Create => {
+            // A create lists its properties here only if one of them is secret or unknown.
             let members = step.after.as_ref().filter(|after| after.as_plain().is_none())?.members()?;
             let set =
                 |(name, value)| PropertyChange { name, after: Some(value), ..PropertyChange::default() };

@@ -1,4 +1,4 @@
-//! The properties that a step changes, for a patch that the provider computed.
+//! The properties that a step changes, for a *patch* (a list of changes at paths) that the provider computed.
 
 use super::PropertyChange;
 use formwork_core_model::group::is_inner_change;
@@ -99,7 +99,7 @@ pub(in crate::deploy) fn is_set(value: &Planned) -> bool {
     }
 }
 
-/// A tree with a value set, or removed, at a path.
+/// Sets the value at a path in a tree, or removes it if `value` is `None`. Missing parents are created.
 pub(in crate::deploy) fn put<L: Clone>(
     tree: Option<Tree<L>>,
     path: &[Segment],

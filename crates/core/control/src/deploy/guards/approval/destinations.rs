@@ -1,4 +1,8 @@
 //! Finds the places that the targets of a plan lead to, those that it creates or changes included.
+//!
+//! A *place* is an account, cluster or directory, and its *scope* is the id that a plugin reports for it. The places
+//! are compared with those of *guarded* stacks, which require approval. A *row* is the state's record of a resource or
+//! target.
 
 use super::touched::UsedTarget;
 use crate::ControlError;
@@ -79,6 +83,7 @@ impl<'a> Destinations<'a> {
             (_, Some(row)) => self.stored_place(row).await?,
             (_, None) => (Place::default(), None),
         };
+        // Ask the plugin for a missing scope. If that is not possible or fails, the place stays unverified.
         let mut is_unverified = place.scope.is_none() && self.needs_scopes();
         if is_unverified
             && let Some(endpoint) = endpoint
@@ -111,7 +116,8 @@ impl<'a> Destinations<'a> {
         Ok((place, self.context.clearance.may_probe(target).then(|| target.clone().into())))
     }
 
-    /// The same for a target as a step configures it.
+    /// The place of a target as a step configures it, and its endpoint if its scope is needed and the caller may
+    /// connect.
     async fn planned_place(
         &self,
         step: &Step,
@@ -127,7 +133,8 @@ impl<'a> Destinations<'a> {
         Ok((place, self.planned_endpoint(step, stored)))
     }
 
-    /// Whether a plugin's answer could be compared with anything. A state edit connects to no target.
+    /// Whether asking plugins for scopes is of use: some guarded place has a scope to compare with. A state edit
+    /// connects to no target, so it asks none.
     fn needs_scopes(&self) -> bool {
         self.context.prepared.state_edit.is_none()
             && self.estate.places.iter().any(|guarded| guarded.target.place.distinguishing_scope().is_some())
@@ -137,6 +144,7 @@ impl<'a> Destinations<'a> {
     fn planned_endpoint(&self, step: &Step, stored: Option<&Row>) -> Option<Endpoint> {
         let mut secrets = SecretSlots::new();
         let after = step.after.as_ref()?;
+        // Convert the step's inputs to the form of a stored target. `Err(())` stands for a value that is not available.
         let sent = step.inputs.as_ref()?.try_map(&mut |path, leaf| {
             let value = match (leaf, after.at(path)) {
                 (InputLeaf::Secret { slot, digest }, _) => {

@@ -1,5 +1,6 @@
 //! Finds the *guarded* stacks (those that require approval) whose places a plan changes, from any stack and through any
-//! target. A *place* is the account, cluster or directory that a target leads to.
+//! target. A *place* is the account, cluster or directory that a target leads to, and its *scope* is the id that a
+//! plugin reports for it. A *root* is a local directory in which a target keeps its objects.
 
 use super::destinations::{Destination, Destinations};
 use super::touched::{TouchedObject, TouchedObjects, UsedTarget};
@@ -30,8 +31,8 @@ struct GuardedChange<'a> {
     reason: String,
 }
 
-/// The names of the stacks whose places a plan changes, each with a sentence that says how. `required` gets the facts that
-/// must be stored if the plan starts.
+/// The names of the stacks whose places a plan changes, each with a sentence that says how. `required` gets the facts
+/// that must be stored if the plan starts.
 pub(super) async fn guardians(
     context: &GuardContext<'_>,
     facts: &mut GuardFacts,
@@ -47,6 +48,7 @@ pub(super) async fn guardians(
     if estate.places.is_empty() {
         return Ok(BTreeMap::new());
     }
+    // Find the objects that the plan touches, where their targets lead, and which guarded places those are.
     let mut destinations = Destinations::new(context, &estate, &facts.places);
     let mut touched = TouchedObjects::of(context, &facts.decided_steps);
     add_redirected(context, &destinations, &taken_over, &mut touched).await?;
@@ -63,8 +65,10 @@ pub(super) async fn guardians(
     {
         shared = approvals.shared_targets(&estate, required).await?;
     }
+    // A target that a stack without a requirement also uses is not guarded.
     changes.retain(|change| !change.guarded.is_among(&shared));
 
+    // A stack that may become empty keeps guarding its present places.
     for name in shrinking {
         let own =
             estate.places.iter().filter(|guarded| guarded.guardian == name && !guarded.is_among(&shared));
@@ -81,6 +85,7 @@ pub(super) async fn guardians(
     }
     let mut guardians = BTreeMap::new();
     for GuardedChange { guarded, target, reason } in changes {
+        // Record the admission, so that the stack's presence does not make the target count as shared later.
         if is_arrival(context, target) {
             let record = required.places.entry(guarded.guardian.clone()).or_default();
             record.admitted.entry(target.stack.clone()).or_default().insert(target.label.to_string());
@@ -90,8 +95,8 @@ pub(super) async fn guardians(
     Ok(guardians)
 }
 
-/// Keeps the run from the guarded places that it was not found to change. A link may change meanwhile, and a target that has not
-/// answered may do so later.
+/// Makes the run refuse the guarded places that the plan was not found to change. A symbolic link may change meanwhile,
+/// and a target that has not responded may do so later.
 fn close_other_places(
     context: &GuardContext<'_>,
     located_targets: &[LocatedTarget<'_>],
@@ -115,7 +120,7 @@ fn close_other_places(
     }
 }
 
-/// A guarded scope for the engine, with the audit record of the refusal that it may come to.
+/// Describes a guarded scope that the engine must not change, with the audit record to store if it has to refuse.
 fn closed_scopes(context: &GuardContext<'_>, guardian: &str, scope: &Scope) -> Vec<ClosedScope> {
     let GuardContext { plan, clearance, assessor, .. } = *context;
     let changed = assessor.approvals.changed_stacks(plan);
@@ -134,7 +139,8 @@ fn closed_scopes(context: &GuardContext<'_>, guardian: &str, scope: &Scope) -> V
     assessor.approvals.refusal_records(clearance, &refused).into_iter().map(closed).collect()
 }
 
-/// Adds the objects of the targets that the plan may point elsewhere. They need no step, and a later one would find them there.
+/// Adds to `touched` the objects of each target that the plan may point at another place. They need no step in this
+/// plan, but later plans would look for them at the new place.
 async fn add_redirected(
     context: &GuardContext<'_>,
     destinations: &Destinations<'_>,
@@ -170,7 +176,7 @@ async fn locate_targets<'a>(
 ) -> Result<Vec<LocatedTarget<'a>>, ControlError> {
     let mut located_targets = Vec::new();
     for (target, objects) in &touched.0 {
-        // The only guarded stack has no other's place to compare with, so no plugin is asked for it.
+        // If all guarded places belong to this target's own stack, there is nothing to compare, so ask no plugin.
         if estate.places.iter().all(|guarded| guarded.stack.as_ref() == Some(&target.stack)) {
             continue;
         }
@@ -237,7 +243,7 @@ fn guarded_changes<'a>(
     changes
 }
 
-/// Whether the plan writes something on the way to a root that may be a link.
+/// Whether the plan writes an object that is on the path to a root, and that may be a symbolic link.
 fn is_relinked(context: &GuardContext<'_>, root: &Root<'_>, located_targets: &[LocatedTarget<'_>]) -> bool {
     let catalog = &context.assessor.catalog;
     // A directory is the parent of the other types under its root.

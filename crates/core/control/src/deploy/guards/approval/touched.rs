@@ -1,4 +1,6 @@
 //! The objects that a plan changes, by the target through which it reaches them. No I/O.
+//!
+//! A *row* is the state's record of one resource. A *root* is a local directory in which a target keeps its objects.
 
 use crate::deploy::approval::changes_state;
 use crate::deploy::locate::roots::Root;
@@ -37,7 +39,8 @@ pub(super) enum ObjectId {
 }
 
 impl TouchedObject {
-    /// Whether, under its own root, it may be one of the directories and links that lead to another.
+    /// Whether the object, whose root is `own`, may be one of the directories and links on the path to the root
+    /// `other`.
     pub(super) fn is_on_route(&self, own: &Root<'_>, other: &Root<'_>) -> bool {
         own.holds(&self.type_name)
             && match &self.id {
@@ -49,7 +52,8 @@ impl TouchedObject {
             }
     }
 
-    /// Whether, under its own root, it is inside another. A plugin keeps an object without a path in the root itself.
+    /// Whether the object, whose root is `own`, is inside the root `other`. A plugin keeps an object without a path in
+    /// the root itself.
     pub(super) fn is_inside(&self, own: &Root<'_>, other: &Root<'_>) -> bool {
         let (ObjectId::Known(path) | ObjectId::Below(path)) = &self.id;
         let path = if own.holds(&self.type_name) { path.as_str() } else { "" };
@@ -108,13 +112,14 @@ impl TouchedObjects {
         touched
     }
 
-    /// Adds the objects that a row has or may have, and returns their ids. With `is_redirected`, they are at the place that the
-    /// plan gives their target.
+    /// Adds the objects that a row has or may have, and returns their ids. With `is_redirected`, they are at the place
+    /// that the plan gives their target.
     pub(super) fn add_row(&mut self, locator: &Locator, row: &Row, is_redirected: bool) -> Vec<ObjectId> {
         let mut objects = Vec::new();
         for object in row.current.iter().chain(&row.deposed) {
             objects.push((&object.target, &object.type_name, ObjectId::Known(object.native_id.to_string())));
         }
+        // An unfinished call may have created an object. Without an id, that could be anywhere under the root.
         if let Some(intent) = &row.intent {
             let sent = || intent.sent.at(&id_property(locator, &intent.type_name)?).map(|id| id.comparable());
             let id = intent.native_id.as_ref().map(ToString::to_string).or_else(|| text(sent()));
@@ -159,6 +164,7 @@ fn planned_id(locator: &Locator, step: &Step) -> ObjectId {
     if let Some(id) = text(step.after.as_ref().and_then(|after| after.at(&property)?.into_plain())) {
         return ObjectId::Known(id);
     }
+    // The id is not known yet, but its literal prefix may fix its directory.
     let mut directory = "";
     let input = step.inputs.as_ref().and_then(|inputs| inputs.at(&property));
     if let Some(Tree::Leaf(InputLeaf::Template(parts))) = &input

@@ -1,4 +1,6 @@
 //! Asks a plugin for the contents of the objects that a plan deletes at one target.
+//!
+//! A *site* has those deletes, and the *residents*: the managed objects that could be deleted along with them.
 
 use super::inventory::{Deletion, Lifetime, ObjectState};
 use super::judge::{self, Containment};
@@ -54,6 +56,7 @@ impl Assessor {
                     let Some(deletion) = site.deletions.get(contents.deleted) else { continue };
                     facts.answered.insert(contents.deleted);
                     facts.diagnostics.extend(judge::answer(deletion, &contents));
+                    // The plugin's indices are into the request, which lists the deleted objects first.
                     let resident =
                         |index: &usize| sent_residents.get(index.checked_sub(site.deletions.len())?);
                     facts.inside.extend(contents.managed.iter().filter_map(resident).map(|resident| {
@@ -77,6 +80,7 @@ impl Assessor {
     }
 }
 
+/// The state record of a deleted object's target: the stack's own, or else the project's shared one.
 fn target_of<'r>(deletion: &Deletion<'_>, rows: &'r [Row]) -> Option<&'r Row> {
     let named = || rows.iter().filter(|row| is_target_named(row, deletion.object.target.name.as_str()));
     let own = named().find(|row| row.stack == deletion.step.stack);
@@ -107,6 +111,8 @@ fn request(plan: &Plan, site: &DeletionSite<'_>) -> (Vec<ManagedObject>, Vec<usi
     (objects, sent_residents)
 }
 
+/// Describes a resident to the plugin: its id, whether it remains, and an outline of its properties if it is new or
+/// updated.
 fn managed_object(resident: &ObjectState<'_>) -> ManagedObject {
     let fate = if resident.remains() { Fate::Remains } else { Fate::DeletedElsewhere };
     let mut object = ManagedObject::new(resident.type_name.clone(), resident.native_id.cloned(), fate);

@@ -1,4 +1,6 @@
 //! The objects that a plan deletes, and the fate of every other managed object.
+//!
+//! A *row* is the state's record of one resource. Its *deposed* objects have been replaced, and are not cleaned up yet.
 
 use crate::deploy::PreparedPlan;
 use crate::deploy::locate::scopes::Location;
@@ -54,6 +56,7 @@ pub(super) struct ObjectState<'a> {
 }
 
 impl<'a> ObjectState<'a> {
+    /// The state of an existing object.
     fn of_object(row: &'a Row, object: &'a Object, lifetime: Lifetime<'a>) -> Self {
         Self {
             label: &row.label,
@@ -69,6 +72,7 @@ impl<'a> ObjectState<'a> {
         }
     }
 
+    /// The state of the object that a step creates.
     fn of_step(step: &'a Step) -> Self {
         Self {
             label: &step.label,

@@ -115,7 +115,7 @@ impl Loss<'_> {
             .hint(format!("retain `{outer}` too, or first apply `{label}` without that safeguard"))
     }
 
-    /// Like [`diagnostic`](Self::diagnostic), for a resource that the caller may not see.
+    /// Like [`diagnostic`](Self::diagnostic), but without naming the resource, which the caller may not see.
     pub(super) fn concealed(&self, same_scope: SameScope) -> Diagnostic {
         let step = self.deletion.step;
         let outer = &self.deletion.step.label;
@@ -133,6 +133,7 @@ impl Loss<'_> {
         .hint(format!("keep `{outer}`, or ask an admin to plan this change"))
     }
 
+    /// The hint that says how to avoid losing a resource that is still declared.
     fn remedy(&self) -> String {
         let outer = &self.deletion.step.label;
         let inner = self.resident.label;
@@ -178,8 +179,8 @@ pub(super) fn answer(deletion: &Deletion<'_>, contents: &Contents) -> Vec<Diagno
     found
 }
 
-/// A warning for each object that the plan retains although it refers to a deleted one, whose provider cannot say what it
-/// contains. `answered` has the deletions that their plugin knows about.
+/// A warning for each object that the plan retains although it refers to a deleted one, whose provider cannot say what
+/// it contains. `answered` has the deletions that their plugin knows about.
 pub(super) fn retained_referrers(
     prepared: &PreparedPlan,
     site: &DeletionSite<'_>,
@@ -259,6 +260,7 @@ fn error(step: &Step, code: ErrorCode, message: String) -> Diagnostic {
 }
 
 fn warning(step: &Step, code: ErrorCode, message: String) -> Diagnostic {
+    // `code` refines one of the broader codes that are already released.
     let released = if code == ErrorCode::PluginWarning {
         DiagnosticCode::InvalidValue
     } else {

@@ -1,7 +1,7 @@
-//! Containment according to the schemas, for the deletes that a plugin says nothing about.
+//! Uses the schemas to find the managed objects (*residents*) inside deleted objects, where the plugin does not say.
 //!
-//! It is determined by value, from a type's parent and its mappings. So this also finds resources that name their parent
-//! without a reference, and those whose direct parent is unmanaged.
+//! It is determined by value, from a type's parent and its mappings. So this also finds resources that name their
+//! parent without a reference, and those whose direct parent is unmanaged.
 
 use super::DeletionSite;
 use super::inventory::{Lifetime, ObjectState};
@@ -21,6 +21,7 @@ struct Container {
 }
 
 impl Container {
+    /// Whether an object of the container's type has its identity. The native id stands in for a missing property.
     fn is(&self, object: &Object) -> bool {
         self.identity.iter().all(|(name, value)| match stored(Some(&object.echo), Some(&object.sent), name) {
             Some(own) => same(&own, value),
@@ -109,6 +110,7 @@ fn stored(echo: Option<&Stored>, sent: Option<&Stored>, name: &str) -> Option<Js
     (!value.is_null()).then_some(value)
 }
 
+/// Parses a dotted property name as a path.
 fn dotted(name: &str) -> Path {
     name.split('.').map(|key| Segment::Key(key.into())).collect()
 }

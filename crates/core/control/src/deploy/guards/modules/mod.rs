@@ -18,6 +18,8 @@ use crate::ControlError;
 use crate::deploy::{Assessment, Assessor, Clearance, GuardContext, PreparedPlan};
 use formwork_core_model::{Action, Certainty, Diagnostics, Row, RowRef, Step};
 
+/// Checks the safeguards of groups, and the objects that a group shares with another resource.
+///
 /// # Errors
 /// `VALIDATION_FAILED`, with a diagnostic for each violation.
 pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Result<(), ControlError> {
@@ -28,7 +30,7 @@ pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Res
 }
 
 impl Assessor {
-    /// Adds the observations that these laws need, and that planning has not made.
+    /// Reads the groups that the plan deletes after an unsuccessful run, so that these checks see all of their objects.
     pub(in crate::deploy) async fn observe_unsettled(
         &self,
         p: &Clearance,
@@ -38,7 +40,7 @@ impl Assessor {
         if unsettled.is_empty() {
             return Ok(());
         }
-        // This read comes before the guards, and so before the one that authorises the plan.
+        // Authorise the plan here, because this read comes before the guard that normally does so.
         p.cover_plan(&prepared.plan, &prepared.rows).await?;
         let seen = self.observer.observe(p, &prepared.plan.project, &unsettled, &prepared.rows).await?;
         prepared.observed.extend(seen);
@@ -46,8 +48,8 @@ impl Assessor {
     }
 }
 
-/// The calls that a plan deletes without having read them, although their last runs did not succeed. Their rows do not
-/// list the objects of those runs.
+/// The state records of the groups that a plan deletes without having read them, although their last runs did not
+/// succeed. Those records do not list the objects of such runs.
 fn unsettled(prepared: &PreparedPlan) -> Vec<Row> {
     let deletes = |step: &&Step| {
         prepared.plan.is_group(&step.type_name) && matches!(step.action, Action::Delete { .. })

@@ -1,4 +1,7 @@
-//! The objects of groups and of plain resources in one form, and the evidence that two of them are one. No I/O.
+//! Represents the objects of plain resources and of *groups* (such as Terraform modules) in one form, and tests whether
+//! two records describe the same object. No I/O.
+//!
+//! A *row* is the state's record of one resource, and its `echo` is the provider's last response.
 
 use formwork_core_model::group::{GroupChanges, InnerAction, RESOURCES};
 use formwork_core_model::{
@@ -35,7 +38,7 @@ impl ProviderObject<'_> {
         (&self.identity.provider, &self.identity.kind)
     }
 
-    /// The names and values of the attributes of which another record of the same object has at least one.
+    /// The identifying attributes, as names and values. Two records of one object share at least one of them.
     pub(super) fn keys(&self) -> impl Iterator<Item = (&str, &str)> {
         self.identity.attributes.iter().filter_map(|attribute| {
             let is_key = attribute.role != AttributeRole::Parent || self.identity.is_link;
@@ -62,7 +65,8 @@ impl ProviderObject<'_> {
         self.whole_name().is_some_and(|name| name.len() == 1 && name.values().all(is_path))
     }
 
-    /// Whether both have the same name of their own, or link objects. Siblings share many other attributes.
+    /// Whether both have the same own name, or this object is a link between others. Other attributes do not count,
+    /// since siblings share many.
     pub(super) fn has_same_name(&self, other: &Self) -> bool {
         let is_shared_name = |attribute: &IdentifyingAttribute| {
             attribute.role == AttributeRole::OwnName
@@ -88,6 +92,7 @@ impl ProviderObject<'_> {
         })
     }
 
+    /// Whether both have a globally unique id, and it is the same.
     pub(super) fn has_same_global_id(&self, other: &Self) -> bool {
         self.identity.global_id.is_some() && self.identity.global_id == other.identity.global_id
     }
@@ -98,6 +103,7 @@ impl ProviderObject<'_> {
         self.address().map_or_else(|| format!("`{label}`"), |address| format!("`{address}` in `{label}`"))
     }
 
+    /// The value of an identifying attribute.
     fn value(&self, name: &str) -> Option<&Json> {
         let attribute = self.identity.attributes.iter().find(|attribute| attribute.name == name)?;
         Some(&attribute.value)

@@ -1,8 +1,10 @@
 //! Refuses a plan in which one resource would delete or overwrite the object of another, where either is a *group*: a
 //! resource with several objects, such as a Terraform module.
 //!
-//! A delete may hit the same object or its container. A create overwrites an object whose name identifies it. All stacks
-//! of the project are compared. The groups' plugin identifies the objects, and this file compares them.
+//! A delete may hit the same object or its container. A create overwrites an object whose name identifies it. All
+//! stacks of the project are compared. The groups' plugin identifies the objects, and this file compares them.
+//!
+//! A *row* is the state's record of one resource. A *scope* is the id of the place that a target leads to.
 
 use super::objects::{ProviderObject, created, existing};
 use crate::ControlError;
@@ -78,8 +80,8 @@ impl Assessor {
         }
     }
 
-    /// Has each plugin with groups identify the stored and the planned objects, and reports at most one conflict for each
-    /// step.
+    /// Has each plugin with groups identify the stored and the planned objects, and reports at most one conflict for
+    /// each step.
     async fn compare_with_groups(
         &self,
         p: &Clearance,
@@ -159,6 +161,7 @@ impl Assessor {
                 if reported.contains(&conflict.step.id) {
                     continue;
                 }
+                // A conflict counts only if both objects are in the same account, cluster or directory.
                 let one = location(project, conflict.affected);
                 let other = location(project, conflict.other);
                 let is_one_place = conflict.affected.has_same_global_id(conflict.other)
@@ -398,7 +401,8 @@ fn overwrite_conflicts<'t, 'a>(
     all
 }
 
-/// The configurations of the providers in an object's target: as the plan leaves it for a new object, else as it is stored.
+/// The configurations of the providers in an object's target: as the plan leaves it for a new object, else as it is
+/// stored.
 fn configs(object: &ProviderObject<'_>, plan: &Plan, targets: &[&Row]) -> Vec<Json> {
     let name = object.owner.target.as_str();
     let is_visible = |stack: &StackId| stack == object.owner.stack || is_target_stack(stack);
@@ -420,7 +424,7 @@ fn configs(object: &ProviderObject<'_>, plan: &Plan, targets: &[&Row]) -> Vec<Js
 }
 
 impl Conflict<'_, '_> {
-    /// Whether two targets whose scopes say nothing set no different addresses.
+    /// Whether the two objects' targets configure no differing addresses. It decides where their scopes do not.
     fn is_configured_alike(&self, plan: &Plan, targets: &[&Row]) -> bool {
         let [first, second] = [self.affected, self.other].map(|object| configs(object, plan, targets));
         let differ = |one: &Json, other: &Json| {
@@ -435,6 +439,7 @@ impl Conflict<'_, '_> {
             && first.iter().all(|one| second.iter().all(|other| !differ(one, other)))
     }
 
+    /// The error for this conflict, with a hint for its case. With `is_hidden`, it does not name the other resource.
     fn diagnostic(&self, stack_names: &BTreeMap<StackId, String>, is_hidden: bool) -> Diagnostic {
         let Self { step, affected, other, relation } = self;
         let is_same_row = other.owner.row == affected.owner.row;

@@ -1,5 +1,5 @@
-//! Enforces `protect` and `retain` on a *call* (a resource that runs a Terraform module), and `prevent_destroy` inside its
-//! module. No I/O.
+//! Enforces `protect` and `retain` on a *call* (a resource that runs a Terraform module), and `prevent_destroy` inside
+//! its module. No I/O.
 
 use crate::ControlError;
 use crate::deploy::PreparedPlan;
@@ -27,6 +27,7 @@ struct ModuleCall<'p> {
     is_requested: bool,
 }
 
+/// The steps that act on existing module calls, each with the objects that it deletes.
 fn calls(prepared: &PreparedPlan) -> impl Iterator<Item = ModuleCall<'_>> {
     let plan = &*prepared.plan;
     let steps = plan.steps.iter().filter(|step| step.action.has_effect());
@@ -75,8 +76,8 @@ pub(super) fn violations(prepared: &PreparedPlan) -> Vec<Diagnostic> {
     calls(prepared).filter_map(violation).collect()
 }
 
-/// Rejects the destroy of calls whose modules have gained a `prevent_destroy` since they were applied. `declared` finds the
-/// properties that the source has for a step's resource.
+/// Rejects the destroy of calls whose modules have gained a `prevent_destroy` since they were applied. `declared` finds
+/// the properties that the source has for a step's resource.
 ///
 /// # Errors
 /// `VALIDATION_FAILED`, with a diagnostic for each such call.
@@ -106,7 +107,8 @@ impl ModuleCall<'_> {
     /// The error for `protect` or `retain`, as it is declared or as it was last applied.
     fn safeguard_error(&self) -> Option<Diagnostic> {
         let Self { step, object, deleted, all, is_requested } = self;
-        // A module may delete an object in every run, as it does a tainted one. The flag could then never be lifted.
+        // An update that only lifts the safeguard is allowed. Otherwise it could never be lifted from a module that
+        // deletes an object in every run, as a module does with a tainted one.
         let declared = step.after.as_ref().and_then(Planned::comparable);
         let is_as_applied = step.action == Action::Update
             && declared.is_some_and(|declared| same(&declared, &object.sent.comparable()));
@@ -129,7 +131,7 @@ impl ModuleCall<'_> {
         Some(self.error(&format!("{state}, and its module would delete or replace {names}"), hint))
     }
 
-    /// The error for deleting objects of these resources with the call.
+    /// The error if the step deletes the whole call, including an object of one of the protected `resources`.
     fn prevent_destroy_error(&self, resources: &[Json]) -> Option<Diagnostic> {
         let is_kept = |address: &&str| resources.contains(&without_keys(address).into());
         let names = listed(self.all.iter().map(String::as_str).filter(is_kept))?;
@@ -162,19 +164,23 @@ fn listed<'a>(addresses: impl Iterator<Item = &'a str>) -> Option<String> {
     Some(names.join(", "))
 }
 
-/// `module.a.b_c.d` for `module.a["x"].b_c.d[0]`.
+/// Removes the instance keys from an address: `module.a["x"].b_c.d[0]` becomes `module.a.b_c.d`.
 fn without_keys(address: &str) -> String {
     let mut is_in_key = false;
     let mut is_quoted = false;
     let mut is_escaped = false;
-    let is_outside = |character: &char| {
+    let mut kept = String::new();
+    for character in address.chars() {
         let was_in_key = is_in_key;
-        is_quoted ^= *character == '"' && !is_escaped;
-        is_escaped = *character == '\\' && !is_escaped;
-        is_in_key = *character == '[' || is_in_key && (is_quoted || *character != ']');
-        !(was_in_key || is_in_key)
-    };
-    address.chars().filter(is_outside).collect()
+        is_quoted ^= character == '"' && !is_escaped;
+        is_escaped = character == '\\' && !is_escaped;
+        // A `]` inside a quoted key does not end the key.
+        is_in_key = character == '[' || is_in_key && (is_quoted || character != ']');
+        if !was_in_key && !is_in_key {
+            kept.push(character);
+        }
+    }
+    kept
 }
 
 #[cfg(test)]

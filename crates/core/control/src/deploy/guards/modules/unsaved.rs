@@ -1,7 +1,8 @@
 //! The objects that a killed run of a module may have created without saving them. The outcome of their creates is
 //! unknown, so the module does not run again until the user has passed `--adopt` or `--discard`.
 //!
-//! The plugin enforces that too, for the runs that no plan foresees, such as a rollback.
+//! The plugin enforces that too, for the runs that no plan foresees, such as a rollback. A *call* is a resource that
+//! runs a Terraform module.
 
 use crate::ControlError;
 use crate::deploy::{Decisions, PreparedPlan};
@@ -59,6 +60,7 @@ impl ModuleDecisions {
                 }
             }
         }
+        // Refuse each call that still has an unsaved object without a decision.
         for (row, call) in &calls {
             let mut open = call.unsaved.clone();
             open.retain(|address, _| !split.decided.get(*row).is_some_and(|decided| decided.covers(address)));
@@ -117,7 +119,7 @@ fn calls(prepared: &PreparedPlan) -> BTreeMap<&RowId, ModuleCall<'_>> {
 }
 
 impl ModuleCall<'_> {
-    /// The address that follows one of its names in a decision's key, which is empty for the whole call.
+    /// If a decision's key names this call: the object address after the name, or `""` for the whole call.
     fn address_in<'k>(&self, key: &'k str) -> Option<&'k str> {
         let mut rests = self.names.iter().rev().filter_map(|name| key.strip_prefix(name.as_str()));
         rests.find_map(|rest| match rest.strip_prefix('/') {
@@ -159,6 +161,7 @@ impl ModuleCall<'_> {
         Err(ControlError::validation(problem))
     }
 
+    /// The error that lists a call's undecided objects (`open`), with the flags that decide them.
     fn refusal(&self, name: &str, open: &Map<String, Json>) -> ControlError {
         let line = |(address, id): (&String, &Json)| match id.as_str() {
             _ if !self.is_deleted => {
