@@ -8,7 +8,7 @@
 
 use crate::access::operations::stacks_of;
 use crate::access::stacks::{LIST, stack_request};
-use crate::deploy::history::{Subject, read_entry};
+use crate::deploy::history::{HistorySubject, read_entry};
 use crate::forma::stacks::{StackDoc, all_stacks};
 use crate::formation::{FormationRecord, live_formations};
 use crate::query::Query;
@@ -224,7 +224,7 @@ impl<'a> SelectedOperations<'a> {
 
     /// The project and the environment that an operation's client reported.
     async fn started_in(&self, record: &OperationRecord) -> Result<Owner, ControlError> {
-        let entry = self.reader.history_of(&record.id, &Subject::About(&record.project).key()).await?;
+        let entry = self.reader.history_of(&record.id, &HistorySubject::About(&record.project).key()).await?;
         // A damaged entry records no project, and must not break a list.
         let about = entry.and_then(|entry| read_entry::<Provenance>(entry).ok()).unwrap_or_default();
         let ClientReport { project, environment, .. } = about.report;

@@ -127,7 +127,7 @@ impl Authoriser {
     ) -> Result<(), ControlError> {
         let Some(project) = request.project else { return Ok(()) };
         if self.projects.settings(project).await?.audit_reads_enabled {
-            self.store.audit(self.judged(p, request, subject)).await?;
+            self.store.audit(self.decision_record(p, request, subject)).await?;
         }
         Ok(())
     }
@@ -145,7 +145,7 @@ impl Authoriser {
     ) -> Result<(), ControlError> {
         for project in &self.projects.reads_audited(projects).await? {
             let request = AccessRequest::new(action, project, Srn::any(project, srn_type));
-            self.store.audit(self.judged(p, &request, "")).await?;
+            self.store.audit(self.decision_record(p, &request, "")).await?;
         }
         Ok(())
     }

@@ -221,7 +221,7 @@ impl Authoriser {
         request: &AccessRequest<'_>,
         subject: &str,
     ) -> Result<Permit, ControlError> {
-        let record = self.judged(p, request, subject);
+        let record = self.decision_record(p, request, subject);
         if record.allowed {
             return Ok(Permit(record));
         }
@@ -233,7 +233,12 @@ impl Authoriser {
     }
 
     /// Decides a request now, and returns the decision as an audit record, without storing it.
-    pub(crate) fn judged(&self, p: &Principal, request: &AccessRequest<'_>, subject: &str) -> AuditRecord {
+    pub(crate) fn decision_record(
+        &self,
+        p: &Principal,
+        request: &AccessRequest<'_>,
+        subject: &str,
+    ) -> AuditRecord {
         audit_record(p, request, subject, self.clock.now())
     }
 

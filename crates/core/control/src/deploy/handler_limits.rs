@@ -97,10 +97,10 @@ impl RequestSlot {
     }
 
     /// Runs a batch of reads once the limits allow it.
-    pub(crate) async fn look<T>(&self, look: impl Future<Output = T>) -> T {
+    pub(crate) async fn read_batch<T>(&self, reads: impl Future<Output = T>) -> T {
         let _own = self.share.read_batches.acquire().await;
         let _global = self.handler_limits.global.read_batches.acquire().await;
-        look.await
+        reads.await
     }
 }
 

@@ -1,6 +1,6 @@
 //! The facts by which a command decides whether, and how far, it resumes an operation whose process is gone.
 
-use crate::deploy::history::{Subject, read_entry};
+use crate::deploy::history::{HistorySubject, read_entry};
 use crate::{ControlError, Provenance, StartedIn};
 use formwork_core_model::{Label, NativeId, OperationRecord, Plan, StepId, TARGET_TYPE, TypeName};
 use formwork_engine::PendingUndo;
@@ -29,7 +29,7 @@ pub struct InterruptedOperation {
 impl InterruptedOperation {
     /// Reads where an operation was started, and whether its cancellation was requested.
     pub(crate) async fn load(reader: &dyn Reader, record: OperationRecord) -> Result<Self, ControlError> {
-        let entry = reader.history_of(&record.id, &Subject::About(&record.project).key()).await?;
+        let entry = reader.history_of(&record.id, &HistorySubject::About(&record.project).key()).await?;
         // A damaged entry records no project, and must not keep every command from starting.
         let about = entry.and_then(|entry| read_entry::<Provenance>(entry).ok()).unwrap_or_default();
         let cancel = reader.cancel_request(&record.id).await.ok().flatten();

@@ -5,7 +5,7 @@
 //! declarations are therefore also matched with the rows as they were before. Otherwise the plan would delete an object
 //! that the source knows only by its old label or name.
 
-use super::history::{EarlierRows, Subject, read_entry};
+use super::history::{EarlierRows, HistorySubject, read_entry};
 use crate::ControlError;
 use formwork_core_model::{
     Action, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Label, Matching, OperationId,
@@ -211,7 +211,7 @@ async fn rows_before(
     let mut changed = HashMap::new();
     let mut created = HashSet::new();
     for stack in stacks {
-        let entry = reader.history_of(operation, &Subject::Earlier(stack).key()).await?;
+        let entry = reader.history_of(operation, &HistorySubject::Earlier(stack).key()).await?;
         // A damaged record of the history must not stop an apply.
         let earlier = entry.and_then(|body| read_entry::<EarlierRows>(body).ok()).unwrap_or_default();
         changed.extend(earlier.rows.into_iter().map(|row| (row.id.clone(), row)));

@@ -77,7 +77,7 @@ impl FormaPlanner {
         self.pipeline.versions.adopt_to_apply(ids).await?;
         let outputs: Vec<_> =
             forma.all_outputs().map(|output| (output.stack.unwrap_or_default(), output.value)).collect();
-        clearance.cover_outputs(&outputs).await?;
+        clearance.authorise_outputs(&outputs).await?;
         super::lookups::cover(&clearance, forma).await?;
         Ok(clearance)
     }
@@ -136,7 +136,7 @@ impl FormaStacks {
                 effects.add_stored(&label, &self.reader.rows(&id).await?);
             }
         }
-        p.cover(effects).await
+        p.authorise(effects).await
     }
 
     /// The labels of the stacks that refer to a stack's resources.

@@ -357,7 +357,7 @@ impl Formae {
                 .clear(p, &project, purpose, Effects::on_stacks(labels.clone()))
                 .await?;
             // Whoever applies the file needs all permissions that its plan needed.
-            p.cover(rest.effects).await?;
+            p.authorise(rest.effects).await?;
             self.pipeline.versions.restore_plan(&public.plan, rest.versions, &rest.provider_versions).await?;
             let mut records = rest.records;
             self.stacks.sign_policies(p, &project, &mut records).await?;
@@ -428,7 +428,7 @@ impl Formae {
                 .authoriser
                 .clear(p, &project, Purpose::Plan, stacks)
                 .await?
-                .cover(rest.effects)
+                .authorise(rest.effects)
                 .await?;
             let changes = self.pipeline.describer.past_changes(&public.plan, &StoredSettings::default());
             let planned = PlannedForma::past(public.plan.into(), public.plan_hash, changes);

@@ -5,7 +5,7 @@
 
 use crate::ControlError;
 use crate::catalog::TypeCatalog;
-use crate::deploy::history::{EarlierRows, Subject, read_entry};
+use crate::deploy::history::{EarlierRows, HistorySubject, read_entry};
 use crate::deploy::takeover::{TAKEN_OVER, Takeover};
 use formwork_core_model::{
     Action, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode, Object, Path, Plan, Row, RowId,
@@ -77,7 +77,7 @@ fn is_written_again(plan: &Plan, object: &Object, takeover: &Takeover<'_>) -> bo
 
 /// Whether the operation that last found a row without an object has imported one.
 async fn was_imported(reader: &dyn Reader, row: &Row) -> Result<bool, ControlError> {
-    let key = Subject::Earlier(&row.stack).key();
+    let key = HistorySubject::Earlier(&row.stack).key();
     let mut before = None;
     loop {
         let batch = reader.history(&key, before, BATCH).await?;

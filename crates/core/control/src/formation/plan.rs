@@ -549,7 +549,7 @@ impl Formations {
             None => Vec::new(),
         };
         // Authorise and validate the declarations before any object is read.
-        p.cover_declared(&desired, &rows).await?;
+        p.authorise_declared(&desired, &rows).await?;
         self.pipeline.versions.check_declared(&desired).await?;
         let found = self.pipeline.consultant.ask_handlers(p, &desired).await?;
         if found.has_errors() {

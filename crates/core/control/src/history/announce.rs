@@ -3,7 +3,7 @@
 use crate::Provenance;
 use crate::access::notifier::{Notifier, described};
 use crate::access::operations::{follows, stacks_of};
-use crate::deploy::history::{Subject, read_entry};
+use crate::deploy::history::{HistorySubject, read_entry};
 use crate::operations::command_name;
 use formwork_core_model::restore::restored_apply;
 use formwork_core_model::{Json, OperationStatus, WireCode};
@@ -32,7 +32,7 @@ pub(crate) async fn announce_end(
         return Ok(Vec::new());
     }
     let Some(record) = reader.operation(id).await? else { return Ok(Vec::new()) };
-    let about = reader.history_of(id, &Subject::About(project).key()).await?;
+    let about = reader.history_of(id, &HistorySubject::About(project).key()).await?;
     let about: Provenance = about.and_then(|body| read_entry(body).ok()).unwrap_or_default();
     let command = if about.rollback_to.is_some() {
         "rollback"

@@ -9,7 +9,7 @@
 use super::History;
 use crate::access::operations::{follows, may_see_values};
 use crate::access::stacks::{PLAN, stack_request};
-use crate::deploy::history::{Creation, Line, PropertyEntry, Subject, leaves, member, read_entry};
+use crate::deploy::history::{Creation, HistorySubject, Line, PropertyEntry, leaves, member, read_entry};
 use crate::deploy::later_secrets::Moment;
 use crate::deploy::{Effect, Purpose, clear_credentials};
 use crate::forma::state::{entry, find_row};
@@ -274,7 +274,7 @@ impl BlameSearch<'_> {
 
     /// The newest creation that took effect, with the lines of its properties.
     async fn creation(&mut self) -> Result<Option<(Cause, BTreeMap<String, Line>)>, ControlError> {
-        let key = Subject::Created(&self.row.id).key();
+        let key = HistorySubject::Created(&self.row.id).key();
         let mut before = None;
         while let Some(batch) = self.next(&key, &mut before).await? {
             for FoundEntry { number, operation, body } in batch {
@@ -297,7 +297,7 @@ impl BlameSearch<'_> {
         floor: Option<u64>,
         unused: &mut BTreeSet<String>,
     ) -> Result<Option<Cause>, ControlError> {
-        let key = Subject::Property(&self.row.id, at).key();
+        let key = HistorySubject::Property(&self.row.id, at).key();
         let mut before = None;
         let within: Path = path.segments()[at.segments().len()..].iter().cloned().collect();
         while let Some(batch) = self.next(&key, &mut before).await? {

@@ -2,7 +2,7 @@
 
 use super::History;
 use crate::access::stacks::{LIST, stack_request};
-use crate::deploy::history::Subject;
+use crate::deploy::history::HistorySubject;
 use crate::forma::state::ListedRow;
 use crate::forma::state::address::{Address, find};
 use crate::operations::{CommandList, CommandQuery};
@@ -61,7 +61,9 @@ impl History {
                 Some(name) if rows.is_empty() => vec![HistoryKey::of_stack(&project, name)],
                 _ => rows
                     .iter()
-                    .flat_map(|row| [Subject::Created(&row.id).key(), Subject::Changed(&row.id).key()])
+                    .flat_map(|row| {
+                        [HistorySubject::Created(&row.id).key(), HistorySubject::Changed(&row.id).key()]
+                    })
                     .collect(),
             };
             let mut found = Vec::new();

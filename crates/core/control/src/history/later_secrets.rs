@@ -1,7 +1,7 @@
 //! Masks the values in an operation's history that have become secret since.
 
 use super::History;
-use crate::deploy::history::{Subject, read_entry};
+use crate::deploy::history::{HistorySubject, read_entry};
 use crate::deploy::later_secrets::{LaterSecrets, Moment};
 use crate::forma::secret_output_names;
 use crate::{ControlError, PlannedForma, Provenance};
@@ -58,7 +58,7 @@ impl History {
                 let undecided = public.map(|(name, _)| name.clone()).collect();
                 open.push(ShownOperation { record, about, undecided, dropped: BTreeSet::new() });
             }
-            let key = Subject::About(&project).key();
+            let key = HistorySubject::About(&project).key();
             let mut before = None;
             while open.iter().any(|operation| !operation.undecided.is_empty()) {
                 let batch = self.reader.history(&key, before, BATCH).await?;

@@ -11,7 +11,7 @@ pub use blame::{Blame, BlameQuery, BlamedProperty, PropertySource};
 pub use filter::HistoryFilter;
 
 use crate::access::operations::may_see_values;
-use crate::deploy::history::{Subject, read_entry};
+use crate::deploy::history::{HistorySubject, read_entry};
 use crate::deploy::later_secrets::{Scan, SecretHistory};
 use crate::deploy::{Pipeline, StoredSettings};
 use crate::forma::FormaStacks;
@@ -79,7 +79,8 @@ impl History {
         Box::pin(async move {
             let mut all = Vec::with_capacity(records.len());
             for record in records {
-                let body = self.reader.history_of(&record.id, &Subject::About(&record.project).key()).await?;
+                let body =
+                    self.reader.history_of(&record.id, &HistorySubject::About(&record.project).key()).await?;
                 let mut found: Option<Provenance> = body.map(read_entry).transpose()?;
                 if let Some(found) = found.as_mut()
                     && !may_see_values(p, record)
@@ -106,7 +107,8 @@ impl History {
         record: &'a OperationRecord,
     ) -> BoxFuture<'a, Result<Option<String>, ControlError>> {
         Box::pin(async move {
-            let body = self.reader.history_of(&record.id, &Subject::About(&record.project).key()).await?;
+            let body =
+                self.reader.history_of(&record.id, &HistorySubject::About(&record.project).key()).await?;
             Ok(body.and_then(|body| read_entry::<Provenance>(body).ok()?.emergency))
         })
     }
@@ -130,7 +132,8 @@ impl History {
             let mut plan =
                 self.reader.plan(id).await?.ok_or_else(|| ControlError::not_found("Plan", id.as_str()))?;
             let secrets = self.secrets.conceal_plan(&mut Scan::default(), &record, &mut plan).await?;
-            let settings = self.reader.history_of(id, &Subject::Settings(&record.project).key()).await?;
+            let settings =
+                self.reader.history_of(id, &HistorySubject::Settings(&record.project).key()).await?;
             let settings: StoredSettings = settings.map(read_entry).transpose()?.unwrap_or_default();
             let mut changes = self.pipeline.describer.past_changes(&plan, &settings);
             // The plan does not have the properties of an unchanged resource.

@@ -131,7 +131,7 @@ impl FormaGraphs {
                     catalog: &*self.catalog,
                 },
             );
-            p.cover_declared(&desired, &self.reader.rows(&target_stack(&project)).await?).await?;
+            p.authorise_declared(&desired, &self.reader.rows(&target_stack(&project)).await?).await?;
             // No object is read, so an imported resource is drawn like a new one.
             for resource in desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources) {
                 resource.import = None;

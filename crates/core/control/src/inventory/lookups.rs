@@ -84,9 +84,9 @@ impl Lookups {
             };
             match request.kind {
                 LookupKind::Data => {
-                    p.cover(question.target.iter().cloned().map(Effect::UseTarget).collect()).await?;
+                    p.authorise(question.target.iter().cloned().map(Effect::UseTarget).collect()).await?;
                 }
-                LookupKind::Stack => p.cover(Effect::Refer(request.name.clone()).into()).await?,
+                LookupKind::Stack => p.authorise(Effect::Refer(request.name.clone()).into()).await?,
                 LookupKind::Formation => {
                     // A formation that is gone has no id to ask about.
                     let any = Srn::unknown(&project, FORMATION_SRN_TYPE);

@@ -194,8 +194,11 @@ impl Reviews {
         let mut writes = record.writes();
         writes.extend(self.announce_verdict(&record, &required, verdict, &decision).await?);
         let audit = record.doc.affected.iter().map(|name| {
-            let judged =
-                self.authoriser.judged(p, &stack_request(APPROVE, &record.project, name), &record.id);
+            let judged = self.authoriser.decision_record(
+                p,
+                &stack_request(APPROVE, &record.project, name),
+                &record.id,
+            );
             Permit::implied(judged).record(&record.id, detail.clone())
         });
         self.commit(writes, audit.collect()).await?;

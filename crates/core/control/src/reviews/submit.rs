@@ -302,7 +302,7 @@ impl Reviews {
         }
         // The preview has authorised the request.
         let stack = doc.stacks.first().map_or("*", String::as_str);
-        let judged = self.authoriser.judged(p, &stack_request(PLAN, project, stack), subject);
+        let judged = self.authoriser.decision_record(p, &stack_request(PLAN, project, stack), subject);
         Some(Permit::implied(judged).record(subject, detail))
     }
 

@@ -60,7 +60,7 @@ pub(crate) struct GuardedPlace {
 }
 
 /// The stacks and targets of a project that has requirements.
-pub(crate) struct Estate {
+pub(crate) struct PlaceInventory {
     names: BTreeMap<StackId, String>,
     /// The rows of the project's own targets.
     pub(crate) targets: Vec<Row>,
@@ -69,11 +69,11 @@ pub(crate) struct Estate {
 
 impl Approvals {
     /// Finds the places of a project's guarded stacks. That costs one read for each of them.
-    pub(in crate::deploy) async fn estate(
+    pub(in crate::deploy) async fn place_inventory(
         &self,
         project: &ProjectId,
         required: &Requirements,
-    ) -> Result<Estate, ControlError> {
+    ) -> Result<PlaceInventory, ControlError> {
         let names = self.conventions.stack_names(&*self.reader, project).await?;
         let targets = self.reader.rows(&target_stack(project)).await?;
         let mut places = Vec::new();
@@ -98,7 +98,7 @@ impl Approvals {
                 }
             }
         }
-        Ok(Estate { names, targets, places })
+        Ok(PlaceInventory { names, targets, places })
     }
 
     /// The targets at which a stack has, or may have, an object.
@@ -140,11 +140,11 @@ impl Approvals {
     /// without a requirement.
     pub(in crate::deploy) async fn shared_targets(
         &self,
-        estate: &Estate,
+        inventory: &PlaceInventory,
         required: &Requirements,
     ) -> Result<SharedTargets, ControlError> {
         let mut shared = SharedTargets::new();
-        for (stack, name) in &estate.names {
+        for (stack, name) in &inventory.names {
             if required.stacks.contains_key(name) || !self.conventions.shares_targets(stack) {
                 continue;
             }
@@ -169,10 +169,10 @@ impl Approvals {
         required: &Requirements,
         stack: &str,
     ) -> Result<SharedTargets, ControlError> {
-        let estate = self.estate(project, required).await?;
-        let own = estate.places.iter().filter(|guarded| guarded.guardian == stack);
+        let inventory = self.place_inventory(project, required).await?;
+        let own = inventory.places.iter().filter(|guarded| guarded.guardian == stack);
         let labels: BTreeSet<&String> = own.filter_map(|guarded| guarded.target.label.as_ref()).collect();
-        let mut shared = self.shared_targets(&estate, required).await?;
+        let mut shared = self.shared_targets(&inventory, required).await?;
         shared.retain(|label, _| labels.contains(label));
         Ok(shared)
     }

@@ -15,7 +15,7 @@ mod tally;
 
 pub(crate) use comparison::{digest_of_steps, first_difference};
 pub use emergency::EmergencyReason;
-pub(crate) use guarded_places::{Estate, GuardedPlace, PlaceRecord};
+pub(crate) use guarded_places::{GuardedPlace, PlaceInventory, PlaceRecord};
 pub(crate) use objects::RefusedChange;
 pub(crate) use place::{Place, Roots};
 pub use requirements::Requirement;
@@ -132,15 +132,15 @@ impl Approvals {
         if !self.guarded_stacks(&required, plan, &taken_over).await?.is_empty() {
             return Ok(true);
         }
-        let estate = self.estate(&plan.project, &required).await?;
+        let inventory = self.place_inventory(&plan.project, &required).await?;
         let takeovers: Vec<_> = places.takeovers().collect();
         for (label, [_, scope]) in takeovers {
-            let Some(target) = estate.targets.iter().find(|row| is_target_named(row, label)) else {
+            let Some(target) = inventory.targets.iter().find(|row| is_target_named(row, label)) else {
                 continue;
             };
             let mut place = self.stored_place(target).await?;
             place.scope = scope.map(str::to_owned);
-            if estate
+            if inventory
                 .places
                 .iter()
                 .any(|guarded| place.overlaps(&guarded.target.place, &self.locator.catalog))

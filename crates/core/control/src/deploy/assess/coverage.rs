@@ -4,7 +4,7 @@
 //! For example, a grant on all tables misses a table that was created after the grant was written: by another stack, by
 //! an apply in patch mode, or by a failed apply. A *row* is the state's record of one resource.
 
-use crate::deploy::history::Subject;
+use crate::deploy::history::HistorySubject;
 use crate::deploy::{Assessor, ResourceDrift};
 use crate::{ControlError, DriftChange, DriftFound};
 use formwork_core_model::{Json, NativeId, Observation, OperationStatus, Path, Row, Stored, TypeName};
@@ -51,7 +51,7 @@ impl Assessor {
     ) -> Result<bool, ControlError> {
         for type_name in types {
             for owner in self.locator.owners(type_name, id).await? {
-                let created = self.reader.history(&Subject::Created(&owner.id).key(), None, 1).await?;
+                let created = self.reader.history(&HistorySubject::Created(&owner.id).key(), None, 1).await?;
                 if owner.target() == row.target()
                     && created.first().is_some_and(|entry| entry.number > operation)
                 {
@@ -65,7 +65,7 @@ impl Assessor {
     /// The number of the last operation after which a row's object is known to have covered everything.
     async fn last_written(&self, row: &Row) -> Result<Option<u64>, ControlError> {
         let mut last = None;
-        for key in [Subject::Created(&row.id).key(), Subject::Changed(&row.id).key()] {
+        for key in [HistorySubject::Created(&row.id).key(), HistorySubject::Changed(&row.id).key()] {
             let Some(entry) = self.reader.history(&key, None, 1).await?.pop() else { continue };
             // An operation that failed may have created an object, and skipped the write that was to cover it.
             let has_succeeded = entry.operation?.status == OperationStatus::Succeeded;

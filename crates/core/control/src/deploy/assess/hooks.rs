@@ -26,7 +26,7 @@ impl Assessor {
             return Ok(());
         }
         // Authorise the plan here, because this read comes before the guard that normally does so.
-        p.cover_plan(&prepared.plan, &prepared.rows).await?;
+        p.authorise_plan(&prepared.plan, &prepared.rows).await?;
         let observed = self.observer.observe(p, &prepared.plan.project, &with_hooks, &prepared.rows).await?;
         let rows: Vec<Row> = stacks.iter().flat_map(|(_, rows)| rows).cloned().collect();
         formwork_planner::name_hooks_again(

@@ -44,7 +44,7 @@ impl Assessor {
             secrets: &planning.secrets,
         };
         // Ask the plugins for their warnings, within the caller's limit on concurrent calls.
-        let reviews = self.handler_limits.enter(&p.owner)?.look(self.engine.review(request)).await;
+        let reviews = self.handler_limits.enter(&p.owner)?.read_batch(self.engine.review(request)).await;
         let lossy = steps.iter().filter_map(|step| {
             let warning = reviews.get(&step.id)?.warnings.first()?;
             Some((step.row.existing()?.clone(), warning.clone()))

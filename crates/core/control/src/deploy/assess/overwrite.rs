@@ -58,7 +58,7 @@ impl Assessor {
                 continue;
             };
             // Values that other resources of the stack have put in the object are not drift.
-            let row = &*self.describer.unshared(row, seen, &prepared.rows);
+            let row = &*self.describer.without_shared_values(row, seen, &prepared.rows);
             if let Some(overwrite) = self.overwrite(row, seen, steps, &attempts)
                 && !self.is_own_gap(row, seen, &overwrite.drift).await?
             {
@@ -81,7 +81,7 @@ impl Assessor {
         let steps = replacing.map_or(steps, |at| &steps[at..=at]);
         let first = steps.first()?;
         // Changes that the resource ignores are not drift.
-        let seen = &*self.describer.quietly_for(first, row, seen);
+        let seen = &*self.describer.without_changes_ignored_by(first, row, seen);
         let undeclared: Vec<_> =
             self.describer.reverted(first, row, seen).into_iter().map(|property| property.name).collect();
         let mut drift = self.describer.row_drift(row, seen, &undeclared)?;

@@ -75,7 +75,7 @@ impl Consultant {
                 types: request.catalog,
                 fresh: &consultation.fresh,
             };
-            let answers = self.handler_limits.enter(&p.owner)?.look(self.engine.ask(asked)).await;
+            let answers = self.handler_limits.enter(&p.owner)?.read_batch(self.engine.ask(asked)).await;
             consultation.opinions.answers.extend(answers);
             // Remember the reads of data sources that targets refer to, so that an approved plan can reuse them.
             for question in &questions {

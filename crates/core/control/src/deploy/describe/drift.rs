@@ -64,7 +64,7 @@ pub struct DriftChange {
 
 impl Describer {
     /// An observation of a row's object, with the ignored properties reset to their last response.
-    pub(crate) fn quietly<'o>(
+    pub(crate) fn without_ignored_changes<'o>(
         &self,
         ignored: Option<&IgnoredChanges>,
         row: &Row,
@@ -81,17 +81,22 @@ impl Describer {
     }
 
     /// An observation without the changes that a step ignores. A path counts from the plan that adds it.
-    pub(in crate::deploy) fn quietly_for<'o>(
+    pub(in crate::deploy) fn without_changes_ignored_by<'o>(
         &self,
         step: &Step,
         row: &Row,
         seen: &'o Observation,
     ) -> Cow<'o, Observation> {
-        self.quietly(self.ignored_by(step).as_ref(), row, seen)
+        self.without_ignored_changes(self.ignored_by(step).as_ref(), row, seen)
     }
 
     /// Adjusts a row so that the values which other resources of its stack have put in its object are not drift.
-    pub(crate) fn unshared<'r>(&self, row: &'r Row, seen: &Observation, rows: &[Row]) -> Cow<'r, Row> {
+    pub(crate) fn without_shared_values<'r>(
+        &self,
+        row: &'r Row,
+        seen: &Observation,
+        rows: &[Row],
+    ) -> Cow<'r, Row> {
         let (Some(object), Observation::Present { properties, .. }) = (&row.current, seen) else {
             return Cow::Borrowed(row);
         };
@@ -119,7 +124,7 @@ impl Describer {
         if !step.action.has_effect() || object.type_name != step.type_name {
             return None;
         }
-        let observation = &*self.quietly_for(step, row, observation);
+        let observation = &*self.without_changes_ignored_by(step, row, observation);
         match observation {
             Observation::Failed { .. } => None,
             Observation::Gone { .. } => Some(Unabsorbed::Gone),

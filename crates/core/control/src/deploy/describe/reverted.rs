@@ -43,7 +43,11 @@ impl Observer {
                     Entry::Occupied(known) => known.into_mut(),
                     Entry::Vacant(place) => place.insert(self.reader.rows(&row.stack).await?),
                 };
-                drift = self.describer.row_drift(&self.describer.unshared(row, seen, siblings), seen, &[]);
+                drift = self.describer.row_drift(
+                    &self.describer.without_shared_values(row, seen, siblings),
+                    seen,
+                    &[],
+                );
             }
             found.extend(drift.map(|drift| (row.id.clone(), drift)));
             doubtful.extend(self.describer.undeclared(row, seen, |_| row.clone()));
@@ -82,7 +86,7 @@ impl Observer {
             types: &*self.catalog,
             fresh: &fresh,
         };
-        let answers = self.handler_limits.enter(&p.owner)?.look(self.engine.ask(request)).await;
+        let answers = self.handler_limits.enter(&p.owner)?.read_batch(self.engine.ask(request)).await;
         let answers: HashMap<_, _> = answers.into_iter().collect();
         for (key, row, seen) in asked {
             let Some(opinion) = answers.get(&key) else { continue };

@@ -32,10 +32,10 @@ impl EffectAuthoriser {
 
 impl Clearance {
     /// Authorises reading the data source that `desired` declares in a stack that is never stored.
-    pub(crate) async fn cover_lookup(&self, desired: &Desired, rows: &[Row]) -> Result<(), ControlError> {
+    pub(crate) async fn authorise_lookup(&self, desired: &Desired, rows: &[Row]) -> Result<(), ControlError> {
         let Effects(mut effects) = self.authoriser.declared_effects(desired, rows);
         effects.retain(|effect| !matches!(effect, Effect::Stack(_)));
-        self.cover(Effects(effects)).await
+        self.authorise(Effects(effects)).await
     }
 
     /// The audited error for a lookup whose caller [may not connect](Self::may_connect) with new inputs.

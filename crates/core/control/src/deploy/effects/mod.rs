@@ -1,13 +1,13 @@
 //! Authorises the effects of a request: everything that it reads, connects to, changes or schedules.
 //!
 //! `list.rs` names the effects, `derive.rs` finds them in a desired state and in a plan, and `rules.rs` says which
-//! permission each needs. [`Clearance::cover`] is the one place that checks them.
+//! permission each needs. [`Clearance::authorise`] is the one place that checks them.
 //!
 //! **Architecture invariant:** the functions of the pipeline that connect to a target, finish a plan or start one take
 //! a [`Clearance`], which only [`EffectAuthoriser::clear`] creates. The first guard derives the effects again from the
 //! plan.
 //!
-//! To *cover* an effect is to authorise it and add it to the clearance. A *formation* is a deployed template.
+//! An effect is *covered* once it is authorised and added to the clearance. A *formation* is a deployed template.
 
 mod address;
 mod derive;
@@ -99,7 +99,7 @@ impl EffectAuthoriser {
     /// Authorises the effects that a request is known to have from the start.
     ///
     /// # Errors
-    /// As [`Clearance::cover`].
+    /// As [`Clearance::authorise`].
     pub(crate) async fn clear(
         self: &Arc<Self>,
         p: &Principal,
@@ -116,7 +116,7 @@ impl EffectAuthoriser {
             covered: Mutex::default(),
             formation_permit: None,
         };
-        clearance.cover(effects).await?;
+        clearance.authorise(effects).await?;
         Ok(clearance)
     }
 }
@@ -126,7 +126,7 @@ impl Clearance {
     ///
     /// # Errors
     /// `FORBIDDEN`, naming each missing action and its resource, after auditing them.
-    pub(crate) async fn cover(&self, effects: Effects) -> Result<(), ControlError> {
+    pub(crate) async fn authorise(&self, effects: Effects) -> Result<(), ControlError> {
         let AccessVerdict { mut lacks, lacks_to_run, is_doubtful, .. } =
             self.verdict(self.purpose, &effects).await?;
         {
@@ -158,20 +158,24 @@ impl Clearance {
     }
 
     /// Authorises planning a desired state. `rows` has the stored targets, and the rows that references may name.
-    pub(crate) async fn cover_declared(&self, desired: &Desired, rows: &[Row]) -> Result<(), ControlError> {
+    pub(crate) async fn authorise_declared(
+        &self,
+        desired: &Desired,
+        rows: &[Row],
+    ) -> Result<(), ControlError> {
         if self.is_unlimited() {
             return Ok(());
         }
-        self.cover(self.authoriser.declared_effects(desired, rows)).await
+        self.authorise(self.authoriser.declared_effects(desired, rows)).await
     }
 
     /// Authorises declaring outputs, each with the label of its stack. They need what a resource with the same
     /// references needs. The stacks that they refer to are read only once that is allowed.
-    pub(crate) async fn cover_outputs(&self, outputs: &[(&str, &Expr)]) -> Result<(), ControlError> {
+    pub(crate) async fn authorise_outputs(&self, outputs: &[(&str, &Expr)]) -> Result<(), ControlError> {
         let Self { authoriser, project, .. } = self;
         // Without rows, only the references that are marked as secret count as such. The second pass finds the rest.
         let marked = authoriser.output_effects(project, outputs, &[]);
-        self.cover(marked.clone()).await?;
+        self.authorise(marked.clone()).await?;
         let mut rows = Vec::new();
         for effect in &marked.0 {
             if let Effect::Refer(stack) = effect {
@@ -182,14 +186,18 @@ impl Clearance {
         if rows.is_empty() {
             return Ok(());
         }
-        self.cover(authoriser.output_effects(project, outputs, &rows)).await
+        self.authorise(authoriser.output_effects(project, outputs, &rows)).await
     }
 
     /// Authorises reading the objects that a desired state imports.
-    pub(super) async fn cover_imports(&self, desired: &Desired, rows: &[Row]) -> Result<(), ControlError> {
+    pub(super) async fn authorise_imports(
+        &self,
+        desired: &Desired,
+        rows: &[Row],
+    ) -> Result<(), ControlError> {
         let effects = self.authoriser.import_effects(desired, rows);
         let connects = !effects.0.is_empty();
-        self.cover(effects).await?;
+        self.authorise(effects).await?;
         if connects && !self.may_connect() {
             // The earlier check of host access assumed that nothing connects to the declared targets, so repeat it.
             let stored: Vec<Row> = rows.iter().filter(|row| !is_stand_in(row)).cloned().collect();
@@ -199,17 +207,17 @@ impl Clearance {
     }
 
     /// Authorises a finished plan.
-    pub(super) async fn cover_plan(&self, plan: &Plan, rows: &[Row]) -> Result<(), ControlError> {
+    pub(super) async fn authorise_plan(&self, plan: &Plan, rows: &[Row]) -> Result<(), ControlError> {
         let effects = self.authoriser.planned_effects(plan, rows, &self.covered().effects);
         let of_moves = effects.of_moves(plan);
         // Permission to apply a stack implies permission to read its secrets, unless that is denied. The moves are
         // checked second, so that a refusal does not ask for both permissions.
-        self.cover(effects).await?;
-        self.cover(of_moves).await
+        self.authorise(effects).await?;
+        self.authorise(of_moves).await
     }
 
     /// Authorises recording another place for a target, which then holds for all of its stacks.
-    pub(super) async fn cover_places(&self, plan: &Plan, places: &Places) -> Result<(), ControlError> {
+    pub(super) async fn authorise_places(&self, plan: &Plan, places: &Places) -> Result<(), ControlError> {
         if !plan.stacks.iter().any(|stack| self.authoriser.conventions.shares_targets(&stack.id)) {
             return Ok(());
         }
@@ -219,7 +227,7 @@ impl Clearance {
         let effects = moved
             .flat_map(|(name, _)| [Effect::ChangeTarget(name.clone()), Effect::AffectGuests(name.clone())]);
         let effects = effects.collect();
-        self.cover(effects).await
+        self.authorise(effects).await
     }
 
     /// Whether planning may connect to targets as they are declared, and send them values that were never applied. That

@@ -90,7 +90,7 @@ impl Clearance {
     }
 
     /// Replaces an owner's name with [`HIDDEN_RESOURCE`] wherever the caller may not see the owner's stack.
-    pub(in crate::deploy) async fn conceal(
+    pub(in crate::deploy) async fn hide_owner_names(
         &self,
         owners: &mut [Vec<OtherOwner>],
     ) -> Result<(), ControlError> {

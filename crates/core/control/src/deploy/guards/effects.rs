@@ -6,5 +6,5 @@ use crate::ControlError;
 use crate::deploy::{Assessment, GuardContext};
 
 pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Result<(), ControlError> {
-    context.clearance.cover_plan(context.plan, &context.prepared.rows).await
+    context.clearance.authorise_plan(context.plan, &context.prepared.rows).await
 }

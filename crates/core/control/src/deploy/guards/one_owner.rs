@@ -55,8 +55,7 @@ pub(super) async fn check(
         // A search that fails proves nothing, and the engine repeats it before the delete.
         owners.extend(join_all(searches).await.into_iter().map(Result::unwrap_or_default));
     }
-    // Hide the names of resources that the caller may not see.
-    clearance.conceal(&mut owners).await?;
+    clearance.hide_owner_names(&mut owners).await?;
     let found = judge(&prepared.plan, &deletions, &owners, &*assessor.catalog);
     if found.has_errors() {
         return Err(ControlError::invalid_template(&found));

@@ -35,7 +35,7 @@ pub(super) async fn check(
     if !options.take_over {
         reject(unverified_forgets(&places, plan, &prepared.rows))?;
     }
-    context.clearance.cover_places(plan, &places).await?;
+    context.clearance.authorise_places(plan, &places).await?;
     assessment.warn(taken_over(&places));
     assessment.facts.places = places;
     Ok(())

@@ -50,7 +50,7 @@ async fn reviewed_changes(context: &GuardContext<'_>) -> Result<Vec<PlanChange>,
         secrets: &prepared.secrets,
     };
     let slot = assessor.handler_limits.enter(&clearance.owner)?;
-    let mut reviews = slot.look(assessor.engine.review(request)).await;
+    let mut reviews = slot.read_batch(assessor.engine.review(request)).await;
     let mut found = Diagnostics::default();
     for change in &mut changes {
         for id in change.details.steps.clone() {

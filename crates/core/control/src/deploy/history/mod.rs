@@ -32,7 +32,7 @@ use std::collections::{BTreeMap, HashMap};
 /// The kinds of entries, with their subjects. Pruning knows their names: see
 /// `crates/core/store/src/sql/admin/prune.rs`.
 #[derive(Clone, Copy)]
-pub(crate) enum Subject<'a> {
+pub(crate) enum HistorySubject<'a> {
     /// A [`Provenance`].
     About(&'a ProjectId),
     /// The [`StoredSettings`] of the plan, if it changes any.
@@ -49,7 +49,7 @@ pub(crate) enum Subject<'a> {
     Property(&'a RowId, &'a Path),
 }
 
-impl Subject<'_> {
+impl HistorySubject<'_> {
     /// The key under which entries of this kind and subject are stored.
     pub(crate) fn key(self) -> HistoryKey {
         match self {
@@ -108,17 +108,18 @@ impl Starter {
         let plan = &*prepared.plan;
         let mut about = Provenance::of(person_of(&*self.reader, p).await?, p, prepared, review);
         about.emergency = emergency.map(|reason| reason.as_str().to_owned());
-        let mut entries = vec![Subject::About(&plan.project).entry(&about)];
+        let mut entries = vec![HistorySubject::About(&plan.project).entry(&about)];
         let settings = StoredSettings::of(self.conventions, prepared);
         if !settings.is_empty() {
-            entries.push(Subject::Settings(&plan.project).entry(&settings));
+            entries.push(HistorySubject::Settings(&plan.project).entry(&settings));
         }
         let touched = touched(prepared, minted);
         for stack in &plan.stacks {
-            entries.push(Subject::Earlier(&stack.id).entry(&EarlierRows::of(plan, &stack.id, &touched)));
+            entries
+                .push(HistorySubject::Earlier(&stack.id).entry(&EarlierRows::of(plan, &stack.id, &touched)));
             let secrets = NewSecrets::of(&stack.id, &touched);
             if !secrets.digests.is_empty() {
-                entries.push(Subject::Secrets(&stack.id).entry(&secrets));
+                entries.push(HistorySubject::Secrets(&stack.id).entry(&secrets));
             }
         }
         let recreated = super::assess::relabelled::recreated(prepared);

@@ -3,7 +3,7 @@
 //! A *row* is the state's record of one resource. `sent` has the properties last sent to its provider, and `echo` has
 //! the response.
 
-use super::{ChangedRow, Line, Notes, Subject};
+use super::{ChangedRow, HistorySubject, Line, Notes};
 use formwork_core_model::{Action, Json, Leaf, Patch, Path, Step, StepId, Stored, StoredLeaf, Tree, same};
 use formwork_store_core::HistoryEntry;
 use serde::{Deserialize, Serialize};
@@ -141,10 +141,10 @@ pub(super) fn add_entries(
         let declaring = declaring.unwrap_or(step);
         let line = declaring.place.as_ref().map(Line::from);
         let lines = lines_of(declaring).cloned().unwrap_or_default();
-        entries.push(Subject::Created(row.id).entry(&Creation { step: step.id, line, lines }));
+        entries.push(HistorySubject::Created(row.id).entry(&Creation { step: step.id, line, lines }));
         return;
     }
-    entries.push(HistoryEntry::mark(Subject::Changed(row.id).key()));
+    entries.push(HistoryEntry::mark(HistorySubject::Changed(row.id).key()));
     // A later step of the row can be a fallback, which the first one makes unnecessary.
     let acting = row.steps.iter().find(|step| step.after.is_some() && step.action.has_effect());
     let Some(step) = acting.or(declaring) else { return };
@@ -157,7 +157,7 @@ pub(super) fn add_entries(
     for path in step.after.iter().flat_map(leaves) {
         if let Some(mut entry) = PropertyEntry::of(step, [sent.as_ref(), echo.as_ref()], &path) {
             entry.line = lines_of(step).and_then(|lines| lines.get(&path.pointer()).cloned()).or(entry.line);
-            entries.push(Subject::Property(row.id, &path).entry(&entry));
+            entries.push(HistorySubject::Property(row.id, &path).entry(&entry));
         }
     }
 }

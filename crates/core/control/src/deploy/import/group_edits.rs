@@ -60,14 +60,14 @@ impl Importer {
         let EditContext { clearance, project, targets } = context;
         let mut effects = Effects::default();
         effects.add_use(group.target().map_or("", TargetName::as_str));
-        clearance.cover(effects).await?;
+        clearance.authorise(effects).await?;
         let request = self.locator.observing(clearance, project, vec![group], targets, Share::Whole);
         let slot = self.handler_limits.enter(&clearance.owner)?;
         // Where a target leads now says nothing about objects that were created when it led elsewhere.
         if let Some(misplaced) = self.engine.misplaced(&request).await.into_values().next() {
             return Ok(Err(misplaced.into_failure()));
         }
-        Ok(slot.look(self.engine.edit_group(request, question)).await)
+        Ok(slot.read_batch(self.engine.edit_group(request, question)).await)
     }
 
     /// Reads an object that a group has converted, and finds a declaration for it. `resource` is a stand-in for its new

@@ -60,7 +60,7 @@ impl Importer {
             asked.into_iter().map(|(row, question)| (row.clone(), (row.id, question))).unzip();
         let request = self.locator.observing(p, project, rows, targets, Share::Whole);
         let slot = self.handler_limits.enter(&p.owner)?;
-        Ok(slot.look(self.engine.import(request, questions)).await)
+        Ok(slot.read_batch(self.engine.import(request, questions)).await)
     }
 
     /// Has plugins import the objects that are not in `known` yet, and sets each resource's `import` to its

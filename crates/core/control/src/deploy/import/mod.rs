@@ -64,7 +64,7 @@ impl Importer {
         {
             return Ok(known);
         }
-        p.cover_imports(desired, rows).await?;
+        p.authorise_imports(desired, rows).await?;
         let mut targets = self.matching_shared_targets(p, desired).await?;
         targets.extend(rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).cloned());
         self.host.check_host_to_import(p, &desired.project, &targets, &[]).await?;

@@ -9,7 +9,7 @@ mod plans;
 
 pub(crate) use concealment::LaterSecrets;
 
-use super::history::{EarlierRows, NewSecrets, Subject, read_entry};
+use super::history::{EarlierRows, HistorySubject, NewSecrets, read_entry};
 use crate::services::Services;
 use crate::{ControlError, TypeCatalog};
 use formwork_core_model::{
@@ -104,7 +104,7 @@ impl SecretHistory {
             let progress = read.entry((stack.clone(), is_own)).or_default();
             progress.present.extend(present.iter().map(|row| row.id.clone()));
             let entries: Vec<EarlierRows> =
-                self.entries(&Subject::Earlier(&stack).key(), moment, &mut progress.before).await?;
+                self.entries(&HistorySubject::Earlier(&stack).key(), moment, &mut progress.before).await?;
             let earlier: Vec<Row> = entries.into_iter().flat_map(|entry| entry.rows).collect();
             // Follow the rows that have left the stack to the stack that has them now.
             for row in &earlier {
@@ -129,7 +129,7 @@ impl SecretHistory {
     pub(crate) async fn earlier_rows(&self, stack: &StackId) -> Result<Vec<Row>, ControlError> {
         let beginning = Moment { operation: None, at: Timestamp(0) };
         let entries: Vec<EarlierRows> =
-            self.entries(&Subject::Earlier(stack).key(), beginning, &mut None).await?;
+            self.entries(&HistorySubject::Earlier(stack).key(), beginning, &mut None).await?;
         Ok(entries.into_iter().flat_map(|entry| entry.rows).collect())
     }
 
@@ -180,7 +180,7 @@ impl SecretHistory {
         let mut digests = Vec::new();
         for stack in &stacks {
             let entries: Vec<NewSecrets> =
-                self.entries(&Subject::Secrets(stack).key(), moment, &mut None).await?;
+                self.entries(&HistorySubject::Secrets(stack).key(), moment, &mut None).await?;
             digests.extend(entries.into_iter().flat_map(|entry| entry.digests));
         }
         // Rows are read only for a message that quotes a later secret, which few do.

@@ -124,7 +124,7 @@ impl Observer {
         let _phase = progress::enter(Phase::Checking);
         let request = self.locator.observing(p, project, objects.to_vec(), &[], Share::Whole);
         let slot = self.handler_limits.enter(&p.owner)?;
-        let seen = slot.look(self.engine.observe_at(request, endpoint, None)).await;
+        let seen = slot.read_batch(self.engine.observe_at(request, endpoint, None)).await;
         Ok(seen.into_values().collect())
     }
 }

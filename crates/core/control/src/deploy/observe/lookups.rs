@@ -47,7 +47,7 @@ impl Observer {
                 if arrival.reason == crate::deploy::locate::places::Reason::TakenOver =>
             {
                 // A takeover needs the permission to change the target.
-                p.cover(Effect::ChangeTarget(target.to_owned()).into()).await?;
+                p.authorise(Effect::ChangeTarget(target.to_owned()).into()).await?;
                 if p.may_connect() { Ok(None) } else { Err(p.refusal_to_connect(target).await?) }
             }
             _ => Ok(None),

@@ -97,7 +97,7 @@ impl Observer {
                 Share::Whole => self.handler_limits.enter(&p.owner)?,
                 Share::Spare => self.handler_limits.enter(&format!("{}/spare", p.owner).into())?,
             };
-            return Ok(slot.look(self.engine.observe_into(request, fresh)).await);
+            return Ok(slot.read_batch(self.engine.observe_into(request, fresh)).await);
         }
         Ok(self.engine.observe(request).await)
     }
@@ -154,7 +154,7 @@ impl Observer {
             if !rows.is_empty() {
                 let request = self.locator.observing(p, project, rows, &[], Share::Whole);
                 let reading = self.engine.observe_at(request, &endpoint, Some(Arc::clone(fresh)));
-                seen.extend(self.handler_limits.enter(&p.owner)?.look(reading).await);
+                seen.extend(self.handler_limits.enter(&p.owner)?.read_batch(reading).await);
             }
         }
         seen.extend(self.observe_into(p, project, live, all, Share::Whole, fresh).await?);

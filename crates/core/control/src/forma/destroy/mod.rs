@@ -424,7 +424,7 @@ impl Formae {
         let targets = all.iter().filter(|(label, _)| label == TARGET_STACK).flat_map(|(_, rows)| rows);
         let deleted = targets.filter(|row| going.contains(&row.id));
         let effects: Effects = deleted.map(|row| Effect::ChangeTarget(row.label.to_string())).collect();
-        p.cover(effects).await?;
+        p.authorise(effects).await?;
         Ok(p)
     }
 

@@ -160,7 +160,7 @@ impl State {
                 effects.add(secret_of(&stack, format!("{stack}/{}", source.label)));
             }
         }
-        p.cover(effects).await?;
+        p.authorise(effects).await?;
         Ok(readable)
     }
 
@@ -263,7 +263,7 @@ impl State {
             {
                 continue;
             }
-            p.cover(effect.into()).await?;
+            p.authorise(effect.into()).await?;
             p.audit_secrets().await?;
             match self.pipeline.observer.reveal(p, project, row, &reference).await {
                 Ok(secret) => _ = resolver.revealed.insert(reference.clone(), secret),

@@ -123,7 +123,7 @@ impl FormaPlanner {
         if is_stored {
             desired.stacks.retain(|stack| !is_target_stack(&stack.id));
         }
-        p.cover_lookup(&desired, &targets).await?;
+        p.authorise_lookup(&desired, &targets).await?;
         if stored.is_none() && forma.targets.is_empty() {
             let hint = "if the forma declares it, pass the target itself and not its `.res`";
             return Err(too_early(&asked, &format!("the target `{target}` is not stored"), hint));
@@ -133,7 +133,7 @@ impl FormaPlanner {
         let own = stack_id(project, STACK);
         input.rows.retain(|row| row.stack != own);
         // Authorise again, since the loaded rows show what the references lead to.
-        p.cover_lookup(&input.desired, &input.rows).await?;
+        p.authorise_lookup(&input.desired, &input.rows).await?;
         // As in a plan: a caller who may only plan must not make a provider read with inputs that were never applied.
         let has_no_inputs = asked.is_of_capabilities() && asked.arguments == json!({});
         if !(p.may_connect()

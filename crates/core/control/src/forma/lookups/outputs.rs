@@ -91,7 +91,7 @@ impl FormaStacks {
         request: &LookUp,
     ) -> Result<Lookup, ControlError> {
         let wanted = WantedOutputs::of(request)?;
-        p.cover(Effect::Refer(request.name.clone()).into()).await?;
+        p.authorise(Effect::Refer(request.name.clone()).into()).await?;
         self.stack_outputs(Some(p), project, wanted).await
     }
 
@@ -125,7 +125,7 @@ impl FormaStacks {
             if let Some(p) = reader {
                 let mut effects = Effects::default();
                 effects.add_shown(label, &declared);
-                p.cover(effects).await?;
+                p.authorise(effects).await?;
             }
             for reference in references(&declared) {
                 let RefTarget::Resource { stack: Some(stack), .. } = &reference.to else { continue };

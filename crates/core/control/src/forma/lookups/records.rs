@@ -53,7 +53,7 @@ pub(in crate::forma) async fn cover(p: &Clearance, forma: &Forma) -> Result<(), 
         }
         effects.add_use(lookup.target.as_deref().unwrap_or_default());
     }
-    p.cover(effects).await
+    p.authorise(effects).await
 }
 
 /// Rejects a plan that changes a value which one of the forma's lookups was made with. `--only` is the way to change it.

@@ -296,7 +296,7 @@ impl FormaPlanner {
         let instances = adoption::prepare(&request.forma, &mut desired, imports)?;
         // Authorise and validate the declarations before any object is read.
         let targets = self.reader.rows(&target_stack(project)).await?;
-        p.cover_declared(&desired, &targets).await?;
+        p.authorise_declared(&desired, &targets).await?;
         self.pipeline.versions.check_declared(&desired).await?;
         self.stacks.cover_policies(p, project, PolicyEdits::of(&request.forma, request.mode)).await?;
         warnings.extend(self.stacks.check_outputs(p, project, &request.forma).await?);
@@ -540,7 +540,7 @@ impl FormaPlanner {
     /// change, unless it was already read or its read is deferred.
     pub(crate) async fn load(&self, p: &Clearance, input: &mut FormaPlanInput) -> Result<(), ControlError> {
         let (rows, known) = self.stored_rows(input).await?;
-        p.cover_declared(&input.desired, &rows).await?;
+        p.authorise_declared(&input.desired, &rows).await?;
         p.audit_secrets().await?;
         input.relocations.may_connect &= p.may_connect();
         input.consultation.opinions.restricted = !p.may_connect();

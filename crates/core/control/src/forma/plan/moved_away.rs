@@ -9,7 +9,7 @@ use super::FormaPlanInput;
 use super::former_rows::declares;
 use crate::ControlError;
 use crate::deploy::Clearance;
-use crate::deploy::history::{EarlierRows, Subject, read_entry};
+use crate::deploy::history::{EarlierRows, HistorySubject, read_entry};
 use crate::forma::FormaPlanner;
 use crate::forma::stacks::StackDoc;
 use formwork_core_model::{
@@ -119,7 +119,7 @@ impl FormaPlanner {
                 continue;
             }
             // The history has the labels that the rows had before the operation.
-            let entry = self.reader.history_of(&operation.id, &Subject::Earlier(from).key()).await?;
+            let entry = self.reader.history_of(&operation.id, &HistorySubject::Earlier(from).key()).await?;
             let earlier = entry.and_then(|body| read_entry::<EarlierRows>(body).ok()).unwrap_or_default();
             let mut labels = HashMap::new();
             for row in earlier.rows {

@@ -57,7 +57,7 @@ impl FormaPlanner {
         for label in named {
             let stack = self.stacks.known_stack(project, label).await?;
             if stack.record.is_some() {
-                p.cover(Effect::Inspect(label.to_owned()).into()).await?;
+                p.authorise(Effect::Inspect(label.to_owned()).into()).await?;
                 relocations.names_stacks = true;
                 cascade.known.insert(StackKey::new(project.clone(), label), stack.id);
             }

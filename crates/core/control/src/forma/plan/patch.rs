@@ -81,8 +81,9 @@ impl FormaPlanner {
                 // Changes that are ignored are not drift, and so are not taken over.
                 let seen = observed
                     .get(&row.id)
-                    .map(|seen| self.pipeline.describer.quietly(ignored.as_ref(), row, seen));
-                let unshared = seen.as_ref().map(|seen| self.pipeline.describer.unshared(row, seen, rows));
+                    .map(|seen| self.pipeline.describer.without_ignored_changes(ignored.as_ref(), row, seen));
+                let unshared =
+                    seen.as_ref().map(|seen| self.pipeline.describer.without_shared_values(row, seen, rows));
                 for name in
                     self.fill_in(resource, unshared.as_deref().unwrap_or(row), &before, seen.as_deref())
                 {

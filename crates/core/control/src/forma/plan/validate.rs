@@ -41,7 +41,7 @@ impl Formae {
                 catalog: &*self.catalog,
             };
             let desired = desired(forma, &request);
-            p.cover_declared(&desired, &targets).await?;
+            p.authorise_declared(&desired, &targets).await?;
             self.planner.check_api_versions(forma, &targets).await?;
             self.planner.check_valid(forma, &desired, &targets)?;
             if !with_providers {

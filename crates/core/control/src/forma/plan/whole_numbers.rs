@@ -6,7 +6,7 @@
 use super::forced::Forced;
 use super::losses::{ValueSources, destroying_steps, is_removal};
 use super::stack_labels;
-use crate::deploy::history::{Subject, read_entry};
+use crate::deploy::history::{HistorySubject, read_entry};
 use crate::deploy::{PreparedPlan, key_of};
 use crate::forma::FormaStacks;
 use crate::query::Query;
@@ -154,7 +154,7 @@ impl FormaStacks {
     ) -> Result<BTreeMap<String, Json>, ControlError> {
         for found in self.reader.history(&HistoryKey::of_stack(project, stack), None, MAX_OPERATIONS).await? {
             let operation = found.operation?;
-            let entry = self.reader.history_of(&operation.id, &Subject::About(project).key()).await?;
+            let entry = self.reader.history_of(&operation.id, &HistorySubject::About(project).key()).await?;
             let variables = entry.map(read_entry::<Provenance>).transpose()?.unwrap_or_default().variables;
             if !variables.is_empty() {
                 return Ok(variables);

@@ -23,7 +23,7 @@ pub(super) use view::RowView;
 
 use super::{FormaPlanner, FormaStacks};
 use crate::attendance::Attendance;
-use crate::deploy::history::{Subject, read_entry};
+use crate::deploy::history::{HistorySubject, read_entry};
 use crate::deploy::restore::{GIVEN_UP, ReportDoc, RestoreNote, close, succeeded_steps};
 use crate::deploy::{Effects, Pipeline, Purpose};
 use crate::engine::RunningOperations;
@@ -337,7 +337,9 @@ impl Restorer {
             found => found?,
         };
         // The report decides which commands resume the restore if that is interrupted too.
-        if let Some(about) = self.reader.history_of(&apply.id, &Subject::About(&apply.project).key()).await? {
+        if let Some(about) =
+            self.reader.history_of(&apply.id, &HistorySubject::About(&apply.project).key()).await?
+        {
             caller.via.report = Some(Arc::new(read_entry::<Provenance>(about)?.report));
         }
         Ok(caller)

@@ -7,7 +7,7 @@ use super::change::{ChangedResource, RestoreAction};
 use super::refusals::Trial;
 use super::{RestoreDeletes, Restorer, limits};
 use crate::deploy::approval::changes_state;
-use crate::deploy::history::{EarlierRows, Subject, read_entry};
+use crate::deploy::history::{EarlierRows, HistorySubject, read_entry};
 use crate::deploy::restore::succeeded_steps;
 use crate::deploy::takeover::Takeover;
 use crate::{ControlError, RollbackDelete};
@@ -67,7 +67,7 @@ impl Restorer {
         let mut earlier = EarlierRows { rows: inputs.data_sources.clone(), ..EarlierRows::default() };
         let mut rows = HashMap::new();
         for stack in &plan.stacks {
-            let entry = self.reader.history_of(apply, &Subject::Earlier(&stack.id).key()).await?;
+            let entry = self.reader.history_of(apply, &HistorySubject::Earlier(&stack.id).key()).await?;
             let entry = entry.ok_or_else(|| ControlError::not_found("History of", apply.as_str()))?;
             let of_stack: EarlierRows = read_entry(entry)?;
             earlier.rows.extend(of_stack.rows);

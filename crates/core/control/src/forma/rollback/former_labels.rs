@@ -6,7 +6,7 @@
 //! A *row* is the stored state of one resource.
 
 use crate::ControlError;
-use crate::deploy::history::{Provenance, Subject, read_entry};
+use crate::deploy::history::{HistorySubject, Provenance, read_entry};
 use crate::forma::FormaPlanner;
 use crate::forma::plan::FormaPlanInput;
 use formwork_core_model::{Action, Label, ProjectId, Row, RowId, StackDesired, TypeName, is_target_stack};
@@ -83,7 +83,7 @@ impl FormaPlanner {
         for entry in self.reader.history(&key, None, MAX_OPERATIONS).await? {
             // A damaged record of the history must not stop an apply.
             let Ok(record) = entry.operation else { continue };
-            let about = self.reader.history_of(&record.id, &Subject::About(project).key()).await?;
+            let about = self.reader.history_of(&record.id, &HistorySubject::About(project).key()).await?;
             let about = about.and_then(|body| read_entry::<Provenance>(body).ok());
             if about.is_none_or(|about| about.rollback_to.is_none()) {
                 continue;

@@ -5,7 +5,7 @@
 use super::secrets::lost_secret;
 use crate::ControlError;
 use crate::catalog::TypeCatalog;
-use crate::deploy::history::{EarlierRows, Subject, read_entry};
+use crate::deploy::history::{EarlierRows, HistorySubject, read_entry};
 use crate::deploy::takeover::{TAKEN_OVER, Takeover};
 use crate::forma::stacks::NamedStack;
 use formwork_core_model::{
@@ -183,7 +183,7 @@ async fn since(
             if !is_own(&record) {
                 continue;
             }
-            let body = reader.history_of(&record.id, &Subject::Earlier(&stack.id).key()).await?;
+            let body = reader.history_of(&record.id, &HistorySubject::Earlier(&stack.id).key()).await?;
             let earlier: EarlierRows = read_entry(body.ok_or_else(|| unrecorded(to))?)?;
             for row in &earlier.rows {
                 let Some(object) = &row.current else { continue };
@@ -206,7 +206,7 @@ async fn check_history_complete(
     stack: &NamedStack,
     to: &OperationId,
 ) -> Result<(), ControlError> {
-    for key in [Subject::Earlier(&stack.id).key(), HistoryKey::of_unindexed(project)] {
+    for key in [HistorySubject::Earlier(&stack.id).key(), HistoryKey::of_unindexed(project)] {
         if reader.history_of(to, &key).await?.is_some() {
             return Ok(());
         }

@@ -175,7 +175,7 @@ impl State {
             let mut effects = Effects::default();
             // The caller must be allowed to refer to every stack that the output shows a value of.
             effects.add_shown(stack, &declared);
-            p.cover(effects).await?;
+            p.authorise(effects).await?;
             let mut rows = StackRows::new();
             // Find the references to secrets, each of which needs a permission. The `hidden` ones must be fetched.
             let mut hidden = Vec::new();
@@ -202,7 +202,7 @@ impl State {
             if !is_sealed(stored) && !refers_to_secret(&rows, &declared) {
                 return Err(not_found());
             }
-            p.cover(effects).await?;
+            p.authorise(effects).await?;
             p.audit_secrets().await?;
 
             let mut fetched = Vec::new();

@@ -62,7 +62,7 @@ impl FormaStacks {
                 Some(Some(former)) if former.label == alias => continue,
                 Some(_) => true,
             };
-            p.cover(Effect::Inspect(alias.to_owned()).into()).await?;
+            p.authorise(Effect::Inspect(alias.to_owned()).into()).await?;
             if would_merge {
                 return Err(both_exist(forma, stack, alias));
             }

@@ -58,11 +58,11 @@ impl Formae {
             };
             let mut input = FormaPlanInput::new(desired(forma, &request));
             let targets = self.reader.rows(&target_stack(&project)).await?;
-            p.cover_declared(&input.desired, &targets).await?;
+            p.authorise_declared(&input.desired, &targets).await?;
             crate::forma::secrets::secret_settings::seal(&mut input.desired, forma, &targets);
             (input.rows, input.known) = self.planner.stored_rows(&input).await?;
             // Authorise again, since the loaded rows show what the references lead to.
-            p.cover_declared(&input.desired, &input.rows).await?;
+            p.authorise_declared(&input.desired, &input.rows).await?;
             // Use the last sync's observations in place of reads.
             for stack in input.desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id)) {
                 let known = KnownDrift::load(&*self.reader, &stack.id).await?;

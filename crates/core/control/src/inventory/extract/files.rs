@@ -44,7 +44,7 @@ impl Extractor {
                 ));
             }
         }
-        p.cover(effects).await?;
+        p.authorise(effects).await?;
         let mut seen =
             self.pipeline.observer.observe(p, project, &probes, &self.reader.rows(&stack).await?).await?;
 

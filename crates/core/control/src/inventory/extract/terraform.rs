@@ -154,7 +154,7 @@ impl Extractor {
         for object in &request.objects {
             used.add_use(object.target.as_str());
         }
-        p.cover(used).await?;
+        p.authorise(used).await?;
         // Add placeholders for the targets that the forma will declare, and authorise those too.
         let stored = targets.len();
         for target in &request.targets {
@@ -164,7 +164,7 @@ impl Extractor {
             }
             targets.push(new_target(project, target));
         }
-        p.cover(self.pipeline.authoriser.new_target_effects(&targets[stored..])).await?;
+        p.authorise(self.pipeline.authoriser.new_target_effects(&targets[stored..])).await?;
         let uses: Vec<_> = request.objects.iter().map(|object| (&object.target, &object.type_name)).collect();
         self.pipeline.host.check_host_to_import(p, project, &targets, &uses).await?;
         let stack = stack_id(project, &request.stack);

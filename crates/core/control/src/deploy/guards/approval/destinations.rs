@@ -7,7 +7,7 @@
 use super::touched::UsedTarget;
 use crate::ControlError;
 use crate::access::host_config::Config;
-use crate::deploy::approval::{Estate, Place};
+use crate::deploy::approval::{Place, PlaceInventory};
 use crate::deploy::import::{is_stand_in, target_stand_in};
 use crate::deploy::locate::places::{PlaceFinding, known};
 use crate::deploy::locate::scopes::is_target_named;
@@ -34,7 +34,7 @@ pub(super) struct Destination {
 /// The destinations of one plan. Each target is looked up once.
 pub(super) struct Destinations<'a> {
     context: &'a GuardContext<'a>,
-    estate: &'a Estate,
+    inventory: &'a PlaceInventory,
     places: &'a Places,
     /// The steps that give targets a configuration.
     pub(super) steps: Vec<&'a Step>,
@@ -43,18 +43,22 @@ pub(super) struct Destinations<'a> {
 }
 
 impl<'a> Destinations<'a> {
-    pub(super) fn new(context: &'a GuardContext<'a>, estate: &'a Estate, places: &'a Places) -> Self {
+    pub(super) fn new(
+        context: &'a GuardContext<'a>,
+        inventory: &'a PlaceInventory,
+        places: &'a Places,
+    ) -> Self {
         let steps = context.plan.steps.iter().filter(|step| {
             step.type_name.as_str() == TARGET_TYPE
                 && matches!(step.action, Action::Create | Action::Update | Action::Replace)
         });
-        Self { context, estate, places, steps: steps.collect(), found: BTreeMap::new() }
+        Self { context, inventory, places, steps: steps.collect(), found: BTreeMap::new() }
     }
 
     /// The stored target that a label means in a stack.
     pub(super) fn stored(&self, stack: &StackId, label: &str) -> Option<&'a Row> {
         let own = self.context.prepared.rows.iter().filter(|row| row.stack == *stack && !is_stand_in(row));
-        own.chain(&self.estate.targets).find(|row| is_target_named(row, label))
+        own.chain(&self.inventory.targets).find(|row| is_target_named(row, label))
     }
 
     /// The destination of a target; `None` if it does not exist, so that nothing can be sent there.
@@ -137,7 +141,11 @@ impl<'a> Destinations<'a> {
     /// connects to no target, so it asks none.
     fn needs_scopes(&self) -> bool {
         self.context.prepared.state_edit.is_none()
-            && self.estate.places.iter().any(|guarded| guarded.target.place.distinguishing_scope().is_some())
+            && self
+                .inventory
+                .places
+                .iter()
+                .any(|guarded| guarded.target.place.distinguishing_scope().is_some())
     }
 
     /// A target as a step configures it; `None` if that depends on an object which does not exist yet.

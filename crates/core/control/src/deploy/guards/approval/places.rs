@@ -5,7 +5,9 @@
 use super::destinations::{Destination, Destinations};
 use super::touched::{TouchedObject, TouchedObjects, UsedTarget};
 use crate::ControlError;
-use crate::deploy::approval::{Estate, GuardedPlace, RefusedChange, Requirements, Roots, changes_state};
+use crate::deploy::approval::{
+    GuardedPlace, PlaceInventory, RefusedChange, Requirements, Roots, changes_state,
+};
 use crate::deploy::assess::assessment::GuardFacts;
 use crate::deploy::locate::roots::Root;
 use crate::deploy::{GuardContext, Intent};
@@ -44,16 +46,16 @@ pub(super) async fn guardians(
     if required.stacks.is_empty() || taken_over.is_empty() && !plan.steps.iter().any(changes_state) {
         return Ok(BTreeMap::new());
     }
-    let estate = approvals.estate(&plan.project, required).await?;
-    if estate.places.is_empty() {
+    let inventory = approvals.place_inventory(&plan.project, required).await?;
+    if inventory.places.is_empty() {
         return Ok(BTreeMap::new());
     }
     // Find the objects that the plan touches, where their targets lead, and which guarded places those are.
-    let mut destinations = Destinations::new(context, &estate, &facts.places);
+    let mut destinations = Destinations::new(context, &inventory, &facts.places);
     let mut touched = TouchedObjects::of(context, &facts.decided_steps);
     add_redirected(context, &destinations, &taken_over, &mut touched).await?;
-    let located_targets = locate_targets(context, &estate, &mut destinations, &touched).await?;
-    let mut changes = guarded_changes(context, &estate, &located_targets);
+    let located_targets = locate_targets(context, &inventory, &mut destinations, &touched).await?;
+    let mut changes = guarded_changes(context, &inventory, &located_targets);
 
     let shrinking = shrinking_stacks(context, required);
     let mut shared = BTreeMap::new();
@@ -63,7 +65,7 @@ pub(super) async fn guardians(
         || !shrinking.is_empty()
         || changes.iter().any(|change| change.guarded.target.label.is_some())
     {
-        shared = approvals.shared_targets(&estate, required).await?;
+        shared = approvals.shared_targets(&inventory, required).await?;
     }
     // A target that a stack without a requirement also uses is not guarded.
     changes.retain(|change| !change.guarded.is_among(&shared));
@@ -71,12 +73,12 @@ pub(super) async fn guardians(
     // A stack that may become empty keeps guarding its present places.
     for name in shrinking {
         let own =
-            estate.places.iter().filter(|guarded| guarded.guardian == name && !guarded.is_among(&shared));
+            inventory.places.iter().filter(|guarded| guarded.guardian == name && !guarded.is_among(&shared));
         required.places.entry(name.clone()).or_default().former =
             own.map(|guarded| guarded.target.clone()).collect();
     }
     if is_run {
-        let mut others: Vec<&GuardedPlace> = estate.places.iter().collect();
+        let mut others: Vec<&GuardedPlace> = inventory.places.iter().collect();
         others.retain(|guarded| {
             !guarded.is_among(&shared)
                 && changes.iter().all(|change| change.guarded.guardian != guarded.guardian)
@@ -170,14 +172,14 @@ async fn add_redirected(
 /// Finds the destination of each target through which the plan changes objects.
 async fn locate_targets<'a>(
     context: &'a GuardContext<'_>,
-    estate: &Estate,
+    inventory: &PlaceInventory,
     destinations: &mut Destinations<'_>,
     touched: &'a TouchedObjects,
 ) -> Result<Vec<LocatedTarget<'a>>, ControlError> {
     let mut located_targets = Vec::new();
     for (target, objects) in &touched.0 {
         // If all guarded places belong to this target's own stack, there is nothing to compare, so ask no plugin.
-        if estate.places.iter().all(|guarded| guarded.stack.as_ref() == Some(&target.stack)) {
+        if inventory.places.iter().all(|guarded| guarded.stack.as_ref() == Some(&target.stack)) {
             continue;
         }
         if let Some(destination) = destinations.of(target).await? {
@@ -191,12 +193,12 @@ async fn locate_targets<'a>(
 /// Compares each of the plan's targets with each guarded place of another stack.
 fn guarded_changes<'a>(
     context: &GuardContext<'_>,
-    estate: &'a Estate,
+    inventory: &'a PlaceInventory,
     located_targets: &[LocatedTarget<'a>],
 ) -> Vec<GuardedChange<'a>> {
     let catalog = &*context.assessor.catalog;
     let guarded_roots: Vec<Roots<'_>> =
-        estate.places.iter().map(|guarded| guarded.target.place.roots(catalog.hints())).collect();
+        inventory.places.iter().map(|guarded| guarded.target.place.roots(catalog.hints())).collect();
     let mut changes = Vec::new();
     for located in located_targets {
         let LocatedTarget { target, objects, destination, roots } = located;
@@ -214,7 +216,7 @@ fn guarded_changes<'a>(
                  depends on first."
             )
         };
-        for (guarded, theirs) in estate.places.iter().zip(&guarded_roots) {
+        for (guarded, theirs) in inventory.places.iter().zip(&guarded_roots) {
             if guarded.stack.as_ref() == Some(&target.stack) {
                 continue;
             }

@@ -41,7 +41,7 @@ impl Assessor {
             return Ok(());
         }
         // Authorise the plan here, because this read comes before the guard that normally does so.
-        p.cover_plan(&prepared.plan, &prepared.rows).await?;
+        p.authorise_plan(&prepared.plan, &prepared.rows).await?;
         let seen = self.observer.observe(p, &prepared.plan.project, &unsettled, &prepared.rows).await?;
         prepared.observed.extend(seen);
         Ok(())

@@ -112,7 +112,7 @@ impl State {
         };
         let taken = moving.take().await?;
         let Some(to) = moving.destination(text, &names, &taken)? else { return Ok(None) };
-        clearance.cover(Effects::on_stacks([to.stack().to_owned()])).await?;
+        clearance.authorise(Effects::on_stacks([to.stack().to_owned()])).await?;
         self.pipeline.importer.check_may_use_groups(moving.context, &moving.object.target.name).await?;
         let new_stack = stack_id(project, to.stack());
         self.pipeline.locks.ensure_idle(clearance, &new_stack).await?;
