@@ -93,14 +93,14 @@ impl Access {
     }
 
     /// The error for a caller who reads a type that is for admins only.
-    pub(crate) fn only_for_admins(&self, p: &Principal, id: Option<&str>) -> ControlError {
+    pub(crate) fn only_for_admins(&self, principal: &Principal, id: Option<&str>) -> ControlError {
         let action = self.route.permission(if id.is_some() { self.route.get } else { self.route.list });
-        forbidden(p, &AccessRequest::global(action, Srn::global(self.srn_type, id.unwrap_or(ANY))))
+        forbidden(principal, &AccessRequest::global(action, Srn::global(self.srn_type, id.unwrap_or(ANY))))
     }
 
     /// The access request for reading one resource.
-    pub(crate) fn getting<'a>(&self, p: &Principal, object: &'a StoredObject) -> AccessRequest<'a> {
-        self.doing(p, self.route.get, object)
+    pub(crate) fn getting<'a>(&self, principal: &Principal, object: &'a StoredObject) -> AccessRequest<'a> {
+        self.doing(principal, self.route.get, object)
     }
 
     /// The access request for reading any resource of a project, whatever its id and tags.
@@ -117,21 +117,21 @@ impl Access {
     /// The access request for one of the route's operations on a resource.
     pub(crate) fn doing<'a>(
         &self,
-        p: &Principal,
+        principal: &Principal,
         operation: &str,
         object: &'a StoredObject,
     ) -> AccessRequest<'a> {
-        self.taking(p, self.route.permission(operation), object)
+        self.taking(principal, self.route.permission(operation), object)
     }
 
     /// The access request for an IAM action on a resource.
     pub(crate) fn taking<'a>(
         &self,
-        p: &Principal,
+        principal: &Principal,
         action: String,
         object: &'a StoredObject,
     ) -> AccessRequest<'a> {
-        self.request_for(p, action, object.project.as_ref(), Target::Stored(object))
+        self.request_for(principal, action, object.project.as_ref(), Target::Stored(object))
     }
 
     /// The access request for a write.
@@ -140,12 +140,12 @@ impl Access {
     /// The type has no such route.
     pub(crate) fn writing<'a>(
         &self,
-        p: &Principal,
+        principal: &Principal,
         verb: Verb,
         project: Option<&'a ProjectId>,
         target: Target<'_>,
     ) -> Result<AccessRequest<'a>, ControlError> {
-        Ok(self.request_for(p, self.action(verb)?, project, target))
+        Ok(self.request_for(principal, self.action(verb)?, project, target))
     }
 
     /// The action that a write requires.
@@ -172,13 +172,13 @@ impl Access {
     /// Builds the access request for an action on `target`: its SRN, and the tags that policy conditions can test.
     fn request_for<'a>(
         &self,
-        p: &Principal,
+        principal: &Principal,
         action: String,
         project: Option<&'a ProjectId>,
         target: Target<'_>,
     ) -> AccessRequest<'a> {
         // Only tag conditions and parent SRNs need the stored properties.
-        let asks_for_tags = p.subject.asks_for_tags();
+        let asks_for_tags = principal.subject.asks_for_tags();
         let shown = match target {
             Target::Stored(object) if asks_for_tags || self.srn_parent.is_some() => shown_properties(object),
             _ => Json::Null,
@@ -279,22 +279,22 @@ impl<'a> PlannedProperties<'a> {
 /// Copies an access request, with the tags that the object has after the write. `None` if the tags do not change or
 /// none of the caller's policies has a tag condition.
 pub(crate) fn retagging<'a>(
-    p: &Principal,
+    principal: &Principal,
     request: &AccessRequest<'a>,
     context: Context,
 ) -> Option<AccessRequest<'a>> {
-    let matters = p.subject.asks_for_tags() && context != request.context;
+    let matters = principal.subject.asks_for_tags() && context != request.context;
     matters.then(|| AccessRequest { context, ..request.clone() })
 }
 
 /// The access request for deleting an object; `None` if its type has no delete route.
 pub(crate) fn deleting<'a>(
     catalog: &TypeCatalog,
-    p: &Principal,
+    principal: &Principal,
     object: &'a StoredObject,
 ) -> Option<AccessRequest<'a>> {
     let access = Access::of(catalog, &object.type_name.as_str().into()).ok()?;
-    access.writing(p, Verb::Delete, object.project.as_ref(), Target::Stored(object)).ok()
+    access.writing(principal, Verb::Delete, object.project.as_ref(), Target::Stored(object)).ok()
 }
 
 /// The stored object with this type and id, if it is in the project or its type is global.

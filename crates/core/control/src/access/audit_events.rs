@@ -183,15 +183,15 @@ impl AuditLog {
     /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`.
     pub fn events<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: Option<&'a ProjectId>,
         filter: &'a AuditFilter,
         limit: usize,
     ) -> BoxFuture<'a, Result<AuditEvents, ControlError>> {
         Box::pin(async move {
-            let project = project_of(p, project)?;
-            check_allowed(p, &AccessRequest::new(ACTION, &project, Srn::any(&project, SRN_TYPE)))?;
-            let mut callers = Callers::new(&*self.reader, p, &project);
+            let project = project_of(principal, project)?;
+            check_allowed(principal, &AccessRequest::new(ACTION, &project, Srn::any(&project, SRN_TYPE)))?;
+            let mut callers = Callers::new(&*self.reader, principal, &project);
             let mut items = Vec::new();
             // Entries are counted from the oldest, so that new entries do not shift a position. Pruning does.
             let mut total = self.reader.audit_log(Some(&project), 1, 0).await?.total;

@@ -60,14 +60,14 @@ impl AuditLog {
     /// several projects.
     pub fn entries<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: Option<&'a ProjectId>,
         limit: usize,
         offset: usize,
     ) -> BoxFuture<'a, Result<Page<AuditEntry>, ControlError>> {
         Box::pin(async move {
             // Access is checked per project, so that the merged log leaks no entries of a denied project.
-            let page = match self.authoriser.reach(p, project, ACTION, SRN_TYPE).await?.as_deref() {
+            let page = match self.authoriser.reach(principal, project, ACTION, SRN_TYPE).await?.as_deref() {
                 // The caller may read every project.
                 None => self.reader.audit_log(None, limit, offset).await?,
                 Some([]) => Page { items: Vec::new(), total: 0 },
@@ -121,13 +121,13 @@ impl Authoriser {
     /// The store fails. A read that must be audited is then not served.
     pub(crate) async fn audit_read(
         &self,
-        p: &Principal,
+        principal: &Principal,
         request: &AccessRequest<'_>,
         subject: &str,
     ) -> Result<(), ControlError> {
         let Some(project) = request.project else { return Ok(()) };
         if self.projects.settings(project).await?.audit_reads_enabled {
-            self.store.audit(self.decision_record(p, request, subject)).await?;
+            self.store.audit(self.decision_record(principal, request, subject)).await?;
         }
         Ok(())
     }
@@ -138,14 +138,14 @@ impl Authoriser {
     /// As [`audit_read`](Self::audit_read).
     pub(crate) async fn audit_list(
         &self,
-        p: &Principal,
+        principal: &Principal,
         projects: Option<&[ProjectId]>,
         action: &str,
         srn_type: &str,
     ) -> Result<(), ControlError> {
         for project in &self.projects.reads_audited(projects).await? {
             let request = AccessRequest::new(action, project, Srn::any(project, srn_type));
-            self.store.audit(self.decision_record(p, &request, "")).await?;
+            self.store.audit(self.decision_record(principal, &request, "")).await?;
         }
         Ok(())
     }

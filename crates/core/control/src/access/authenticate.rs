@@ -54,11 +54,12 @@ impl Authentication {
 
     /// Chooses the caller's default project: `default` if the caller has any permission there, or else the only
     /// project in which it has one.
-    async fn own_project(&self, p: &Principal) -> Result<Option<ProjectId>, ControlError> {
-        if is_member(p, &self.default_project) {
+    async fn own_project(&self, principal: &Principal) -> Result<Option<ProjectId>, ControlError> {
+        if is_member(principal, &self.default_project) {
             return Ok(Some(self.default_project.clone()));
         }
-        let mut projects = self.projects.ids().await?.into_iter().filter(|project| is_member(p, project));
+        let mut projects =
+            self.projects.ids().await?.into_iter().filter(|project| is_member(principal, project));
         let first = projects.next();
         Ok(if projects.next().is_none() { first } else { None })
     }

@@ -122,17 +122,17 @@ pub(super) fn truncated(text: &str) -> String {
 }
 
 /// The error for a denied request. It carries the audit record of the denial, which is not stored yet.
-pub(crate) fn forbidden(p: &Principal, request: &AccessRequest<'_>) -> ControlError {
-    let mut error = forbidden_for(p, request);
-    error.refusal = Some(Refusal(Box::new(audit_record(p, request, "", Timestamp(0)))));
+pub(crate) fn forbidden(principal: &Principal, request: &AccessRequest<'_>) -> ControlError {
+    let mut error = forbidden_for(principal, request);
+    error.refusal = Some(Refusal(Box::new(audit_record(principal, request, "", Timestamp(0)))));
     error
 }
 
 /// The `FORBIDDEN` error for one request, which says whether the admin role or the project is the obstacle.
-fn forbidden_for(p: &Principal, request: &AccessRequest<'_>) -> ControlError {
-    let reason = if request.admin_only && !p.is_admin() {
+fn forbidden_for(principal: &Principal, request: &AccessRequest<'_>) -> ControlError {
+    let reason = if request.admin_only && !principal.is_admin() {
         "only an admin who is not confined to a project has that permission"
-    } else if request.project.is_some_and(|project| !sees(p, project)) {
+    } else if request.project.is_some_and(|project| !sees(principal, project)) {
         "the credential is confined to another project"
     } else {
         ""
@@ -158,22 +158,22 @@ pub(crate) fn forbidden_all(missing: &[(AccessRequest<'_>, &str)]) -> ControlErr
 
 /// Decides a request and returns the decision as an audit record, without storing it.
 pub(crate) fn audit_record(
-    p: &Principal,
+    principal: &Principal,
     request: &AccessRequest<'_>,
     subject: &str,
     at: Timestamp,
 ) -> AuditRecord {
-    let decision = decision(p, request);
+    let decision = decision(principal, request);
     let mut record = AuditRecord {
         at,
-        actor: p.actor.to_string(),
+        actor: principal.actor.to_string(),
         project: request.project.map(|project| truncated(project.as_str()).into()),
         action: request.action.to_string(),
         subject: truncated(subject),
         allowed: decision.allowed,
         detail: serde_json::json!({ "srn": truncated(&request.srn.to_string()), "by": decision.by.to_string() }),
     };
-    p.via.annotate(&mut record.detail);
+    principal.via.annotate(&mut record.detail);
     record
 }
 
@@ -184,20 +184,20 @@ impl Authoriser {
     /// As [`project_of`]. If the credential is confined to another project, the denial is audited.
     pub(crate) async fn project_to_write(
         &self,
-        p: &Principal,
+        principal: &Principal,
         named: Option<&ProjectId>,
         action: &str,
     ) -> Result<ProjectId, ControlError> {
-        let project = project_of(p, named);
+        let project = project_of(principal, named);
         if let Err(error) = &project
             && error.code == WireCode::ApiKeyProjectScope
         {
             let record = AuditRecord {
                 at: self.clock.now(),
-                actor: p.actor.to_string(),
+                actor: principal.actor.to_string(),
                 // The credential's own project: a caller must not write to the log of one that it cannot
                 // access.
-                project: p.scope.clone(),
+                project: principal.scope.clone(),
                 action: action.to_owned(),
                 subject: String::new(),
                 allowed: false,
@@ -217,29 +217,29 @@ impl Authoriser {
     /// `FORBIDDEN`, after auditing the denial.
     pub(crate) async fn permit(
         &self,
-        p: &Principal,
+        principal: &Principal,
         request: &AccessRequest<'_>,
         subject: &str,
     ) -> Result<Permit, ControlError> {
-        let record = self.decision_record(p, request, subject);
+        let record = self.decision_record(principal, request, subject);
         if record.allowed {
             return Ok(Permit(record));
         }
         self.store.audit(record).await?;
-        if p.via.forbids(&request.action) {
+        if principal.via.forbids(&request.action) {
             return Err(super::logins::forbidden_to_jobs(&request.action));
         }
-        Err(forbidden_for(p, request))
+        Err(forbidden_for(principal, request))
     }
 
     /// Decides a request now, and returns the decision as an audit record, without storing it.
     pub(crate) fn decision_record(
         &self,
-        p: &Principal,
+        principal: &Principal,
         request: &AccessRequest<'_>,
         subject: &str,
     ) -> AuditRecord {
-        audit_record(p, request, subject, self.clock.now())
+        audit_record(principal, request, subject, self.clock.now())
     }
 
     /// The projects in which the principal may perform a read action on a type; `None` means all.
@@ -248,18 +248,19 @@ impl Authoriser {
     /// ones.
     pub(crate) async fn reach(
         &self,
-        p: &Principal,
+        principal: &Principal,
         named: Option<&ProjectId>,
         action: &str,
         srn_type: &str,
     ) -> Result<Option<Vec<ProjectId>>, ControlError> {
-        let candidates = match (named, &p.scope) {
-            (None, None) if p.is_unlimited() => return Ok(None),
+        let candidates = match (named, &principal.scope) {
+            (None, None) if principal.is_unlimited() => return Ok(None),
             (None, None) => self.projects.ids().await?,
-            _ => vec![project_of(p, named)?],
+            _ => vec![project_of(principal, named)?],
         };
-        let is_allowed =
-            |project: &ProjectId| may(p, &AccessRequest::new(action, project, Srn::any(project, srn_type)));
+        let is_allowed = |project: &ProjectId| {
+            may(principal, &AccessRequest::new(action, project, Srn::any(project, srn_type)))
+        };
         Ok(Some(candidates.into_iter().filter(is_allowed).collect()))
     }
 }
@@ -279,10 +280,13 @@ pub(crate) fn check_project_exists(tx: &mut dyn DomainTx, project: &ProjectId) -
 }
 
 /// The project of a request: the one that it names, else the caller's default, else the credential's.
-pub(crate) fn project_of(p: &Principal, named: Option<&ProjectId>) -> Result<ProjectId, ControlError> {
+pub(crate) fn project_of(
+    principal: &Principal,
+    named: Option<&ProjectId>,
+) -> Result<ProjectId, ControlError> {
     // A request can set a default project that its credential cannot access. That is an error, so that the request
     // never falls back to another project.
-    match (named.or(p.default_project.as_ref()), &p.scope) {
+    match (named.or(principal.default_project.as_ref()), &principal.scope) {
         (Some(named), Some(scope)) if named != scope => Err(ControlError::new(
             WireCode::ApiKeyProjectScope,
             "The credential is confined to another project.",
@@ -300,27 +304,27 @@ pub(crate) fn project_of(p: &Principal, named: Option<&ProjectId>) -> Result<Pro
 }
 
 /// Whether the credential can access a project at all, that is, it is not confined to another one.
-pub(crate) fn sees(p: &Principal, project: &ProjectId) -> bool {
-    p.scope.as_ref().is_none_or(|scope| scope == project)
+pub(crate) fn sees(principal: &Principal, project: &ProjectId) -> bool {
+    principal.scope.as_ref().is_none_or(|scope| scope == project)
 }
 
 /// The decision of the caller's policies, narrowed by its project, the admin role and the limits on CI jobs.
-fn decision(p: &Principal, request: &AccessRequest<'_>) -> Decision {
-    let mut decision = decide(&p.subject, &request.action, &request.srn, &request.context);
-    let in_reach = request.project.is_none_or(|project| sees(p, project));
-    decision.allowed &= in_reach && (!request.admin_only || p.is_admin());
-    decision.allowed &= !p.via.forbids(&request.action);
+fn decision(principal: &Principal, request: &AccessRequest<'_>) -> Decision {
+    let mut decision = decide(&principal.subject, &request.action, &request.srn, &request.context);
+    let in_reach = request.project.is_none_or(|project| sees(principal, project));
+    decision.allowed &= in_reach && (!request.admin_only || principal.is_admin());
+    decision.allowed &= !principal.via.forbids(&request.action);
     decision
 }
 
 /// Whether the principal is allowed an action. For reads; writes use [`Authoriser::permit`].
-pub(crate) fn may(p: &Principal, request: &AccessRequest<'_>) -> bool {
-    decision(p, request).allowed
+pub(crate) fn may(principal: &Principal, request: &AccessRequest<'_>) -> bool {
+    decision(principal, request).allowed
 }
 
 /// Requires permission for a read. The error carries the denial, which the server audits.
-pub(crate) fn check_allowed(p: &Principal, request: &AccessRequest<'_>) -> Result<(), ControlError> {
-    if may(p, request) { Ok(()) } else { Err(forbidden(p, request)) }
+pub(crate) fn check_allowed(principal: &Principal, request: &AccessRequest<'_>) -> Result<(), ControlError> {
+    if may(principal, request) { Ok(()) } else { Err(forbidden(principal, request)) }
 }
 
 /// Audits that a request which was allowed as such is denied because of its contents.

@@ -57,8 +57,8 @@ pub(crate) struct Refusal {
 }
 
 /// Whether a caller is limited to the listed parts of the machine.
-pub(crate) fn is_limited(p: &Principal) -> bool {
-    !(p.is_admin() && p.is_unlimited())
+pub(crate) fn is_limited(principal: &Principal) -> bool {
+    !(principal.is_admin() && principal.is_unlimited())
 }
 
 impl HostAccess {

@@ -126,14 +126,14 @@ impl Logins {
     /// The store fails.
     pub fn list<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         holder: Option<&'a ActorId>,
         limit: usize,
         offset: usize,
     ) -> BoxFuture<'a, Result<Page<LoginRecord>, ControlError>> {
         Box::pin(async move {
-            let sees_all = may(p, &AccessRequest::global("logins:ListLogins", Srn::any_global(TYPE)));
-            let holder = if sees_all { holder } else { holder.or(Some(&p.actor)) };
+            let sees_all = may(principal, &AccessRequest::global("logins:ListLogins", Srn::any_global(TYPE)));
+            let holder = if sees_all { holder } else { holder.or(Some(&principal.actor)) };
             let now = self.clock.now();
             let mut found = Page { items: Vec::new(), total: 0 };
             // Logins that have stopped working are filtered out here, so the page and the total are computed here too.
@@ -142,7 +142,7 @@ impl Logins {
                     LoginRecord::list(&*self.reader, &logins::query(holder, BATCH, start)).await?.items;
                 let is_last = page.len() < BATCH;
                 for login in page.into_iter().map(|login| login.doc) {
-                    if (sees_all || is_own(p, &login))
+                    if (sees_all || is_own(principal, &login))
                         && self.authenticator.proving_login(login.clone(), now).await?.is_some()
                     {
                         if found.total >= offset && found.items.len() < limit {
@@ -164,22 +164,26 @@ impl Logins {
     ///
     /// # Errors
     /// `FORBIDDEN`, `RESOURCE_NOT_FOUND`; `VALIDATION_FAILED` for `current` with a key or token.
-    pub fn delete<'a>(&'a self, p: &'a Principal, id: &'a str) -> BoxFuture<'a, Result<(), ControlError>> {
+    pub fn delete<'a>(
+        &'a self,
+        principal: &'a Principal,
+        id: &'a str,
+    ) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
-            let id = match (id, &p.via.login_id) {
+            let id = match (id, &principal.via.login_id) {
                 (CURRENT, Some(own)) => own.as_str(),
-                (CURRENT, None) => return self.end_signed_logins(p).await,
+                (CURRENT, None) => return self.end_signed_logins(principal).await,
                 _ => id,
             };
             let found = self.reader.object(id).await?.filter(|object| object.type_name == TYPE);
             // An admin can end a damaged login too.
             let login =
                 found.as_ref().and_then(|object| reported(LoginRecord::from_document(id, &object.doc)));
-            let record = if login.as_ref().is_some_and(|login| is_own(p, login)) {
-                own_decision(p, self.clock.now(), DELETE, id)
+            let record = if login.as_ref().is_some_and(|login| is_own(principal, login)) {
+                own_decision(principal, self.clock.now(), DELETE, id)
             } else {
                 let request = AccessRequest::global(DELETE, Srn::global(TYPE, id));
-                let permit = self.authoriser.permit(p, &request, id).await?;
+                let permit = self.authoriser.permit(principal, &request, id).await?;
                 if found.is_none() {
                     return Err(ControlError::not_found("Login", id));
                 }
@@ -196,9 +200,9 @@ impl Logins {
     }
 
     /// Logs out a signed login of an earlier release. Those have no records, so all of the user's end together.
-    async fn end_signed_logins(&self, p: &Principal) -> Result<(), ControlError> {
-        let id = p.actor.clone();
-        let record = own_decision(p, self.clock.now(), DELETE, CURRENT);
+    async fn end_signed_logins(&self, principal: &Principal) -> Result<(), ControlError> {
+        let id = principal.actor.clone();
+        let record = own_decision(principal, self.clock.now(), DELETE, CURRENT);
         let job = Box::new(move |tx: &mut dyn DomainTx| {
             let Some(mut user) = UserRecord::decode_found(tx.get(id.as_str())?)? else {
                 let message = "The credential is not a login. Revoke it with `formwork delete-token` or `formwork delete-api-key`.";
@@ -216,19 +220,23 @@ impl Logins {
     ///
     /// # Errors
     /// The store fails.
-    pub fn identity<'a>(&'a self, p: &'a Principal) -> BoxFuture<'a, Result<Identity, ControlError>> {
+    pub fn identity<'a>(&'a self, principal: &'a Principal) -> BoxFuture<'a, Result<Identity, ControlError>> {
         Box::pin(async move {
-            let user = UserRecord::load(&*self.reader, p.owner.as_str()).await?;
-            let actor = self.reader.object(p.actor.as_str()).await?;
+            let user = UserRecord::load(&*self.reader, principal.owner.as_str()).await?;
+            let actor = self.reader.object(principal.actor.as_str()).await?;
             let credential = match actor.as_ref().map(|actor| actor.type_name.as_str()) {
-                _ if p.via.is_job => "job",
-                _ if p.via.login_id.is_some() => "login",
+                _ if principal.via.is_job => "job",
+                _ if principal.via.login_id.is_some() => "login",
                 Some(formwork_platform::ApiKeyRecord::TYPE) => "api_key",
                 Some(formwork_identity::tokens::TYPE) => "token",
                 _ => "login",
             };
-            let groups =
-                p.via.signed_on.as_ref().map(|signed_on| signed_on.groups.clone()).unwrap_or_default();
+            let groups = principal
+                .via
+                .signed_on
+                .as_ref()
+                .map(|signed_on| signed_on.groups.clone())
+                .unwrap_or_default();
             Ok(Identity { credential, user: user.map(UserRecord::view), groups })
         })
     }
@@ -254,15 +262,16 @@ impl Logins {
 
 /// Whether a login is the caller's own. A person owns all their logins, unless they call with a key or token. A CI job
 /// owns only the login of its request, since other repositories may act as the same rule.
-fn is_own(p: &Principal, login: &LoginRecord) -> bool {
-    p.via.login_id.as_ref() == Some(&login.id) || (login.actor == p.actor && !p.via.is_job)
+fn is_own(principal: &Principal, login: &LoginRecord) -> bool {
+    principal.via.login_id.as_ref() == Some(&login.id)
+        || (login.actor == principal.actor && !principal.via.is_job)
 }
 
 /// The audit record of a write to the caller's own credentials, which requires no permission.
-pub(super) fn own_decision(p: &Principal, at: Timestamp, action: &str, subject: &str) -> AuditRecord {
+pub(super) fn own_decision(principal: &Principal, at: Timestamp, action: &str, subject: &str) -> AuditRecord {
     let mut detail = serde_json::json!({ "by": "the caller's own credential" });
-    p.via.annotate(&mut detail);
-    let actor = p.actor.to_string();
+    principal.via.annotate(&mut detail);
+    let actor = principal.actor.to_string();
     let action = action.to_owned();
     let subject = subject.to_owned();
     AuditRecord { at, actor, project: None, action, subject, allowed: true, detail }

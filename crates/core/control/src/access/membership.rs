@@ -53,6 +53,6 @@ fn types_of(module: &str) -> Vec<&'static str> {
 }
 
 /// Whether the caller is allowed at least one action in a project.
-pub(crate) fn is_member(p: &Principal, project: &ProjectId) -> bool {
-    super::sees(p, project) && p.subject.is_allowed_anything(project, &ACTIONS)
+pub(crate) fn is_member(principal: &Principal, project: &ProjectId) -> bool {
+    super::sees(principal, project) && principal.subject.is_allowed_anything(project, &ACTIONS)
 }

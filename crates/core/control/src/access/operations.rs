@@ -11,23 +11,25 @@ use formwork_forma_model::is_forma_stack;
 use formwork_iam::Srn;
 
 /// Whether a principal may follow an operation: it started it, could have started it, or may read its stacks.
-pub(crate) fn follows(p: &Principal, record: &OperationRecord) -> bool {
-    let may = |intent| access_requests(record, intent).iter().all(|request| super::may(p, request));
-    super::sees(p, &record.project) && (p.actor == record.actor || may(Intent::Follow) || may(Intent::Start))
+pub(crate) fn follows(principal: &Principal, record: &OperationRecord) -> bool {
+    let may = |intent| access_requests(record, intent).iter().all(|request| super::may(principal, request));
+    super::sees(principal, &record.project)
+        && (principal.actor == record.actor || may(Intent::Follow) || may(Intent::Start))
 }
 
 /// Whether a principal may learn who runs an operation, and where: it may follow the operation, or plan all of its
 /// stacks.
-pub(crate) fn may_know(p: &Principal, record: &OperationRecord) -> bool {
-    let may_plan = || access_requests(record, Intent::Plan).iter().all(|request| super::may(p, request));
-    follows(p, record) || super::sees(p, &record.project) && may_plan()
+pub(crate) fn may_know(principal: &Principal, record: &OperationRecord) -> bool {
+    let may_plan =
+        || access_requests(record, Intent::Plan).iter().all(|request| super::may(principal, request));
+    follows(principal, record) || super::sees(principal, &record.project) && may_plan()
 }
 
 /// Whether a principal may see the values in an operation's plan, which include live ones: it could have planned or
 /// started the operation.
-pub(crate) fn may_see_values(p: &Principal, record: &OperationRecord) -> bool {
-    let may = |intent| access_requests(record, intent).iter().all(|request| super::may(p, request));
-    follows(p, record) && (may(Intent::Plan) || may(Intent::Start))
+pub(crate) fn may_see_values(principal: &Principal, record: &OperationRecord) -> bool {
+    let may = |intent| access_requests(record, intent).iter().all(|request| super::may(principal, request));
+    follows(principal, record) && (may(Intent::Plan) || may(Intent::Start))
 }
 
 /// A caller's intended use of an operation.

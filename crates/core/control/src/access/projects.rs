@@ -135,11 +135,11 @@ impl ProjectRecords {
 /// `RESOURCE_NOT_FOUND`.
 pub(crate) async fn check_project_known(
     reader: &dyn Reader,
-    p: &Principal,
+    principal: &Principal,
     id: &ProjectId,
 ) -> Result<(), ControlError> {
     let exists = reader.object(id.as_str()).await?.is_some_and(|object| object.type_name == TYPE);
-    if !exists && super::is_member(p, id) { Err(missing(id)) } else { Ok(()) }
+    if !exists && super::is_member(principal, id) { Err(missing(id)) } else { Ok(()) }
 }
 
 /// The error for a project that does not exist.

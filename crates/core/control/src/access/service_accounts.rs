@@ -19,13 +19,13 @@ impl Users {
     /// `NAME_CONFLICT`, `FORBIDDEN`, `VALIDATION_FAILED`.
     pub fn create_service_account<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         name: String,
         role: Role,
     ) -> BoxFuture<'a, Result<UserView, ControlError>> {
         Box::pin(async move {
             let request = AccessRequest::global("users:CreateServiceAccount", Srn::any_global(TYPE));
-            let permit = self.authoriser.permit(p, &request, &name).await?;
+            let permit = self.authoriser.permit(principal, &request, &name).await?;
             check_text("name", &name, MAX_USERNAME_CHARS)?;
             let id = ids::mint("user");
             let record = permit.record(&id, serde_json::json!({ "username": name, "role": role }));
@@ -37,9 +37,13 @@ impl Users {
 impl Authoriser {
     /// Requires permission to create a key or token that belongs to a service account. Admins only, since the
     /// credential is not limited by its creator's permissions. The creation's own audit entry names the account.
-    pub(crate) async fn check_service_account(&self, p: &Principal, id: &str) -> Result<(), ControlError> {
+    pub(crate) async fn check_service_account(
+        &self,
+        principal: &Principal,
+        id: &str,
+    ) -> Result<(), ControlError> {
         let request = AccessRequest::global("users:UseServiceAccount", Srn::global(TYPE, id));
-        let _ = self.permit(p, &request, id).await?;
+        let _ = self.permit(principal, &request, id).await?;
         let found = UserRecord::load(&*self.store.reader(), id).await?;
         match found.map(|user| user.kind()) {
             Some(UserKind::ServiceAccount) => Ok(()),
@@ -54,7 +58,7 @@ impl Authoriser {
     /// other body it returns null.
     pub(crate) async fn owner_of_new_key(
         &self,
-        p: &Principal,
+        principal: &Principal,
         type_name: &TypeName,
         body: &Json,
     ) -> Result<Json, ControlError> {
@@ -64,7 +68,7 @@ impl Authoriser {
         let Some(id) = body[ApiKeyRecord::SERVICE_ACCOUNT].as_str() else {
             return Ok(Json::Null);
         };
-        self.check_service_account(p, id).await?;
+        self.check_service_account(principal, id).await?;
         Ok(serde_json::json!({ "service_account_id": id }))
     }
 }

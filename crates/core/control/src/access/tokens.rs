@@ -103,12 +103,12 @@ impl Tokens {
     /// create only confined tokens.
     pub(crate) async fn token_project(
         &self,
-        p: &Principal,
+        principal: &Principal,
         named: Option<&ProjectId>,
     ) -> Result<Option<ProjectId>, ControlError> {
-        match (named, &p.scope) {
+        match (named, &principal.scope) {
             (None, None) => Ok(None),
-            _ => self.authoriser.project_to_write(p, named, "tokens:CreateToken").await.map(Some),
+            _ => self.authoriser.project_to_write(principal, named, "tokens:CreateToken").await.map(Some),
         }
     }
 
@@ -116,14 +116,15 @@ impl Tokens {
     /// project.
     pub(crate) async fn permit_token(
         &self,
-        p: &Principal,
+        principal: &Principal,
         action: &str,
         subject: &str,
     ) -> Result<Permit, ControlError> {
         let srn = Srn::global(TYPE, if subject.is_empty() { "*" } else { subject });
         // No policy covers tokens, so only an unrestricted caller qualifies.
-        let request = AccessRequest { admin_only: !p.is_unlimited(), ..AccessRequest::global(action, srn) };
-        self.authoriser.permit(p, &request, subject).await
+        let request =
+            AccessRequest { admin_only: !principal.is_unlimited(), ..AccessRequest::global(action, srn) };
+        self.authoriser.permit(principal, &request, subject).await
     }
 
     /// Creates a token. Its plaintext is returned only here. A token that is confined to a project can create
@@ -133,18 +134,18 @@ impl Tokens {
     /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`, `VALIDATION_FAILED`, `RESOURCE_NOT_FOUND`.
     pub fn create<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         new: NewToken,
     ) -> BoxFuture<'a, Result<(TokenRecord, Secret<String>), ControlError>> {
         Box::pin(async move {
-            let project = self.token_project(p, new.project_id.as_ref()).await?;
-            let permit = self.permit_token(p, "tokens:CreateToken", "").await?;
+            let project = self.token_project(principal, new.project_id.as_ref()).await?;
+            let permit = self.permit_token(principal, "tokens:CreateToken", "").await?;
             check_name(&new.name)?;
             let lifetime = new.expires_in.as_deref().map(formwork_platform::credential_lifetime);
             let lifetime = lifetime.transpose().map_err(ControlError::validation)?;
             let mut detail = serde_json::json!({ "project_id": project });
             if let Some(account) = &new.service_account {
-                self.authoriser.check_service_account(p, account.as_str()).await?;
+                self.authoriser.check_service_account(principal, account.as_str()).await?;
                 detail["service_account_id"] = account.as_str().into();
             }
             let token =
@@ -155,7 +156,7 @@ impl Tokens {
                 id: id.clone(),
                 name: new.name,
                 project_id: project.clone(),
-                made_by: Some(new.service_account.unwrap_or_else(|| p.actor.clone())),
+                made_by: Some(new.service_account.unwrap_or_else(|| principal.actor.clone())),
                 created_at: now,
                 expires_at: lifetime.map(|millis| now.plus(millis)),
                 host: None,
@@ -181,15 +182,15 @@ impl Tokens {
     /// The store fails.
     pub fn list<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         limit: usize,
         offset: usize,
     ) -> BoxFuture<'a, Result<Page<TokenRecord>, ControlError>> {
         Box::pin(async move {
-            if !p.is_unlimited() {
+            if !principal.is_unlimited() {
                 return Ok(Page { items: Vec::new(), total: 0 });
             }
-            let linked = p.scope.as_ref().map(scope_link);
+            let linked = principal.scope.as_ref().map(scope_link);
             let query = ListQuery::of_type(TYPE).linked(linked).page(limit, offset);
             let page = self.reader.objects(&query).await?;
             let items = page.items.into_iter().map(TokenRecord::decode).collect::<Result<_, _>>()?;
@@ -204,20 +205,20 @@ impl Tokens {
     /// data directory's token that the request itself bears.
     pub fn delete<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         id: &'a str,
     ) -> BoxFuture<'a, Result<Vec<String>, ControlError>> {
         Box::pin(async move {
-            let permit = self.permit_token(p, "tokens:DeleteToken", id).await?;
+            let permit = self.permit_token(principal, "tokens:DeleteToken", id).await?;
             let missing = || ControlError::not_found("Token", id);
             let found = self.reader.object(id).await?.filter(|object| object.type_name == TYPE);
             // A damaged token can be revoked too. Its project is unknown, so not by a confined caller.
             let token = reported(TokenRecord::decode(found.ok_or_else(missing)?));
             let project = token.as_ref().and_then(|token| token.project_id.clone());
-            if p.scope.is_some() && project != p.scope {
+            if principal.scope.is_some() && project != principal.scope {
                 return Err(missing());
             }
-            if token.is_some_and(|token| token.is_local_admin()) && id == p.actor.as_str() {
+            if token.is_some_and(|token| token.is_local_admin()) && id == principal.actor.as_str() {
                 return Err(ControlError::validation(
                     "The data directory's own token cannot revoke itself: local commands would be locked out \
                      until the agent restarts. To replace it, delete the file `admin.token` and restart the \

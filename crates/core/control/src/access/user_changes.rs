@@ -49,13 +49,13 @@ impl Users {
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, `VALIDATION_FAILED`.
     pub fn update<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         id: &'a str,
         change: UserChange,
     ) -> BoxFuture<'a, Result<(UserView, Vec<String>), ControlError>> {
         Box::pin(async move {
             let request = AccessRequest::global("users:UpdateUser", Srn::global(TYPE, id));
-            let permit = self.authoriser.permit(p, &request, id).await?;
+            let permit = self.authoriser.permit(principal, &request, id).await?;
             let seen = self.user(id).await?;
             let UserChange { role, password, ci_accounts } = change;
             if role.is_some() || password.is_some() {
@@ -78,7 +78,7 @@ impl Users {
                 None => None,
             };
             let change = CheckedChange { seen, role, password, ci_accounts };
-            let kept = self.store_change(p, change, permit.record(id, detail)).await?;
+            let kept = self.store_change(principal, change, permit.record(id, detail)).await?;
             Ok((self.user(id).await?.view(), kept))
         })
     }
@@ -90,15 +90,16 @@ impl Users {
     /// `FORBIDDEN` for a wrong password, a key or a token; `VALIDATION_FAILED`; `RATE_LIMITED`.
     pub fn change_password<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         current: Secret<String>,
         new: Secret<String>,
         source: &'a str,
     ) -> BoxFuture<'a, Result<Vec<String>, ControlError>> {
         Box::pin(async move {
-            let mut record = own_decision(p, self.clock.now(), "users:ChangePassword", p.owner.as_str());
+            let mut record =
+                own_decision(principal, self.clock.now(), "users:ChangePassword", principal.owner.as_str());
             // The actor is a user only for a login. A key or token is an actor of its own.
-            let user = UserRecord::load(&*self.reader, p.actor.as_str()).await?;
+            let user = UserRecord::load(&*self.reader, principal.actor.as_str()).await?;
             let refusal = if let Some(user) = user {
                 check_is_local(&user)?;
                 match self.authenticator.verify_password(user.username(), current, source, record.at).await {
@@ -106,7 +107,7 @@ impl Users {
                         let password = Some(self.hash_for(&seen, new).await?);
                         return self
                             .store_change(
-                                p,
+                                principal,
                                 CheckedChange { seen, role: None, password, ci_accounts: None },
                                 record,
                             )
@@ -131,12 +132,12 @@ impl Users {
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`; `VALIDATION_FAILED` for the last admin.
     pub fn delete<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         id: &'a str,
     ) -> BoxFuture<'a, Result<Vec<String>, ControlError>> {
         Box::pin(async move {
             let request = AccessRequest::global("users:DeleteUser", Srn::global(TYPE, id));
-            let permit = self.authoriser.permit(p, &request, id).await?;
+            let permit = self.authoriser.permit(principal, &request, id).await?;
             let found = self.reader.object(id).await?.filter(|object| object.type_name == TYPE);
             // A damaged user can be deleted too.
             let user =
@@ -145,7 +146,7 @@ impl Users {
             let username = user.as_ref().map(UserRecord::username);
             let detail = serde_json::json!({ "username": username, "credentials_ended": ended.len() });
             let record = permit.record(id, detail);
-            let caller = Caller::of(p);
+            let caller = Caller::of(principal);
             let id = ActorId::from(id);
             let job = Box::new(move |tx: &mut dyn DomainTx| {
                 // A damaged user cannot log in, and so is not the last admin.
@@ -212,14 +213,14 @@ impl Users {
     /// Stores a change. If it has a password, returns the ids of the user's keys and tokens.
     async fn store_change(
         &self,
-        p: &Principal,
+        principal: &Principal,
         change: CheckedChange,
         record: AuditRecord,
     ) -> Result<Vec<String>, ControlError> {
         let CheckedChange { seen, role, password, ci_accounts } = change;
         let id = seen.id().clone();
         let now = self.clock.now();
-        let caller = Caller::of(p);
+        let caller = Caller::of(principal);
         let sets_password = password.is_some();
         let job = Box::new(move |tx: &mut dyn DomainTx| {
             if let Some(accounts) = ci_accounts {
@@ -277,8 +278,11 @@ struct Caller {
 }
 
 impl Caller {
-    fn of(p: &Principal) -> Self {
-        Self { owner: p.owner.clone(), is_admin_by_rule: p.is_admin() && !p.via.rules.is_empty() }
+    fn of(principal: &Principal) -> Self {
+        Self {
+            owner: principal.owner.clone(),
+            is_admin_by_rule: principal.is_admin() && !principal.via.rules.is_empty(),
+        }
     }
 
     /// Fails if a write to a user has left no admin: neither the caller, nor anybody who can log in. It runs after the

@@ -99,12 +99,12 @@ impl Users {
     /// `NAME_CONFLICT`, `FORBIDDEN`, `VALIDATION_FAILED`.
     pub fn create<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         new: NewUser,
     ) -> BoxFuture<'a, Result<UserView, ControlError>> {
         Box::pin(async move {
             let request = AccessRequest::global("users:CreateUser", Srn::any_global(TYPE));
-            let permit = self.authoriser.permit(p, &request, &new.username).await?;
+            let permit = self.authoriser.permit(principal, &request, &new.username).await?;
             let detail = serde_json::json!({ "username": new.username, "role": new.role });
             let object = self.new_user(new).await?;
             let record = permit.record(&object.id, detail);
@@ -118,12 +118,15 @@ impl Users {
     /// `FORBIDDEN`.
     pub fn list<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         limit: usize,
         offset: usize,
     ) -> BoxFuture<'a, Result<Page<UserView>, ControlError>> {
         Box::pin(async move {
-            access::check_allowed(p, &AccessRequest::global("users:ListUsers", Srn::any_global(TYPE)))?;
+            access::check_allowed(
+                principal,
+                &AccessRequest::global("users:ListUsers", Srn::any_global(TYPE)),
+            )?;
             let page = self.reader.objects(&all(limit, offset)).await?;
             let views = page.items.into_iter().map(|object| UserRecord::decode(object).map(UserRecord::view));
             Ok(Page { items: views.collect::<Result<_, _>>()?, total: page.total })
@@ -134,9 +137,13 @@ impl Users {
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`.
-    pub fn get<'a>(&'a self, p: &'a Principal, id: &'a str) -> BoxFuture<'a, Result<UserView, ControlError>> {
+    pub fn get<'a>(
+        &'a self,
+        principal: &'a Principal,
+        id: &'a str,
+    ) -> BoxFuture<'a, Result<UserView, ControlError>> {
         Box::pin(async move {
-            access::check_allowed(p, &AccessRequest::global("users:GetUser", Srn::global(TYPE, id)))?;
+            access::check_allowed(principal, &AccessRequest::global("users:GetUser", Srn::global(TYPE, id)))?;
             Ok(self.user(id).await?.view())
         })
     }
@@ -145,8 +152,8 @@ impl Users {
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND` for a token, which belongs to no user.
-    pub fn current<'a>(&'a self, p: &'a Principal) -> BoxFuture<'a, Result<UserView, ControlError>> {
-        Box::pin(async move { Ok(self.user(p.owner.as_str()).await?.view()) })
+    pub fn current<'a>(&'a self, principal: &'a Principal) -> BoxFuture<'a, Result<UserView, ControlError>> {
+        Box::pin(async move { Ok(self.user(principal.owner.as_str()).await?.view()) })
     }
 
     /// Replaces a user's policies. Admins only.
@@ -155,12 +162,12 @@ impl Users {
     /// `POLICY_NOT_FOUND`, `RESOURCE_NOT_FOUND`, `FORBIDDEN`, `VALIDATION_FAILED`.
     pub fn attach_policies<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         id: &'a str,
         policy_ids: Vec<String>,
     ) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
-            let permit = self.authoriser.permit(p, &Self::attaching(id), id).await?;
+            let permit = self.authoriser.permit(principal, &Self::attaching(id), id).await?;
             if policy_ids.len() > MAX_POLICIES {
                 let message = format!("`policy_ids` must have at most {MAX_POLICIES} items");
                 return Err(ControlError::validation(message));

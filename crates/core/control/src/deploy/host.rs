@@ -58,7 +58,7 @@ impl HostChecker {
     /// `FORBIDDEN`, after auditing it.
     pub(crate) async fn check_host_access(
         &self,
-        p: &Principal,
+        principal: &Principal,
         desired: &Desired,
         rows: &[Row],
         moves: &[Move],
@@ -70,7 +70,7 @@ impl HostChecker {
             let NewEndpoint::Declared(endpoint) = endpoints.after_plan(stack, label) else { return None };
             let before = endpoints.stored(stack, label).and_then(sent);
             let change = self.target_change(Config::declared(sent(&endpoint.row)?, before), before);
-            refusal_to_connect(host, &change, may_connect && is_limited(p))
+            refusal_to_connect(host, &change, may_connect && is_limited(principal))
         };
         let refused = desired.stacks.iter().find_map(|stack| {
             let mut labels = stack
@@ -79,9 +79,9 @@ impl HostChecker {
                 .filter(|resource| is_target(resource))
                 .map(|target| target.label.as_str());
             let refused = labels.find_map(|label| Some((label, refusal(&stack.id, label)?)));
-            refused.or_else(|| if is_limited(p) { find_misused_target(stack) } else { None })
+            refused.or_else(|| if is_limited(principal) { find_misused_target(stack) } else { None })
         });
-        self.refuse_host(p, Some(&desired.project), refused).await
+        self.refuse_host(principal, Some(&desired.project), refused).await
     }
 
     /// Checks the configurations with which the planner's questions would be asked.
@@ -90,14 +90,14 @@ impl HostChecker {
     /// `FORBIDDEN`, after auditing it.
     pub(super) async fn check_host_for_questions(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         questions: &[Question],
         rows: &[Row],
     ) -> Result<(), ControlError> {
         let Some(host) = &self.host else { return Ok(()) };
         let asked = questions.iter().map(|question| (&question.type_name, &question.target.name));
-        self.check_host_for_modules(p, project, asked.collect()).await?;
+        self.check_host_for_modules(principal, project, asked.collect()).await?;
         let mut seen = BTreeSet::new();
         let refused = questions.iter().find_map(|question| {
             let label = question.target.name.as_str();
@@ -109,9 +109,9 @@ impl HostChecker {
             let before =
                 rows.iter().filter(is_visible).find(|row| is_target_named(row, label)).and_then(sent);
             let change = self.target_change(Config::planned(&declared.planned), before);
-            Some((label, refusal_to_connect(host, &change, is_limited(p))?))
+            Some((label, refusal_to_connect(host, &change, is_limited(principal))?))
         });
-        self.refuse_host(p, Some(project), refused).await
+        self.refuse_host(principal, Some(project), refused).await
     }
 
     /// Checks that the caller may run the Terraform modules among some resources, given by their types and targets.
@@ -120,18 +120,18 @@ impl HostChecker {
     /// `FORBIDDEN`, after auditing it.
     pub(super) async fn check_host_for_modules(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         resources: Vec<(&TypeName, &TargetName)>,
     ) -> Result<(), ControlError> {
         let Some(host) = &self.host else { return Ok(()) };
-        if !is_limited(p) {
+        if !is_limited(principal) {
             return Ok(());
         }
         let mut groups = resources.into_iter().filter(|(type_name, _)| self.catalog.is_group(type_name));
         let refused =
             groups.find_map(|(type_name, target)| Some((target.as_str(), host.modules(type_name)?)));
-        self.refuse_host(p, Some(project), refused).await
+        self.refuse_host(principal, Some(project), refused).await
     }
 
     /// Checks the new targets, among `targets`, through which objects are imported. `uses` has the target and the type
@@ -141,7 +141,7 @@ impl HostChecker {
     /// `FORBIDDEN`, after auditing it.
     pub(crate) async fn check_host_to_import(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         targets: &[Row],
         uses: &[(&TargetName, &TypeName)],
@@ -151,16 +151,17 @@ impl HostChecker {
             let label = row.label.as_str();
             let properties = sent(row)?;
             let change = is_stand_in(row).then(|| self.target_change(Config::stored(properties), None));
-            let refusal = change.and_then(|change| refusal_to_connect(host, &change, is_limited(p)));
+            let refusal = change.and_then(|change| refusal_to_connect(host, &change, is_limited(principal)));
             let namespace = properties.at(&Path::of(["namespace"])).and_then(Stored::into_plain);
-            let mut types = uses.iter().filter(|(target, _)| is_limited(p) && target.as_str() == label);
+            let mut types =
+                uses.iter().filter(|(target, _)| is_limited(principal) && target.as_str() == label);
             Some((
                 label,
                 refusal
                     .or_else(|| types.find_map(|(_, type_name)| mismatch(namespace.as_ref(), type_name)))?,
             ))
         });
-        self.refuse_host(p, Some(project), refused).await
+        self.refuse_host(principal, Some(project), refused).await
     }
 
     /// Checks the targets that a plan stores. Returns those that cannot be checked yet.
@@ -169,7 +170,7 @@ impl HostChecker {
     /// `FORBIDDEN`, after auditing it.
     pub(super) async fn check_host_to_start(
         &self,
-        p: &Principal,
+        principal: &Principal,
         plan: &Plan,
         rows: &[Row],
     ) -> Result<UncheckedTargets, ControlError> {
@@ -177,7 +178,7 @@ impl HostChecker {
         let project = &plan.project;
         let effects = plan.steps.iter().filter(|step| step.action.has_effect());
         self.check_host_for_modules(
-            p,
+            principal,
             project,
             effects.map(|step| (&step.type_name, &step.target.name)).collect(),
         )
@@ -192,7 +193,7 @@ impl HostChecker {
             let change = self.target_change(after, before);
             let verdict = match host.private(&change) {
                 Some(refusal) => HostDecision::Refused(refusal),
-                None if is_limited(p) => host.judge(&change),
+                None if is_limited(principal) => host.judge(&change),
                 None => HostDecision::Allowed,
             };
             match verdict {
@@ -201,7 +202,7 @@ impl HostChecker {
                 HostDecision::Allowed => {}
             }
         }
-        self.refuse_host(p, Some(project), refused).await?;
+        self.refuse_host(principal, Some(project), refused).await?;
         Ok(UncheckedTargets(unchecked))
     }
 
@@ -211,24 +212,24 @@ impl HostChecker {
     /// `FORBIDDEN`, after auditing it.
     pub(super) async fn check_host_to_validate(
         &self,
-        p: &Principal,
+        principal: &Principal,
         resource: &ResourceDesired,
         namespace: &str,
     ) -> Result<(), ControlError> {
         let refusal = match &self.host {
-            Some(host) if is_limited(p) => host.refusal_to_validate(namespace),
+            Some(host) if is_limited(principal) => host.refusal_to_validate(namespace),
             _ => None,
         };
         let label = resource.target.as_ref().map_or(resource.label.as_str(), TargetName::as_str);
-        self.refuse_host(p, p.scope.as_ref(), refusal.map(|refusal| (label, refusal))).await
+        self.refuse_host(principal, principal.scope.as_ref(), refusal.map(|refusal| (label, refusal))).await
     }
 
     /// Whether the caller may connect to a target. It is for optional checks, so no refusal is audited.
-    pub(super) fn may_reach(&self, p: &Principal, target: &Row) -> bool {
+    pub(super) fn may_reach(&self, principal: &Principal, target: &Row) -> bool {
         let Some(host) = &self.host else { return true };
         sent(target).is_some_and(|properties| {
             let change = self.target_change(Config::declared(properties, None), None);
-            refusal_to_connect(host, &change, is_limited(p)).is_none()
+            refusal_to_connect(host, &change, is_limited(principal)).is_none()
         })
     }
 
@@ -244,7 +245,7 @@ impl HostChecker {
     /// Audits the refusal of a target, if there is one, and fails with it.
     async fn refuse_host(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: Option<&ProjectId>,
         refused: Option<(&str, Refusal)>,
     ) -> Result<(), ControlError> {
@@ -252,7 +253,7 @@ impl HostChecker {
         let meta = serde_json::json!({ "target": label, "setting": refusal.setting });
         let record = AuditRecord {
             at: self.clock.now(),
-            actor: p.actor.to_string(),
+            actor: principal.actor.to_string(),
             project: project.cloned(),
             action: REACH_HOST.to_owned(),
             subject: label.to_owned(),

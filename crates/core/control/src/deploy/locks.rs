@@ -26,9 +26,13 @@ impl LockChecker {
     ///
     /// # Errors
     /// `OPERATION_IN_PROGRESS`.
-    pub(crate) async fn ensure_idle(&self, p: &Principal, stack: &StackId) -> Result<(), ControlError> {
+    pub(crate) async fn ensure_idle(
+        &self,
+        principal: &Principal,
+        stack: &StackId,
+    ) -> Result<(), ControlError> {
         match self.reader.lease(stack).await? {
-            Some(holder) => Err(self.held(p, &holder).await),
+            Some(holder) => Err(self.held(principal, &holder).await),
             None => Ok(()),
         }
     }
@@ -39,12 +43,12 @@ impl LockChecker {
     /// `OPERATION_IN_PROGRESS`.
     pub(crate) async fn ensure_unlocked(
         &self,
-        p: &Principal,
+        principal: &Principal,
         plan: &Plan,
         rows: &[Row],
     ) -> Result<(), ControlError> {
         match self.blocker(plan, rows).await? {
-            Some(holder) => Err(self.held(p, &holder).await),
+            Some(holder) => Err(self.held(principal, &holder).await),
             None => Ok(()),
         }
     }
@@ -61,24 +65,27 @@ impl LockChecker {
     /// Whether the caller's command would resume an interrupted operation before it starts its own.
     pub(super) async fn would_resume(
         &self,
-        p: &Principal,
+        principal: &Principal,
         holder: &LeaseHolder,
     ) -> Result<bool, ControlError> {
         let Ok(Some(record)) = self.reader.operation(&holder.operation).await else { return Ok(true) };
-        let report = p.via.report.as_deref().cloned().unwrap_or_default();
+        let report = principal.via.report.as_deref().cloned().unwrap_or_default();
         let operation = InterruptedOperation::load(&*self.reader, record).await?;
         Ok(operation.may_be_resumed_in(report.project.as_deref(), report.environment.as_deref()))
     }
 
     /// The error for a lock that the caller needs and another operation holds.
-    pub(super) async fn held(&self, p: &Principal, holder: &LeaseHolder) -> ControlError {
+    pub(super) async fn held(&self, principal: &Principal, holder: &LeaseHolder) -> ControlError {
         // A damaged record must not hide the lock.
         let record = self.reader.operation(&holder.operation).await.ok().flatten();
         let LockedItem { sentence, stack, lock } = LockedItem::of(holder, record.as_ref());
         let mut meta = json!({ "formation_id": stack, "lock": lock });
         let is_gone = self.engine.is_gone(holder);
         // A caller who may not know of the operation gets no details. Without a record, only a full admin gets them.
-        if !record.as_ref().map_or_else(|| p.is_admin() && p.is_unlimited(), |record| may_know(p, record)) {
+        if !record.as_ref().map_or_else(
+            || principal.is_admin() && principal.is_unlimited(),
+            |record| may_know(principal, record),
+        ) {
             let state = if is_gone { ", whose process is gone" } else { "" };
             let message = format!("{sentence} another operation{state}. Try again when it has ended.");
             return ControlError::new(WireCode::OperationInProgress, message).with_meta(meta);
@@ -104,9 +111,14 @@ impl LockChecker {
     }
 
     /// The error for a plan that the engine does not begin.
-    pub(super) async fn not_begun(&self, p: &Principal, error: BeginError, plan: &Plan) -> ControlError {
+    pub(super) async fn not_begun(
+        &self,
+        principal: &Principal,
+        error: BeginError,
+        plan: &Plan,
+    ) -> ControlError {
         match error {
-            BeginError::Held(holder) => self.held(p, &holder).await,
+            BeginError::Held(holder) => self.held(principal, &holder).await,
             BeginError::MayLand { step, until } => {
                 ControlError::may_land(step, plan, until.since(self.clock.now()))
             }

@@ -19,21 +19,21 @@ const APPLY_ATTEMPTS: usize = 3;
 
 /// Checks that a principal may approve a review.
 pub(super) fn may_approve(
-    p: &Principal,
+    principal: &Principal,
     record: &ReviewRecord,
     required: &Requirements,
 ) -> Result<(), ControlError> {
-    check_approve_permission(p, record)?;
+    check_approve_permission(principal, record)?;
     let forbidden = |message: &str| Err(ControlError::new(WireCode::Forbidden, message));
-    if p.via.login_id.is_none() || p.via.is_job {
+    if principal.via.login_id.is_none() || principal.via.is_job {
         return forbidden(
             "Only a person who is signed in can approve, not a key or a token. Run `formwork login`.",
         );
     }
-    if let Some(objection) = record.doc.objection(p, record.doc.requirement(required), None) {
+    if let Some(objection) = record.doc.objection(principal, record.doc.requirement(required), None) {
         return forbidden(&objection);
     }
-    let has_approved = record.doc.approvals.iter().any(|approval| approval.by.owner == p.owner);
+    let has_approved = record.doc.approvals.iter().any(|approval| approval.by.owner == principal.owner);
     if has_approved && record.doc.status == ReviewStatus::Pending {
         return Err(ControlError::validation(format!(
             "You have already approved this review. It needs {} more from other people.",
@@ -44,10 +44,10 @@ pub(super) fn may_approve(
 }
 
 /// Checks that a principal has the permission to approve on each stack that a review affects.
-fn check_approve_permission(p: &Principal, record: &ReviewRecord) -> Result<(), ControlError> {
+fn check_approve_permission(principal: &Principal, record: &ReviewRecord) -> Result<(), ControlError> {
     for name in &record.doc.affected {
-        let is_known = record.doc.stacks.contains(name) || may_name(p, &record.project, name);
-        access::check_allowed(p, &stack_request(APPROVE, &record.project, name)).map_err(|mut error| {
+        let is_known = record.doc.stacks.contains(name) || may_name(principal, &record.project, name);
+        access::check_allowed(principal, &stack_request(APPROVE, &record.project, name)).map_err(|mut error| {
             // Do not name a stack that the caller may not know of.
             if !is_known {
                 error.message = format!(
@@ -94,24 +94,24 @@ impl Reviews {
     /// has already approved it.
     pub fn approve<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         id: &'a str,
         comment: Option<String>,
         plan_hash: Option<PlanHash>,
     ) -> BoxFuture<'a, Result<Review, ControlError>> {
-        Box::pin(retry_on_conflict(move || self.approve_once(p, id, comment.clone(), plan_hash)))
+        Box::pin(retry_on_conflict(move || self.approve_once(principal, id, comment.clone(), plan_hash)))
     }
 
     /// One attempt at [`approve`](Self::approve).
     async fn approve_once(
         &self,
-        p: &Principal,
+        principal: &Principal,
         id: &str,
         comment: Option<String>,
         plan_hash: Option<PlanHash>,
     ) -> Result<Review, ControlError> {
-        let record = self.record(p, id).await?;
-        may_approve(p, &record, &Requirements::load(&*self.reader, &record.project).await?)?;
+        let record = self.record(principal, id).await?;
+        may_approve(principal, &record, &Requirements::load(&*self.reader, &record.project).await?)?;
         if record.doc.status != ReviewStatus::Pending {
             return Err(record.wrong_status());
         }
@@ -121,7 +121,7 @@ impl Reviews {
                 "The review has another plan than `plan_hash`.",
             ));
         }
-        self.decide(p, record, ReviewVerdict::Approved, comment).await
+        self.decide(principal, record, ReviewVerdict::Approved, comment).await
     }
 
     /// Rejects an open review. Its submitter may do that too, to withdraw it.
@@ -130,38 +130,38 @@ impl Reviews {
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`; `PLAN_OUTDATED` or `VALIDATION_FAILED` if it is closed.
     pub fn reject<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         id: &'a str,
         comment: Option<String>,
     ) -> BoxFuture<'a, Result<Review, ControlError>> {
-        Box::pin(retry_on_conflict(move || self.reject_once(p, id, comment.clone())))
+        Box::pin(retry_on_conflict(move || self.reject_once(principal, id, comment.clone())))
     }
 
     /// One attempt at [`reject`](Self::reject).
     async fn reject_once(
         &self,
-        p: &Principal,
+        principal: &Principal,
         id: &str,
         comment: Option<String>,
     ) -> Result<Review, ControlError> {
-        let record = self.record(p, id).await?;
+        let record = self.record(principal, id).await?;
         let submitter = &record.doc.submitter;
-        let verdict = if p.actor == submitter.actor || p.actor == submitter.owner {
+        let verdict = if principal.actor == submitter.actor || principal.actor == submitter.owner {
             ReviewVerdict::Withdrawn
         } else {
-            check_approve_permission(p, &record)?;
+            check_approve_permission(principal, &record)?;
             ReviewVerdict::Rejected
         };
         if !record.doc.status.is_open() {
             return Err(record.wrong_status());
         }
-        self.decide(p, record, verdict, comment).await
+        self.decide(principal, record, verdict, comment).await
     }
 
     /// Stores one person's verdict, with its audit records and webhook deliveries.
     async fn decide(
         &self,
-        p: &Principal,
+        principal: &Principal,
         mut record: ReviewRecord,
         verdict: ReviewVerdict,
         comment: Option<String>,
@@ -172,14 +172,14 @@ impl Reviews {
             )));
         }
         let required = Requirements::load(&*self.reader, &record.project).await?;
-        let decision = Decision { by: self.participant(p).await?, at: self.clock.now(), comment };
+        let decision = Decision { by: self.participant(principal).await?, at: self.clock.now(), comment };
         let mut detail = serde_json::json!({ "review": "rejected", "plan_hash": record.doc.plan_hash });
         if verdict == ReviewVerdict::Approved {
             detail["review"] = "approved".into();
             record.doc.approvals.push(decision.clone());
             self.pipeline.approvals.tally(&mut record, &required).await?;
             // A login has the claims of its own sign-in, and an approval is counted with those of the last one.
-            if record.doc.approvals.last().is_none_or(|last| last.by.owner != p.owner) {
+            if record.doc.approvals.last().is_none_or(|last| last.by.owner != principal.owner) {
                 let message =
                     "Your last sign-in does not allow you to approve this review. Run `formwork login`.";
                 return Err(ControlError::new(WireCode::Forbidden, message));
@@ -195,14 +195,14 @@ impl Reviews {
         writes.extend(self.announce_verdict(&record, &required, verdict, &decision).await?);
         let audit = record.doc.affected.iter().map(|name| {
             let judged = self.authoriser.decision_record(
-                p,
+                principal,
                 &stack_request(APPROVE, &record.project, name),
                 &record.id,
             );
             Permit::implied(judged).record(&record.id, detail.clone())
         });
         self.commit(writes, audit.collect()).await?;
-        self.get(p, &record.id).await
+        self.get(principal, &record.id).await
     }
 
     /// The writes that queue the webhook deliveries of an approval or a rejection. The comment is left out, since it
@@ -264,27 +264,27 @@ impl Reviews {
     /// those of its command.
     pub fn apply<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         id: &'a str,
         options: &'a RequestOptions,
     ) -> BoxFuture<'a, Result<Review, ControlError>> {
         Box::pin(async move {
             let options = RequestOptions { review_id: Some(id.to_owned()), ..options.for_saved_plan() };
-            let mut record = self.record(p, id).await?;
+            let mut record = self.record(principal, id).await?;
             if !options.dry_run {
-                self.pipeline.approvals.audit_if_pending(p, &record).await?;
+                self.pipeline.approvals.audit_if_pending(principal, &record).await?;
             }
             self.check_applicable(&record).await?;
             let mut attempts = 1;
             let error = loop {
                 let started = match self.request_of(id).await {
-                    Ok(request) => self.run(p, &record, request, options.clone()).await,
+                    Ok(request) => self.run(principal, &record, request, options.clone()).await,
                     Err(error) => Err(error),
                 };
-                let Err(error) = started else { return self.get(p, id).await };
+                let Err(error) = started else { return self.get(principal, id).await };
                 let version = record.original.as_ref().map(Original::version);
                 // Another request may have applied or superseded it, which explains any error of this one.
-                record = self.record(p, id).await?;
+                record = self.record(principal, id).await?;
                 self.check_applicable(&record).await?;
                 if record.original.as_ref().map(Original::version) == version {
                     break error;

@@ -149,32 +149,33 @@ impl Reviews {
     /// `API_KEY_PROJECT_SCOPE`.
     pub fn list<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: Option<&'a ProjectId>,
         filter: ReviewFilter<'a>,
         limit: usize,
         offset: usize,
     ) -> BoxFuture<'a, Result<Page<Review>, ControlError>> {
         Box::pin(async move {
-            let project = access::project_of(p, project)?;
-            access::projects::check_project_known(&*self.reader, p, &project).await?;
+            let project = access::project_of(principal, project)?;
+            access::projects::check_project_known(&*self.reader, principal, &project).await?;
             let required = Requirements::load(&*self.reader, &project).await?;
             let mut found = self.all(&project).await?;
             let ReviewFilter { status, stack, source } = filter;
             found.retain(|record| {
                 let project = if stack.is_none() { record.doc.report.project.clone() } else { None };
                 let owner = Owner { project, environment: record.doc.environment.clone() };
-                sees(p, record)
-                    && owner.is_selected_by(p)
+                sees(principal, record)
+                    && owner.is_selected_by(principal)
                     && status.is_none_or(|status| record.doc.status == status)
                     && source.is_none_or(|source| record.doc.source == source)
-                    && stack.is_none_or(|stack| shown_stacks(p, record).iter().any(|name| name == stack))
+                    && stack
+                        .is_none_or(|stack| shown_stacks(principal, record).iter().any(|name| name == stack))
             });
             let total = found.len();
             let mut items = Vec::new();
             for record in found.into_iter().rev().skip(offset).take(limit) {
                 let outcome = self.outcome(&record.doc).await?;
-                items.push(Review { outcome, ..view(p, record, &required) });
+                items.push(Review { outcome, ..view(principal, record, &required) });
             }
             Ok(Page { items, total })
         })
@@ -184,9 +185,13 @@ impl Reviews {
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, also where the principal may not see it.
-    pub fn get<'a>(&'a self, p: &'a Principal, id: &'a str) -> BoxFuture<'a, Result<Review, ControlError>> {
+    pub fn get<'a>(
+        &'a self,
+        principal: &'a Principal,
+        id: &'a str,
+    ) -> BoxFuture<'a, Result<Review, ControlError>> {
         Box::pin(async move {
-            let record = self.record(p, id).await?;
+            let record = self.record(principal, id).await?;
             let required = Requirements::load(&*self.reader, &record.project).await?;
             let mut plan = self.reader.object(&ReviewRecord::plan_id(id)).await?.map(|object| object.doc);
             if let Some(plan) = &mut plan
@@ -195,13 +200,13 @@ impl Reviews {
                 self.conceal_later_secrets(&record, plan).await?;
             }
             let outcome = self.outcome(&record.doc).await?;
-            Ok(Review { outcome, plan, ..view(p, record, &required) })
+            Ok(Review { outcome, plan, ..view(principal, record, &required) })
         })
     }
 
     /// Loads a review that the principal may see, with its present status.
-    async fn record(&self, p: &Principal, id: &str) -> Result<ReviewRecord, ControlError> {
-        let found = ReviewRecord::load(&*self.reader, id).await?.filter(|record| sees(p, record));
+    async fn record(&self, principal: &Principal, id: &str) -> Result<ReviewRecord, ControlError> {
+        let found = ReviewRecord::load(&*self.reader, id).await?.filter(|record| sees(principal, record));
         self.refreshed(found.ok_or_else(|| ControlError::not_found("Review", id))?).await
     }
 
@@ -257,12 +262,12 @@ impl Reviews {
     }
 
     /// The caller as a review records it, with a display name.
-    async fn participant(&self, p: &Principal) -> Result<Participant, ControlError> {
-        let name = crate::deploy::history::person_of(&*self.reader, p).await?;
+    async fn participant(&self, principal: &Principal) -> Result<Participant, ControlError> {
+        let name = crate::deploy::history::person_of(&*self.reader, principal).await?;
         Ok(Participant {
-            actor: p.actor.clone(),
-            owner: p.owner.clone(),
-            name: name.unwrap_or_else(|| p.owner.to_string()),
+            actor: principal.actor.clone(),
+            owner: principal.owner.clone(),
+            name: name.unwrap_or_else(|| principal.owner.to_string()),
         })
     }
 
@@ -278,36 +283,38 @@ impl Reviews {
 }
 
 /// Whether a principal may see a review: it may plan, apply or approve each stack that the plan shows.
-fn sees(p: &Principal, record: &ReviewRecord) -> bool {
+fn sees(principal: &Principal, record: &ReviewRecord) -> bool {
     let project = &record.project;
     let may_see = |name: &str| {
-        let may = |action| access::may(p, &stack_request(action, project, name));
+        let may = |action| access::may(principal, &stack_request(action, project, name));
         may(APPROVE)
             || match &record.doc.formation {
-                Some(id) => access::may(p, &Formations::planning(project, Some(id))),
+                Some(id) => access::may(principal, &Formations::planning(project, Some(id))),
                 None => may(PLAN) || may(APPLY),
             }
     };
-    access::sees(p, project)
-        && (p.actor == record.doc.submitter.actor || record.doc.stacks.iter().all(|name| may_see(name)))
+    access::sees(principal, project)
+        && (principal.actor == record.doc.submitter.actor
+            || record.doc.stacks.iter().all(|name| may_see(name)))
 }
 
 /// The affected stacks that a principal may know of.
-fn shown_stacks(p: &Principal, record: &ReviewRecord) -> Vec<String> {
+fn shown_stacks(principal: &Principal, record: &ReviewRecord) -> Vec<String> {
     let ReviewRecord { project, doc, .. } = record;
-    let is_shown = |name: &String| name != "*" && (doc.stacks.contains(name) || may_name(p, project, name));
+    let is_shown =
+        |name: &String| name != "*" && (doc.stacks.contains(name) || may_name(principal, project, name));
     doc.affected.iter().filter(|name| is_shown(name)).cloned().collect()
 }
 
 /// A review as this principal sees it, without its plan and its outcome.
-fn view(p: &Principal, record: ReviewRecord, required: &Requirements) -> Review {
+fn view(principal: &Principal, record: ReviewRecord, required: &Requirements) -> Review {
     let is_pending = record.doc.status == ReviewStatus::Pending;
     let cannot_approve = if is_pending {
-        decide::may_approve(p, &record, required).err().map(|error| error.message)
+        decide::may_approve(principal, &record, required).err().map(|error| error.message)
     } else {
         None
     };
-    let stacks = shown_stacks(p, &record);
+    let stacks = shown_stacks(principal, &record);
     let ReviewRecord { id, project, created_at, doc, .. } = record;
     Review {
         stacks,

@@ -147,34 +147,38 @@ impl Request {
 
 impl Reviews {
     /// Plans a proposal, with the permissions of its command's preview.
-    pub(super) async fn propose(&self, p: &Principal, proposal: Proposal) -> Result<Proposed, ControlError> {
+    pub(super) async fn propose(
+        &self,
+        principal: &Principal,
+        proposal: Proposal,
+    ) -> Result<Proposed, ControlError> {
         let (planned, request) = match proposal {
             Proposal::Apply(request) => {
-                let (planned, text) = self.formae.seal_plan_for(p, &request, Intent::Review).await?;
+                let (planned, text) = self.formae.seal_plan_for(principal, &request, Intent::Review).await?;
                 (planned, Request::PlanFile(text))
             }
             Proposal::Destroy(request) => {
-                let planned = self.formae.destroy_once(p, &request, Intent::Review).await?.planned;
+                let planned = self.formae.destroy_once(principal, &request, Intent::Review).await?.planned;
                 (planned, Request::Destroy(SavedDestroy::of(request, self.pipeline.versions.saved())))
             }
             Proposal::Move(request) => {
-                let planned = self.state.move_for(p, &request, Intent::Review).await?.planned;
+                let planned = self.state.move_for(principal, &request, Intent::Review).await?.planned;
                 let MoveResource { source, destination, options, .. } = request;
                 (planned, Request::Move { source, destination, origin: Origin::of(&options) })
             }
             Proposal::Forget(request) => {
-                let planned = self.state.forget_for(p, &request, Intent::Review).await?.planned;
+                let planned = self.state.forget_for(principal, &request, Intent::Review).await?.planned;
                 (
                     planned,
                     Request::Forget { resources: request.resources, origin: Origin::of(&request.options) },
                 )
             }
             Proposal::RollBack(request) => {
-                let planned = self.formae.roll_back_once(p, &request, Intent::Review).await?.planned;
+                let planned = self.formae.roll_back_once(principal, &request, Intent::Review).await?.planned;
                 (planned, Request::RollBack(SavedRollBack::of(request)))
             }
             Proposal::Rotate(request) => {
-                let planned = self.formae.rotate_once(p, &request, Intent::Review).await?.planned;
+                let planned = self.formae.rotate_once(principal, &request, Intent::Review).await?.planned;
                 let Rotate { generator, is_scheduled, options, .. } = request;
                 (
                     planned,
@@ -186,15 +190,21 @@ impl Reviews {
                     },
                 )
             }
-            Proposal::Deploy { plan, name } => return self.propose_deploy(p, plan, name).await,
+            Proposal::Deploy { plan, name } => return self.propose_deploy(principal, plan, name).await,
             Proposal::DeleteFormation { id, options } => {
-                let shown = self.formations.show_deletion(p, &id, &options, Intent::Review).await?;
+                let shown = self.formations.show_deletion(principal, &id, &options, Intent::Review).await?;
                 let RequestOptions { take_over, environment, .. } = options;
                 let request = Request::DeleteFormation { id: id.clone(), take_over, environment };
                 return Ok(Proposed { planned: shown.into(), request, formation: Some(id) });
             }
             Proposal::Lift { project_id, stack, remaining } => {
-                self.propose_lift(p, &access::project_of(p, project_id.as_ref())?, stack, remaining).await?
+                self.propose_lift(
+                    principal,
+                    &access::project_of(principal, project_id.as_ref())?,
+                    stack,
+                    remaining,
+                )
+                .await?
             }
         };
         Ok(Proposed { planned, request, formation: None })
@@ -203,22 +213,22 @@ impl Reviews {
     /// Plans the deploy of a template to a new or an existing formation, with the changes of its outputs and metadata.
     async fn propose_deploy(
         &self,
-        p: &Principal,
+        principal: &Principal,
         plan: PlanFormation,
         name: Option<String>,
     ) -> Result<Proposed, ControlError> {
         let formation = plan.formation_id.clone();
         let name = match (&formation, name) {
-            (Some(id), _) => self.formation_records.get(p, id).await?.doc.name,
+            (Some(id), _) => self.formation_records.get(principal, id).await?.doc.name,
             (None, Some(name)) => name,
             (None, None) => return Err(ControlError::validation("Missing required field(s): name")),
         };
         crate::input::check_name(&name)?;
         let new_name = formation.is_none().then(|| name.clone());
         let mut planned =
-            PlannedForma::from(self.formations.plan_for_review(p, plan, new_name.as_deref()).await?);
-        let inputs = self.formations.saved_inputs(p, planned.hash).await?;
-        let [old, new] = self.formations.saved_templates(p, &inputs).await?;
+            PlannedForma::from(self.formations.plan_for_review(principal, plan, new_name.as_deref()).await?);
+        let inputs = self.formations.saved_inputs(principal, planned.hash).await?;
+        let [old, new] = self.formations.saved_templates(principal, &inputs).await?;
         planned.settings.extend(template_settings(&name, &old, &new));
         let request = Request::SavedPlan { name: new_name, inputs };
         Ok(Proposed { planned, request, formation: Some(formation.unwrap_or_else(|| "*".into())) })
@@ -227,7 +237,7 @@ impl Reviews {
     /// Starts the operation of an approved request. The options name the review.
     pub(super) async fn run(
         &self,
-        p: &Principal,
+        principal: &Principal,
         record: &ReviewRecord,
         request: Request,
         options: RequestOptions,
@@ -243,12 +253,14 @@ impl Reviews {
         match request {
             Request::PlanFile(text) => {
                 self.formae
-                    .apply_plan_file(p, ApplyPlanFile { project_id, text, simulate: false, options })
+                    .apply_plan_file(principal, ApplyPlanFile { project_id, text, simulate: false, options })
                     .await?;
             }
             Request::Destroy(saved) => {
                 self.pipeline.versions.restore(saved.versions.as_ref()).await?;
-                self.formae.destroy(p, &saved.into_request(project, options).ok_or_else(unreadable)?).await?;
+                self.formae
+                    .destroy(principal, &saved.into_request(project, options).ok_or_else(unreadable)?)
+                    .await?;
             }
             Request::Move { source, destination, origin } => {
                 let request = MoveResource {
@@ -258,7 +270,7 @@ impl Reviews {
                     simulate: false,
                     options: origin.restored(options),
                 };
-                self.state.move_resource(p, &request).await?;
+                self.state.move_resource(principal, &request).await?;
             }
             Request::Forget { resources, origin } => {
                 let request = ForgetResources {
@@ -267,27 +279,34 @@ impl Reviews {
                     simulate: false,
                     options: origin.restored(options),
                 };
-                self.state.forget_resources(p, &request).await?;
+                self.state.forget_resources(principal, &request).await?;
             }
             Request::RollBack(saved) => {
-                self.formae.roll_back(p, &saved.into_request(project, options)).await?;
+                self.formae.roll_back(principal, &saved.into_request(project, options)).await?;
             }
             Request::Rotate { generator, is_scheduled, force, origin } => {
                 let options = RequestOptions { force, ..origin.restored(options) };
                 self.formae
-                    .rotate(p, &Rotate { project_id, generator, is_scheduled, simulate: false, options })
+                    .rotate(
+                        principal,
+                        &Rotate { project_id, generator, is_scheduled, simulate: false, options },
+                    )
                     .await?;
             }
             Request::SavedPlan { name, inputs } => {
                 // Pruning and newer plans can delete it.
                 self.reader.saved_plan(&hash).await?.ok_or_else(unreadable)?;
-                self.formations.apply_plan_with(p, hash, name.as_deref(), &options, Some(inputs)).await?;
+                self.formations
+                    .apply_plan_with(principal, hash, name.as_deref(), &options, Some(inputs))
+                    .await?;
             }
             Request::DeleteFormation { id, take_over, environment } => {
-                self.formations.delete(p, &id, &RequestOptions { take_over, environment, ..options }).await?;
+                self.formations
+                    .delete(principal, &id, &RequestOptions { take_over, environment, ..options })
+                    .await?;
             }
             Request::Lift { stack, from, to } => {
-                self.lift(p, record.clone(), &stack, from, to, options.dry_run).await?;
+                self.lift(principal, record.clone(), &stack, from, to, options.dry_run).await?;
             }
         }
         Ok(())

@@ -70,7 +70,7 @@ fn few_names<'a>(names: impl ExactSizeIterator<Item = &'a String>) -> String {
 
 /// The warning about targets that a guarded stack shares with these unguarded ones, if there are any.
 fn sharing_warning(
-    p: &Principal,
+    principal: &Principal,
     project: &ProjectId,
     shared: &BTreeMap<String, BTreeSet<String>>,
 ) -> Option<String> {
@@ -81,7 +81,7 @@ fn sharing_warning(
     };
     let stacks: BTreeSet<&String> = shared.values().flatten().collect();
     let (known, hidden): (Vec<&String>, Vec<&String>) =
-        stacks.into_iter().partition(|name| may_name(p, project, name));
+        stacks.into_iter().partition(|name| may_name(principal, project, name));
     let mut sharers = Vec::new();
     if !known.is_empty() {
         sharers.push(few_names(known.into_iter()));
@@ -103,14 +103,14 @@ impl Reviews {
     /// `API_KEY_PROJECT_SCOPE`, `RESOURCE_NOT_FOUND`.
     pub fn requirements<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: Option<&'a ProjectId>,
     ) -> BoxFuture<'a, Result<BTreeMap<String, Requirement>, ControlError>> {
         Box::pin(async move {
-            let project = access::project_of(p, project)?;
-            access::projects::check_project_known(&*self.reader, p, &project).await?;
+            let project = access::project_of(principal, project)?;
+            access::projects::check_project_known(&*self.reader, principal, &project).await?;
             let mut stacks = Requirements::load(&*self.reader, &project).await?.stacks;
-            stacks.retain(|name, _| may_name(p, &project, name));
+            stacks.retain(|name, _| may_name(principal, &project, name));
             Ok(stacks)
         })
     }
@@ -122,14 +122,15 @@ impl Reviews {
     /// `FORBIDDEN`, `RESOURCE_NOT_FOUND`; `APPROVAL_REQUIRED` if that would weaken its requirement.
     pub fn require<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: Option<&'a ProjectId>,
         stack: &'a str,
         requirement: Requirement,
     ) -> BoxFuture<'a, Result<Option<String>, ControlError>> {
         Box::pin(async move {
-            let project = self.authoriser.project_to_write(p, project, APPROVE).await?;
-            let permit = self.authoriser.permit(p, &stack_request(APPROVE, &project, stack), stack).await?;
+            let project = self.authoriser.project_to_write(principal, project, APPROVE).await?;
+            let permit =
+                self.authoriser.permit(principal, &stack_request(APPROVE, &project, stack), stack).await?;
             let mut required = Requirements::load(&*self.reader, &project).await?;
             let approvers = approvers_of(requirement, required.stacks.get(stack).copied())?;
             let requirement = requirement.with_approvers(approvers);
@@ -139,14 +140,14 @@ impl Reviews {
                         "Lowering the number of approvers needs approval. Run `formwork review lift --stack {} --approvers {approvers}`.",
                         formwork_rules::shell_word(stack)
                     );
-                    return Err(self.refuse_weakening(p, &project, stack, message).await?);
+                    return Err(self.refuse_weakening(principal, &project, stack, message).await?);
                 }
                 Some(old) if requirement.allow_self && !old.allow_self => {
                     let message = format!(
                         "Allowing self-approval needs approval. Run `formwork review lift --stack {} --allow-self`.",
                         formwork_rules::shell_word(stack)
                     );
-                    return Err(self.refuse_weakening(p, &project, stack, message).await?);
+                    return Err(self.refuse_weakening(principal, &project, stack, message).await?);
                 }
                 // A misspelled name would protect nothing.
                 None if !self.pipeline.approvals.has_stack(&project, stack).await? => {
@@ -160,7 +161,7 @@ impl Reviews {
             self.commit(vec![required.write()], vec![audit]).await?;
             // The requirement is stored, so the request has succeeded in any case.
             let sharing = match self.pipeline.approvals.shared_targets_of(&project, &required, stack).await {
-                Ok(shared) => sharing_warning(p, &project, &shared),
+                Ok(shared) => sharing_warning(principal, &project, &shared),
                 Err(_) => Some(format!(
                     "Cannot tell whether `{stack}` shares a target, which it would not guard. Run this again."
                 )),
@@ -181,27 +182,27 @@ impl Reviews {
     /// The audited error for a request that would weaken a requirement.
     async fn refuse_weakening(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         stack: &str,
         message: String,
     ) -> Result<ControlError, ControlError> {
         let stacks = BTreeSet::from([stack.to_owned()]);
         let refused = RefusedChange { project, action: APPROVE, stacks: &stacks, subjects: vec![stack] };
-        self.pipeline.approvals.audit_refusal(p, refused).await?;
+        self.pipeline.approvals.audit_refusal(principal, refused).await?;
         Ok(ControlError::of(ErrorCode::ApprovalRequired, message))
     }
 
     /// Plans the lift of a requirement, as a plan without steps whose only change is that setting.
     pub(super) async fn propose_lift(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         stack: String,
         to: Option<Requirement>,
     ) -> Result<(PlannedForma, Request), ControlError> {
-        if !access::may(p, &stack_request(APPROVE, project, &stack)) {
-            access::check_allowed(p, &stack_request(PLAN, project, &stack))?;
+        if !access::may(principal, &stack_request(APPROVE, project, &stack)) {
+            access::check_allowed(principal, &stack_request(PLAN, project, &stack))?;
         }
         let required = Requirements::load(&*self.reader, project).await?;
         let Some(from) = required.stacks.get(&stack).copied() else {
@@ -237,16 +238,17 @@ impl Reviews {
     /// Applies the approved review that lifts a requirement.
     pub(super) async fn lift(
         &self,
-        p: &Principal,
+        principal: &Principal,
         mut record: ReviewRecord,
         stack: &str,
         from: Requirement,
         to: Option<Requirement>,
         dry_run: bool,
     ) -> Result<(), ControlError> {
-        let may_approve = access::may(p, &stack_request(APPROVE, &record.project, stack));
+        let may_approve = access::may(principal, &stack_request(APPROVE, &record.project, stack));
         let action = if may_approve { APPROVE } else { APPLY };
-        let permit = self.authoriser.permit(p, &stack_request(action, &record.project, stack), stack).await?;
+        let permit =
+            self.authoriser.permit(principal, &stack_request(action, &record.project, stack), stack).await?;
         let mut required = Requirements::load(&*self.reader, &record.project).await?;
         self.pipeline.approvals.tally(&mut record, &required).await?;
         record.check_approved()?;

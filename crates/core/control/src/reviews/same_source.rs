@@ -16,30 +16,30 @@ impl Reviews {
     /// [`apply`](Self::apply).
     pub fn apply_if_same<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         id: &'a str,
         source: Proposal,
         options: &'a RequestOptions,
     ) -> BoxFuture<'a, Result<Review, ControlError>> {
         Box::pin(async move {
-            let record = self.record(p, id).await?;
+            let record = self.record(principal, id).await?;
             if !record.doc.status.is_open() {
                 self.check_applicable(&record).await?;
             }
             // A pending review is compared too, so that nobody is sent for an approval that would be of no use.
-            let compared = Box::pin(self.difference(p, &record, source, options)).await;
+            let compared = Box::pin(self.difference(principal, &record, source, options)).await;
             if matches!(compared, Ok(None)) {
-                return self.apply(p, id, options).await;
+                return self.apply(principal, id, options).await;
             }
             // Another request may have applied it meanwhile, which explains any difference.
-            let record = self.record(p, id).await?;
+            let record = self.record(principal, id).await?;
             if !record.doc.status.is_open() {
                 self.check_applicable(&record).await?;
             }
             let difference = compared?.unwrap_or_default();
             // If a dry run shows that the review itself is outdated, report that: drift changes the plan of any source.
             let trial = RequestOptions { dry_run: true, ..options.clone() };
-            if let Err(error) = self.apply(p, id, &trial).await
+            if let Err(error) = self.apply(principal, id, &trial).await
                 && (error.code == WireCode::Drifted
                     || error.code == WireCode::PlanOutdated && is_same_environment(&record, options))
             {
@@ -58,7 +58,7 @@ impl Reviews {
     /// Describes the first difference between a review's plan and a source's.
     async fn difference(
         &self,
-        p: &Principal,
+        principal: &Principal,
         record: &ReviewRecord,
         source: Proposal,
         options: &RequestOptions,
@@ -69,7 +69,7 @@ impl Reviews {
         match (self.request_of(&record.id).await?, source) {
             (Request::PlanFile(text), Proposal::Apply(mut request)) => {
                 request.options.dry_run = options.dry_run;
-                self.formae.difference_from_file(p, &request, &text).await
+                self.formae.difference_from_file(principal, &request, &text).await
             }
             (Request::SavedPlan { name: approved_name, inputs }, Proposal::Deploy { mut plan, name }) => {
                 // The plan of a new formation has a placeholder for its name.
@@ -84,7 +84,7 @@ impl Reviews {
                 if !is_same_formation {
                     return Ok(Some("it is for another formation".to_owned()));
                 }
-                self.formations.difference_from_saved(p, plan, record.doc.plan_hash, &inputs).await
+                self.formations.difference_from_saved(principal, plan, record.doc.plan_hash, &inputs).await
             }
             _ => Err(ControlError::validation(format!(
                 "The review is not the apply of this kind of source, so they cannot be compared. Run `formwork review apply {}`.",

@@ -68,19 +68,19 @@ impl Reviews {
     /// it outdates the earlier reviews all the same.
     pub fn submit<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         submission: Submission,
         render: RenderPlan,
     ) -> BoxFuture<'a, Result<Review, ControlError>> {
         Box::pin(async move {
             let saved_inputs = saved_inputs(&submission.proposal);
             let (Proposed { mut planned, request, formation }, mut record) =
-                self.plan_submission(p, submission).await?;
+                self.plan_submission(principal, submission).await?;
             let recording = describe_recording(&planned);
             if formation.is_none() && !planned.changes_anything() && recording.is_none() {
                 let mut message = "The plan changes nothing, so there is nothing to review.".to_owned();
                 if matches!(request, Request::PlanFile(_)) {
-                    let stored = self.store_draft(p, &Draft { record, objects: Vec::new() }).await?;
+                    let stored = self.store_draft(principal, &Draft { record, objects: Vec::new() }).await?;
                     if !stored.supersedes.is_empty() {
                         message = format!("{message} It outdates {}.", stored.supersedes.join(", "));
                     }
@@ -130,9 +130,10 @@ impl Reviews {
                 insertion(ReviewRecord::plan_id(&record.id), "review_plan", plan.clone()),
                 insertion(ReviewRecord::request_id(&record.id), "review_request", request),
             ];
-            let Submitted { record, supersedes } = self.store_draft(p, &Draft { record, objects }).await?;
+            let Submitted { record, supersedes } =
+                self.store_draft(principal, &Draft { record, objects }).await?;
             let required = Requirements::load(&*self.reader, &record.project).await?;
-            Ok(Review { plan: Some(plan), supersedes, ..view(p, record, &required) })
+            Ok(Review { plan: Some(plan), supersedes, ..view(principal, record, &required) })
         })
     }
 
@@ -143,26 +144,26 @@ impl Reviews {
     /// Those of the change's preview.
     pub fn submit_unchanged<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         submission: Submission,
     ) -> BoxFuture<'a, Result<Vec<String>, ControlError>> {
         Box::pin(async move {
             // Most runs of a pipeline have no change and no open review, and need not read every object again.
             if let Proposal::Apply(request) = &submission.proposal {
-                let project = crate::access::project_of(p, request.project_id.as_ref())?;
-                if !self.existing_reviews(&project).await?.has_open(&p.owner, &submission.source) {
+                let project = crate::access::project_of(principal, request.project_id.as_ref())?;
+                if !self.existing_reviews(&project).await?.has_open(&principal.owner, &submission.source) {
                     return Ok(Vec::new());
                 }
             }
-            let (_, record) = self.plan_submission(p, submission).await?;
-            Ok(self.store_draft(p, &Draft { record, objects: Vec::new() }).await?.supersedes)
+            let (_, record) = self.plan_submission(principal, submission).await?;
+            Ok(self.store_draft(principal, &Draft { record, objects: Vec::new() }).await?.supersedes)
         })
     }
 
     /// Plans a submission, and makes the record of its review.
     async fn plan_submission(
         &self,
-        p: &Principal,
+        principal: &Principal,
         submission: Submission,
     ) -> Result<(Proposed, ReviewRecord), ControlError> {
         let Submission { mut proposal, plan_hash, environment, source } = submission;
@@ -181,7 +182,7 @@ impl Reviews {
         }
         let changed =
             || ControlError::new(WireCode::PlanOutdated, "The plan has just changed. Submit it again.");
-        let proposed = Box::pin(self.propose(p, proposal)).await.map_err(|error| {
+        let proposed = Box::pin(self.propose(principal, proposal)).await.map_err(|error| {
             let has_other_hash = error.meta.as_ref().is_some_and(|meta| meta.get("approved").is_some());
             if has_other_hash { changed() } else { error }
         })?;
@@ -192,7 +193,7 @@ impl Reviews {
             environment: environment.map(|name| name.as_str().to_owned()),
             formation: proposed.formation.clone(),
             source,
-            ..self.new_doc(p, &proposed.planned, &proposed.request).await?
+            ..self.new_doc(principal, &proposed.planned, &proposed.request).await?
         };
         let record = ReviewRecord {
             id: ids::mint("review"),
@@ -207,13 +208,13 @@ impl Reviews {
     /// Stores a submission with its effects on other reviews, in one transaction. If another request submits, decides
     /// or applies one of the submitter's reviews in between, that transaction does nothing, and the effects are found
     /// again.
-    async fn store_draft(&self, p: &Principal, draft: &Draft) -> Result<Submitted, ControlError> {
+    async fn store_draft(&self, principal: &Principal, draft: &Draft) -> Result<Submitted, ControlError> {
         for _ in 0..ATTEMPTS {
             let existing = self.existing_reviews(&draft.record.project).await?;
-            let (stored, writes) = self.effects(p, draft, &existing).await?;
-            let audit = self.submission_record(p, draft, &stored);
+            let (stored, writes) = self.effects(principal, draft, &existing).await?;
+            let audit = self.submission_record(principal, draft, &stored);
             let project = draft.record.project.clone();
-            let owner = p.owner.clone();
+            let owner = principal.owner.clone();
             let known = existing.ids();
             let job = Box::new(move |tx: &mut dyn DomainTx| {
                 if has_newer(tx, &project, &owner, &known)? {
@@ -246,7 +247,7 @@ impl Reviews {
     /// The effect of a submission among these reviews, and the writes that bring it about.
     async fn effects(
         &self,
-        p: &Principal,
+        principal: &Principal,
         draft: &Draft,
         existing: &ExistingReviews,
     ) -> Result<(Submitted, Vec<ObjectWrite>), ControlError> {
@@ -256,7 +257,7 @@ impl Reviews {
         let mut reason = "A later plan of its source has no changes.".to_owned();
         if !draft.objects.is_empty() {
             let required = Requirements::load(&*self.reader, &record.project).await?;
-            record.doc.triggered_by = self.triggerers(p, &record.project, &record.doc).await?;
+            record.doc.triggered_by = self.triggerers(principal, &record.project, &record.doc).await?;
             record.doc.approvals_required = Some(record.doc.requirement(&required).approvers());
             let equal = superseded.iter().position(|review| review.stored.doc.content == record.doc.content);
             if let Some(index) = equal {
@@ -277,7 +278,7 @@ impl Reviews {
         let mut supersedes = Vec::new();
         for review in superseded {
             writes.extend(review.outdate(reason.clone()));
-            if sees(p, &review.stored) {
+            if sees(principal, &review.stored) {
                 supersedes.push(review.stored.id.clone());
             }
         }
@@ -285,7 +286,12 @@ impl Reviews {
     }
 
     /// The audit record of a submission, unless it has neither made nor outdated a review.
-    fn submission_record(&self, p: &Principal, draft: &Draft, stored: &Submitted) -> Option<AuditRecord> {
+    fn submission_record(
+        &self,
+        principal: &Principal,
+        draft: &Draft,
+        stored: &Submitted,
+    ) -> Option<AuditRecord> {
         let ReviewRecord { id, project, doc, .. } = &stored.record;
         let has_review = !draft.objects.is_empty();
         let subject = if has_review { id } else { stored.supersedes.first()? };
@@ -302,7 +308,8 @@ impl Reviews {
         }
         // The preview has authorised the request.
         let stack = doc.stacks.first().map_or("*", String::as_str);
-        let judged = self.authoriser.decision_record(p, &stack_request(PLAN, project, stack), subject);
+        let judged =
+            self.authoriser.decision_record(principal, &stack_request(PLAN, project, stack), subject);
         Some(Permit::implied(judged).record(subject, detail))
     }
 
@@ -320,9 +327,9 @@ impl Reviews {
             data: &Json::Null,
         };
         let audience = self.notifier.audience(event, record.created_at).await?;
-        Ok(audience.writes(|p| {
+        Ok(audience.writes(|principal| {
             let Review { command, stacks, changes, submitter, .. } =
-                sees(p, record).then(|| view(p, record.clone(), required))?;
+                sees(principal, record).then(|| view(principal, record.clone(), required))?;
             let plan = described(&command, &stacks, &changes);
             let person = submitter.name;
             Some(serde_json::json!({
@@ -338,7 +345,7 @@ impl Reviews {
     /// The record of a pending review of a planned request.
     async fn new_doc(
         &self,
-        p: &Principal,
+        principal: &Principal,
         planned: &PlannedForma,
         request: &Request,
     ) -> Result<ReviewDoc, ControlError> {
@@ -378,10 +385,10 @@ impl Reviews {
             confirmations,
             affected,
             changes: Provenance::count(plan),
-            submitter: self.participant(p).await?,
+            submitter: self.participant(principal).await?,
             report: crate::ClientReport {
-                commit_url: p.via.commit_url(),
-                ..p.via.report.as_deref().cloned().unwrap_or_default()
+                commit_url: principal.via.commit_url(),
+                ..principal.via.report.as_deref().cloned().unwrap_or_default()
             },
             triggered_by: Vec::new(),
             steps: digest_of_steps(plan, &self.key),

@@ -16,7 +16,7 @@ impl Reviews {
     /// plan. Otherwise an author could have a colleague run the job again, and then approve.
     pub(super) async fn triggerers(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         new: &ReviewDoc,
     ) -> Result<Vec<Triggerer>, ControlError> {
@@ -33,7 +33,7 @@ impl Reviews {
                 all.extend(earlier.triggered_by);
             }
         }
-        all.extend(self.triggerer(p).await?);
+        all.extend(self.triggerer(principal).await?);
         // Merge the entries for one person, keeping the first with the users of all.
         let mut distinct: Vec<Triggerer> = Vec::new();
         for triggerer in all {
@@ -49,11 +49,11 @@ impl Reviews {
     }
 
     /// The person in the verified token of the caller, if that is a CI job.
-    async fn triggerer(&self, p: &Principal) -> Result<Option<Triggerer>, ControlError> {
-        if !p.via.is_job {
+    async fn triggerer(&self, principal: &Principal) -> Result<Option<Triggerer>, ControlError> {
+        if !principal.via.is_job {
             return Ok(None);
         }
-        let Some(job) = &p.via.signed_on else {
+        let Some(job) = &principal.via.signed_on else {
             let message = "Work that a CI job started cannot submit a review, since it is not known who triggered the \
                            job. Submit it from the job itself.";
             return Err(ControlError::new(WireCode::Forbidden, message));

@@ -53,13 +53,13 @@ impl Rules {
     /// `API_KEY_PROJECT_SCOPE`, `FORBIDDEN`.
     pub fn list<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: Option<&'a ProjectId>,
     ) -> BoxFuture<'a, Result<BTreeMap<String, StoredRule>, ControlError>> {
         Box::pin(async move {
-            let project = access::project_of(p, project)?;
-            access::check_allowed(p, &request(LIST, &project, "*"))?;
-            access::projects::check_project_known(&*self.reader, p, &project).await?;
+            let project = access::project_of(principal, project)?;
+            access::check_allowed(principal, &request(LIST, &project, "*"))?;
+            access::projects::check_project_known(&*self.reader, principal, &project).await?;
             Ok(StoredRules::load(&*self.reader, &project).await?.rules)
         })
     }
@@ -71,15 +71,15 @@ impl Rules {
     /// `FORBIDDEN`; `VALIDATION_FAILED` for a text that is not a rule, or one rule too many.
     pub fn store<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: Option<&'a ProjectId>,
         name: &'a str,
         source: String,
     ) -> BoxFuture<'a, Result<(StoredRule, Vec<Diagnostic>), ControlError>> {
         Box::pin(async move {
-            let project = self.authoriser.project_to_write(p, project, STORE).await?;
+            let project = self.authoriser.project_to_write(principal, project, STORE).await?;
             let permit =
-                self.authoriser.permit(p, &request(STORE, &project, name).for_admins(), name).await?;
+                self.authoriser.permit(principal, &request(STORE, &project, name).for_admins(), name).await?;
             let loaded = self.pipeline.rules.load_rule(name, &source).await?;
             let warnings = self.pipeline.rules.check_names(name, &*loaded).await;
             let settings = loaded.settings().clone();
@@ -89,7 +89,7 @@ impl Rules {
                 source,
                 description: settings.description,
                 rejects: settings.rejects,
-                stored_by: p.actor.to_string(),
+                stored_by: principal.actor.to_string(),
                 stored_at: self.clock.now(),
             };
             let mut stored = StoredRules::load(&*self.reader, &project).await?;
@@ -109,14 +109,16 @@ impl Rules {
     /// `FORBIDDEN`, `RESOURCE_NOT_FOUND`.
     pub fn remove<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: Option<&'a ProjectId>,
         name: &'a str,
     ) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
-            let project = self.authoriser.project_to_write(p, project, DELETE).await?;
-            let permit =
-                self.authoriser.permit(p, &request(DELETE, &project, name).for_admins(), name).await?;
+            let project = self.authoriser.project_to_write(principal, project, DELETE).await?;
+            let permit = self
+                .authoriser
+                .permit(principal, &request(DELETE, &project, name).for_admins(), name)
+                .await?;
             let mut stored = StoredRules::load(&*self.reader, &project).await?;
             let old = stored.rules.remove(name).ok_or_else(|| ControlError::not_found("Rule", name))?;
             let detail = serde_json::json!({ "sha256": sha256_hex(old.source.as_bytes()) });

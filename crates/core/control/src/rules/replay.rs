@@ -64,15 +64,15 @@ impl Rules {
     /// `FORBIDDEN`; `VALIDATION_FAILED` for a text that is not a rule, or a limit that is out of range.
     pub fn replay<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         project: Option<&'a ProjectId>,
         name: &'a str,
         source: &'a str,
         limit: usize,
     ) -> BoxFuture<'a, Result<Replay, ControlError>> {
         Box::pin(async move {
-            let project = access::project_of(p, project)?;
-            access::check_allowed(p, &request(TEST, &project, "*"))?;
+            let project = access::project_of(principal, project)?;
+            access::check_allowed(principal, &request(TEST, &project, "*"))?;
             if !(1..=MAX_REPLAYED).contains(&limit) {
                 return Err(ControlError::validation(format!("`limit` must be from 1 to {MAX_REPLAYED}")));
             }
@@ -89,7 +89,7 @@ impl Rules {
                 before = Some(*last);
                 // A damaged record does not say who may see it.
                 let records = batch.into_iter().filter_map(|(_, record)| record.ok());
-                for record in records.filter(|record| may_see_values(p, record)) {
+                for record in records.filter(|record| may_see_values(principal, record)) {
                     if replay.operations + replay.skipped == limit || spent > TIME_LIMIT {
                         return Ok(Replay { more: true, ..replay });
                     }

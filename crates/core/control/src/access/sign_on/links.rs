@@ -22,11 +22,12 @@ impl SignIn {
     /// `FORBIDDEN` for any other credential; `RATE_LIMITED`.
     pub fn create_link<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         source: &'a str,
     ) -> BoxFuture<'a, Result<Secret<String>, ControlError>> {
         Box::pin(async move {
-            let stage = Stage::Link { actor: p.actor.clone(), from: self.origin_of_link(p).await? };
+            let stage =
+                Stage::Link { actor: principal.actor.clone(), from: self.origin_of_link(principal).await? };
             let code = Secret::new(hex(&random_bytes::<32>()));
             self.unfinished.begin(stage, vec![self.unfinished.key(LINK, code.expose())], source).await?;
             Ok(code)
@@ -34,8 +35,9 @@ impl SignIn {
     }
 
     /// The login that the caller's link depends on; `None` for a data directory's token.
-    async fn origin_of_link(&self, p: &Principal) -> Result<Option<String>, ControlError> {
-        let credential = self.reader.object(p.via.login_id.as_deref().unwrap_or(p.actor.as_str())).await?;
+    async fn origin_of_link(&self, principal: &Principal) -> Result<Option<String>, ControlError> {
+        let credential =
+            self.reader.object(principal.via.login_id.as_deref().unwrap_or(principal.actor.as_str())).await?;
         // The outer `None` means that this credential may not create a link.
         let origin = match credential {
             Some(token) if token.type_name == tokens::TYPE => {

@@ -88,12 +88,14 @@ impl IdentityProviders {
     /// `FORBIDDEN`, `VALIDATION_FAILED`, `NAME_CONFLICT`.
     pub fn create<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         new: NewProvider,
     ) -> BoxFuture<'a, Result<Provider, ControlError>> {
         Box::pin(async move {
-            let permit =
-                self.authoriser.permit(p, &access_request("CreateIdentityProvider", "*"), &new.name).await?;
+            let permit = self
+                .authoriser
+                .permit(principal, &access_request("CreateIdentityProvider", "*"), &new.name)
+                .await?;
             let NewProvider { name, issuer, id_claim, client } = new;
             check_text("issuer", &issuer, MAX_ISSUER_CHARS)?;
             if !is_acceptable_issuer(&issuer) {
@@ -118,12 +120,12 @@ impl IdentityProviders {
     /// `FORBIDDEN`.
     pub fn list<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         limit: usize,
         offset: usize,
     ) -> BoxFuture<'a, Result<Page<Provider>, ControlError>> {
         Box::pin(async move {
-            access::check_allowed(p, &access_request("ListIdentityProviders", "*"))?;
+            access::check_allowed(principal, &access_request("ListIdentityProviders", "*"))?;
             Ok(ProviderDoc::list(&*self.reader, &ProviderDoc::query().page(limit, offset)).await?)
         })
     }
@@ -132,11 +134,15 @@ impl IdentityProviders {
     ///
     /// # Errors
     /// `FORBIDDEN`, `RESOURCE_NOT_FOUND`.
-    pub fn get<'a>(&'a self, p: &'a Principal, id: &'a str) -> BoxFuture<'a, Result<Provider, ControlError>> {
+    pub fn get<'a>(
+        &'a self,
+        principal: &'a Principal,
+        id: &'a str,
+    ) -> BoxFuture<'a, Result<Provider, ControlError>> {
         Box::pin(async move {
             let found = provider(&*self.reader, id).await;
             access::check_allowed(
-                p,
+                principal,
                 &access_request("GetIdentityProvider", found.as_ref().map_or(id, |stored| &stored.id)),
             )?;
             found
@@ -149,14 +155,14 @@ impl IdentityProviders {
     /// `FORBIDDEN`, `RESOURCE_NOT_FOUND`, `VALIDATION_FAILED`, `NAME_CONFLICT`, `VERSION_CONFLICT`.
     pub fn update<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         id: &'a str,
         name: Option<String>,
         change: ProviderChange,
     ) -> BoxFuture<'a, Result<Provider, ControlError>> {
         Box::pin(async move {
             let (permit, Provider { id, mut doc, original, .. }) =
-                self.authorise_and_load(p, "UpdateIdentityProvider", id).await?;
+                self.authorise_and_load(principal, "UpdateIdentityProvider", id).await?;
             doc.name = name.unwrap_or(doc.name);
             self.save(permit, &id, Some(original), doc, change).await
         })
@@ -166,12 +172,18 @@ impl IdentityProviders {
     ///
     /// # Errors
     /// `FORBIDDEN`, `RESOURCE_NOT_FOUND`, `VALIDATION_FAILED`.
-    pub fn delete<'a>(&'a self, p: &'a Principal, id: &'a str) -> BoxFuture<'a, Result<(), ControlError>> {
+    pub fn delete<'a>(
+        &'a self,
+        principal: &'a Principal,
+        id: &'a str,
+    ) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
             let found = named(&*self.reader, PROVIDER, id).await?;
             let id = found.as_ref().map_or(id, |object| &object.id).to_owned();
-            let permit =
-                self.authoriser.permit(p, &access_request("DeleteIdentityProvider", &id), &id).await?;
+            let permit = self
+                .authoriser
+                .permit(principal, &access_request("DeleteIdentityProvider", &id), &id)
+                .await?;
             let object = found.ok_or_else(|| ControlError::not_found("Identity provider", &id))?;
             let doc = reported(ProviderDoc::from_document(&id, &object.doc));
             let (name, issuer) = doc.map(|doc| (doc.name, doc.issuer)).unzip();
@@ -199,13 +211,13 @@ impl IdentityProviders {
     /// caller gave the name, and before a missing provider is reported.
     async fn authorise_and_load(
         &self,
-        p: &Principal,
+        principal: &Principal,
         operation: &str,
         id: &str,
     ) -> Result<(Permit, Provider), ControlError> {
         let found = provider(&*self.reader, id).await;
         let id = found.as_ref().map_or(id, |stored| &stored.id);
-        let permit = self.authoriser.permit(p, &access_request(operation, id), id).await?;
+        let permit = self.authoriser.permit(principal, &access_request(operation, id), id).await?;
         Ok((permit, found?))
     }
 

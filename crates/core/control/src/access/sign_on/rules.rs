@@ -67,10 +67,15 @@ impl SignOnRules {
     ///
     /// # Errors
     /// `FORBIDDEN`, `VALIDATION_FAILED`, `NAME_CONFLICT`, `POLICY_NOT_FOUND`, `RESOURCE_NOT_FOUND`.
-    pub fn create<'a>(&'a self, p: &'a Principal, new: NewRule) -> BoxFuture<'a, Result<Rule, ControlError>> {
+    pub fn create<'a>(
+        &'a self,
+        principal: &'a Principal,
+        new: NewRule,
+    ) -> BoxFuture<'a, Result<Rule, ControlError>> {
         Box::pin(async move {
             let name = new.settings.name.clone().unwrap_or_default();
-            let permit = self.authoriser.permit(p, &access_request("CreateSignOnRule", "*"), &name).await?;
+            let permit =
+                self.authoriser.permit(principal, &access_request("CreateSignOnRule", "*"), &name).await?;
             let doc = RuleDoc {
                 name,
                 provider: provider(&*self.reader, &new.provider).await?.id,
@@ -89,12 +94,12 @@ impl SignOnRules {
     /// `FORBIDDEN`.
     pub fn list<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         limit: usize,
         offset: usize,
     ) -> BoxFuture<'a, Result<Page<Rule>, ControlError>> {
         Box::pin(async move {
-            access::check_allowed(p, &access_request("ListSignOnRules", "*"))?;
+            access::check_allowed(principal, &access_request("ListSignOnRules", "*"))?;
             Ok(RuleDoc::list(&*self.reader, &RuleDoc::query().page(limit, offset)).await?)
         })
     }
@@ -103,11 +108,15 @@ impl SignOnRules {
     ///
     /// # Errors
     /// `FORBIDDEN`, `RESOURCE_NOT_FOUND`.
-    pub fn get<'a>(&'a self, p: &'a Principal, id: &'a str) -> BoxFuture<'a, Result<Rule, ControlError>> {
+    pub fn get<'a>(
+        &'a self,
+        principal: &'a Principal,
+        id: &'a str,
+    ) -> BoxFuture<'a, Result<Rule, ControlError>> {
         Box::pin(async move {
             let found = self.rule(id).await;
             access::check_allowed(
-                p,
+                principal,
                 &access_request("GetSignOnRule", found.as_ref().map_or(id, |rule| &rule.id)),
             )?;
             found
@@ -120,13 +129,13 @@ impl SignOnRules {
     /// Those of [`create`](Self::create); `VERSION_CONFLICT`.
     pub fn update<'a>(
         &'a self,
-        p: &'a Principal,
+        principal: &'a Principal,
         id: &'a str,
         change: RuleChange,
     ) -> BoxFuture<'a, Result<Rule, ControlError>> {
         Box::pin(async move {
             let (permit, Rule { id, doc, original, .. }) =
-                self.authorise_and_load(p, "UpdateSignOnRule", id).await?;
+                self.authorise_and_load(principal, "UpdateSignOnRule", id).await?;
             self.save(permit, &id, Some(original), doc, change).await
         })
     }
@@ -135,11 +144,16 @@ impl SignOnRules {
     ///
     /// # Errors
     /// `FORBIDDEN`, `RESOURCE_NOT_FOUND`.
-    pub fn delete<'a>(&'a self, p: &'a Principal, id: &'a str) -> BoxFuture<'a, Result<(), ControlError>> {
+    pub fn delete<'a>(
+        &'a self,
+        principal: &'a Principal,
+        id: &'a str,
+    ) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
             let found = named(&*self.reader, RULE, id).await?;
             let id = found.as_ref().map_or(id, |object| &object.id).to_owned();
-            let permit = self.authoriser.permit(p, &access_request("DeleteSignOnRule", &id), &id).await?;
+            let permit =
+                self.authoriser.permit(principal, &access_request("DeleteSignOnRule", &id), &id).await?;
             let object = found.ok_or_else(|| ControlError::not_found("Sign-on rule", &id))?;
             let name = reported(RuleDoc::from_document(&id, &object.doc)).map(|doc| doc.name);
             let record = permit.record(&id, serde_json::json!({ "name": name }));
@@ -163,13 +177,13 @@ impl SignOnRules {
     /// gave the name, and before a missing rule is reported.
     async fn authorise_and_load(
         &self,
-        p: &Principal,
+        principal: &Principal,
         operation: &str,
         id: &str,
     ) -> Result<(Permit, Rule), ControlError> {
         let found = self.rule(id).await;
         let id = found.as_ref().map_or(id, |rule| &rule.id);
-        let permit = self.authoriser.permit(p, &access_request(operation, id), id).await?;
+        let permit = self.authoriser.permit(principal, &access_request(operation, id), id).await?;
         Ok((permit, found?))
     }
 

@@ -61,19 +61,20 @@ pub(in crate::deploy) struct Emergency {
 }
 
 /// Whether the caller is a person who is signed in, and does not act through an assistant.
-fn is_person(p: &Principal) -> bool {
+fn is_person(principal: &Principal) -> bool {
     // The client reports this about itself, unverified. That is harmless, since it can only take a permission away.
-    let is_assistant = p.via.report.as_ref().is_some_and(|report| report.mcp_client.is_some());
-    p.via.login_id.is_some() && !p.via.is_job && !is_assistant
+    let is_assistant = principal.via.report.as_ref().is_some_and(|report| report.mcp_client.is_some());
+    principal.via.login_id.is_some() && !principal.via.is_job && !is_assistant
 }
 
 /// Whether the caller may skip the approvals of these stacks.
 pub(in crate::deploy) fn may_skip_approval<'a>(
-    p: &Principal,
+    principal: &Principal,
     project: &ProjectId,
     mut stacks: impl Iterator<Item = &'a String>,
 ) -> bool {
-    is_person(p) && stacks.all(|name| access::may(p, &stack_request(EMERGENCY, project, name)))
+    is_person(principal)
+        && stacks.all(|name| access::may(principal, &stack_request(EMERGENCY, project, name)))
 }
 
 impl Emergency {
@@ -84,35 +85,35 @@ impl Emergency {
         context: &GuardContext<'_>,
         assessment: &mut Assessment,
     ) -> Result<(), ControlError> {
-        let p: &Principal = context.clearance;
+        let principal: &Principal = context.clearance;
         let project = &context.plan.project;
-        if may_skip_approval(p, project, self.stacks.iter()) {
+        if may_skip_approval(principal, project, self.stacks.iter()) {
             let message = format!(
                 "This emergency changes {} without approval. It is audited and announced",
-                stacks_in_words(p, project, self.stacks.iter())
+                stacks_in_words(principal, project, self.stacks.iter())
             );
             let warning = Diagnostic::warning(DiagnosticCode::ProtectedResource, Path::root(), message);
             assessment.warn([warning.refined(ErrorCode::NeedsApproval)]);
             assessment.facts.emergency = Some(self);
             return Ok(());
         }
-        let is_denied = |name: &&String| !may_skip_approval(p, project, std::iter::once(*name));
+        let is_denied = |name: &&String| !may_skip_approval(principal, project, std::iter::once(*name));
         let denied: Vec<&String> = self.stacks.iter().filter(is_denied).collect();
         if context.intent == Intent::Run && !context.options.dry_run {
             for name in &denied {
-                let mut record = self.audit_record(p, project, name, context.assessor.clock.now());
+                let mut record = self.audit_record(principal, project, name, context.assessor.clock.now());
                 record.allowed = false;
-                if !is_person(p) {
+                if !is_person(principal) {
                     record.detail["by"] = "the caller is not a person who is signed in".into();
                 }
                 context.assessor.store.audit(record).await?;
             }
         }
-        let problem = if is_person(p) {
+        let problem = if is_person(principal) {
             format!(
                 "`--emergency` needs `{EMERGENCY}` on {}, from a statement that names this action. No wildcard or \
                  admin role grants it",
-                stacks_in_words(p, project, denied.into_iter())
+                stacks_in_words(principal, project, denied.into_iter())
             )
         } else {
             "only a person who is signed in can use `--emergency`, not a key, a token, a CI job or an assistant"
@@ -124,8 +125,14 @@ impl Emergency {
     }
 
     /// The audit record of the emergency on one stack, with the reason.
-    fn audit_record(&self, p: &Principal, project: &ProjectId, stack: &str, at: Timestamp) -> AuditRecord {
-        let mut record = audit_record(p, &stack_request(EMERGENCY, project, stack), stack, at);
+    fn audit_record(
+        &self,
+        principal: &Principal,
+        project: &ProjectId,
+        stack: &str,
+        at: Timestamp,
+    ) -> AuditRecord {
+        let mut record = audit_record(principal, &stack_request(EMERGENCY, project, stack), stack, at);
         record.detail["emergency"] = self.reason.as_str().into();
         record
     }
@@ -135,13 +142,13 @@ impl Starter {
     /// The audit records of an emergency: one for each stack whose approval it skips.
     pub(in crate::deploy) fn emergency_records(
         &self,
-        p: &Principal,
+        principal: &Principal,
         emergency: &Emergency,
         project: &ProjectId,
         operation: &OperationId,
     ) -> Vec<AuditRecord> {
         let record = |stack: &String| {
-            let mut record = emergency.audit_record(p, project, stack, self.clock.now());
+            let mut record = emergency.audit_record(principal, project, stack, self.clock.now());
             record.detail["operation_id"] = operation.as_str().into();
             record
         };
@@ -151,7 +158,7 @@ impl Starter {
     /// The writes that announce an emergency, and carry requirements over to new names.
     pub(in crate::deploy) async fn emergency_writes(
         &self,
-        p: &Principal,
+        principal: &Principal,
         emergency: &Emergency,
         prepared: &PreparedPlan,
         operation: &OperationId,
@@ -164,7 +171,8 @@ impl Starter {
             resource_id: operation.as_str(),
             data: &Json::Null,
         };
-        let person = person_of(&*self.reader, p).await?.unwrap_or_else(|| p.actor.to_string());
+        let person =
+            person_of(&*self.reader, principal).await?.unwrap_or_else(|| principal.actor.to_string());
         let command = command_of(prepared);
         let changes = Provenance::count(plan);
         let reason = emergency.reason.as_str();

@@ -164,30 +164,30 @@ pub(crate) fn delete_all(tx: &mut dyn DomainTx, project: &ProjectId) -> Result<(
 
 /// The error for a direct change of stacks that require approval.
 pub(super) fn approval_required<'a>(
-    p: &Principal,
+    principal: &Principal,
     project: &ProjectId,
     names: impl Iterator<Item = &'a String>,
     advice: &str,
 ) -> ControlError {
     let message = format!(
         "Approval is required to change {}. Nothing was changed. {advice}",
-        stacks_in_words(p, project, names)
+        stacks_in_words(principal, project, names)
     );
     ControlError::of(ErrorCode::ApprovalRequired, message)
 }
 
 /// Whether a principal may learn that a stack exists.
-pub(crate) fn may_name(p: &Principal, project: &ProjectId, name: &str) -> bool {
-    [LIST, PLAN, APPROVE].iter().any(|action| access::may(p, &stack_request(action, project, name)))
+pub(crate) fn may_name(principal: &Principal, project: &ProjectId, name: &str) -> bool {
+    [LIST, PLAN, APPROVE].iter().any(|action| access::may(principal, &stack_request(action, project, name)))
 }
 
 /// Formats stack names for a message, leaving out the stacks that the principal may not know of.
 pub(super) fn stacks_in_words<'a>(
-    p: &Principal,
+    principal: &Principal,
     project: &ProjectId,
     names: impl Iterator<Item = &'a String>,
 ) -> String {
     let known: Vec<String> =
-        names.filter(|name| may_name(p, project, name)).map(|name| format!("`{name}`")).collect();
+        names.filter(|name| may_name(principal, project, name)).map(|name| format!("`{name}`")).collect();
     if known.is_empty() { "a stack that requires it".to_owned() } else { known.join(", ") }
 }

@@ -30,20 +30,24 @@ impl Approvals {
     /// Audits a refusal, once for each stack.
     pub(crate) async fn audit_refusal(
         &self,
-        p: &Principal,
+        principal: &Principal,
         refused: RefusedChange<'_>,
     ) -> Result<(), ControlError> {
-        for record in self.refusal_records(p, &refused) {
+        for record in self.refusal_records(principal, &refused) {
             self.locator.store.audit(record).await?;
         }
         Ok(())
     }
 
     /// The audit records of a refusal, which are not stored yet.
-    pub(crate) fn refusal_records(&self, p: &Principal, refused: &RefusedChange<'_>) -> Vec<AuditRecord> {
+    pub(crate) fn refusal_records(
+        &self,
+        principal: &Principal,
+        refused: &RefusedChange<'_>,
+    ) -> Vec<AuditRecord> {
         let record = |name: &String| {
             let question = stack_request(refused.action, refused.project, name);
-            let mut record = access::authorise::audit_record(p, &question, name, self.clock.now());
+            let mut record = access::authorise::audit_record(principal, &question, name, self.clock.now());
             record.allowed = false;
             record.detail["by"] = "the stack's requirement of approval".into();
             record.detail["code"] = ErrorCode::ApprovalRequired.as_str().into();
@@ -56,7 +60,7 @@ impl Approvals {
     /// Audits the attempt to apply a review, if it is still pending.
     pub(crate) async fn audit_if_pending(
         &self,
-        p: &Principal,
+        principal: &Principal,
         review: &ReviewRecord,
     ) -> Result<(), ControlError> {
         if review.doc.status != ReviewStatus::Pending {
@@ -65,27 +69,28 @@ impl Approvals {
         let subjects = vec![review.id.as_str()];
         let refused =
             RefusedChange { project: &review.project, action: APPLY, stacks: &review.doc.affected, subjects };
-        self.audit_refusal(p, refused).await
+        self.audit_refusal(principal, refused).await
     }
 
     /// Refuses a write of an object that a guarded stack or formation manages.
     pub(crate) async fn check_object(
         &self,
-        p: &Principal,
+        principal: &Principal,
         action: &str,
         object: &StoredObject,
     ) -> Result<(), ControlError> {
-        let Some((project, name)) = self.guardian_of(p, object).await? else { return Ok(()) };
+        let Some((project, name)) = self.guardian_of(principal, object).await? else { return Ok(()) };
         let stacks = BTreeSet::from([name]);
         let subjects = vec![object.id.as_str()];
-        self.refuse_write(p, RefusedChange { project: &project, action, stacks: &stacks, subjects }).await
+        self.refuse_write(principal, RefusedChange { project: &project, action, stacks: &stacks, subjects })
+            .await
     }
 
     /// Finds the project and the name of the guarded stack or formation that manages an object, or whose own record the
     /// object is. Projects that the credential cannot access are skipped, since its requests cannot reach them anyway.
     pub(crate) async fn guardian_of(
         &self,
-        p: &Principal,
+        principal: &Principal,
         object: &StoredObject,
     ) -> Result<Option<(ProjectId, String)>, ControlError> {
         let owners =
@@ -100,7 +105,7 @@ impl Approvals {
             let record = self.reader.object(stack.as_str()).await?;
             let Some(project) = record.and_then(|record| record.project) else { continue };
             let required = Requirements::load(&*self.reader, &project).await?;
-            if required.stacks.is_empty() || !access::sees(p, &project) {
+            if required.stacks.is_empty() || !access::sees(principal, &project) {
                 continue;
             }
             let name = self.conventions.stack_names(&*self.reader, &project).await?.remove(&stack);
@@ -114,14 +119,14 @@ impl Approvals {
     /// Audits and refuses a direct write if it needs the approval of any stack.
     pub(crate) async fn refuse_write(
         &self,
-        p: &Principal,
+        principal: &Principal,
         refused: RefusedChange<'_>,
     ) -> Result<(), ControlError> {
         if refused.stacks.is_empty() {
             return Ok(());
         }
-        let error = approval_required(p, refused.project, refused.stacks.iter(), ADVICE);
-        self.audit_refusal(p, refused).await?;
+        let error = approval_required(principal, refused.project, refused.stacks.iter(), ADVICE);
+        self.audit_refusal(principal, refused).await?;
         Err(error)
     }
 

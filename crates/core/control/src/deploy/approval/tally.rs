@@ -29,11 +29,11 @@ pub(crate) struct Triggerer {
 
 impl Triggerer {
     /// The reason to refuse a principal's approval, if the principal is, or may be, the person who triggered the job.
-    fn objection(&self, p: &Principal) -> Option<String> {
+    fn objection(&self, principal: &Principal) -> Option<String> {
         let name = self.person.name.escape_debug();
         // `None` if the caller's known accounts do not settle it.
-        let is_person = p.via.aliases.as_ref().and_then(|aliases| aliases.is(&self.person));
-        if is_person == Some(true) || self.users.contains(&p.owner) {
+        let is_person = principal.via.aliases.as_ref().and_then(|aliases| aliases.is(&self.person));
+        if is_person == Some(true) || self.users.contains(&principal.owner) {
             return Some(format!(
                 "You triggered a CI job that submitted this plan, as `{name}`, so another person must approve it."
             ));
@@ -44,13 +44,13 @@ impl Triggerer {
         let unknown = format!(
             "`{name}` triggered a CI job that submitted this plan, and the server cannot tell whether that is you."
         );
-        if p.via.aliases.is_none() {
+        if principal.via.aliases.is_none() {
             return Some(format!("{unknown} Sign in as a user to approve it."));
         }
         let account = format!("{}:YOUR_LOGIN", self.provider);
         Some(format!(
             "{unknown} Have an admin run `formwork update-user {} --ci-account {}` with your login there.",
-            p.owner,
+            principal.owner,
             formwork_rules::shell_word(&account)
         ))
     }
@@ -72,19 +72,19 @@ impl ReviewDoc {
     /// update its commit status, has not changed the plan.
     pub(crate) fn objection(
         &self,
-        p: &Principal,
+        principal: &Principal,
         requirement: Requirement,
         at: Option<Timestamp>,
     ) -> Option<String> {
         if requirement.allow_self {
             return None;
         }
-        if p.owner == self.submitter.owner {
+        if principal.owner == self.submitter.owner {
             return Some("You submitted this review, so another person must approve it.".to_owned());
         }
         let mut earlier =
             self.triggered_by.iter().filter(|triggerer| at.is_none_or(|at| triggerer.since <= at));
-        earlier.find_map(|triggerer| triggerer.objection(p))
+        earlier.find_map(|triggerer| triggerer.objection(principal))
     }
 }
 

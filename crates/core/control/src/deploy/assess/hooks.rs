@@ -14,7 +14,7 @@ impl Assessor {
     /// `FORBIDDEN`, `RATE_LIMITED`.
     pub(crate) async fn complete_hooks(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         prepared: &mut PreparedPlan,
         stacks: &[(String, Vec<Row>)],
     ) -> Result<(), ControlError> {
@@ -26,8 +26,9 @@ impl Assessor {
             return Ok(());
         }
         // Authorise the plan here, because this read comes before the guard that normally does so.
-        p.authorise_plan(&prepared.plan, &prepared.rows).await?;
-        let observed = self.observer.observe(p, &prepared.plan.project, &with_hooks, &prepared.rows).await?;
+        clearance.authorise_plan(&prepared.plan, &prepared.rows).await?;
+        let observed =
+            self.observer.observe(clearance, &prepared.plan.project, &with_hooks, &prepared.rows).await?;
         let rows: Vec<Row> = stacks.iter().flat_map(|(_, rows)| rows).cloned().collect();
         formwork_planner::name_hooks_again(
             Arc::make_mut(&mut prepared.plan),

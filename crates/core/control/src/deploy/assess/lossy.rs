@@ -18,7 +18,7 @@ impl Assessor {
     /// `RATE_LIMITED`.
     pub(crate) async fn lossy_updates(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         planning: &PlanOutput,
         rows: &[Row],
         observed: &BTreeMap<RowId, Observation>,
@@ -35,8 +35,8 @@ impl Assessor {
             return Ok(BTreeMap::new());
         }
         let request = ReviewPlan {
-            actor: &p.actor,
-            trace: p.trace.as_deref(),
+            actor: &clearance.actor,
+            trace: clearance.trace.as_deref(),
             plan,
             steps: &steps,
             rows,
@@ -44,7 +44,8 @@ impl Assessor {
             secrets: &planning.secrets,
         };
         // Ask the plugins for their warnings, within the caller's limit on concurrent calls.
-        let reviews = self.handler_limits.enter(&p.owner)?.read_batch(self.engine.review(request)).await;
+        let reviews =
+            self.handler_limits.enter(&clearance.owner)?.read_batch(self.engine.review(request)).await;
         let lossy = steps.iter().filter_map(|step| {
             let warning = reviews.get(&step.id)?.warnings.first()?;
             Some((step.row.existing()?.clone(), warning.clone()))

@@ -45,7 +45,7 @@ impl Consultant {
     /// `RATE_LIMITED`.
     pub(crate) async fn consult(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         request: &PlanRequest<'_>,
         consultation: &mut Consultation,
     ) -> Result<Consulted, ControlError> {
@@ -64,18 +64,21 @@ impl Consultant {
             }
             drop(result);
             // Asking starts providers on the server's machine, so check first that the caller may use these targets.
-            self.host.check_host_for_questions(p, &request.desired.project, &questions, request.rows).await?;
+            self.host
+                .check_host_for_questions(clearance, &request.desired.project, &questions, request.rows)
+                .await?;
             let asked = AskRequest {
                 project: &request.desired.project,
-                actor: &p.actor,
-                trace: p.trace.as_deref(),
+                actor: &clearance.actor,
+                trace: clearance.trace.as_deref(),
                 questions: &questions,
                 desired: Some(request.desired),
                 rows: request.rows,
                 types: request.catalog,
                 fresh: &consultation.fresh,
             };
-            let answers = self.handler_limits.enter(&p.owner)?.read_batch(self.engine.ask(asked)).await;
+            let answers =
+                self.handler_limits.enter(&clearance.owner)?.read_batch(self.engine.ask(asked)).await;
             consultation.opinions.answers.extend(answers);
             // Remember the reads of data sources that targets refer to, so that an approved plan can reuse them.
             for question in &questions {

@@ -33,11 +33,11 @@ impl Consultant {
     /// `FORMATION_HANDLER_FAILED` if a handler fails; `RATE_LIMITED`.
     pub(crate) async fn ask_handlers(
         &self,
-        p: &Principal,
+        principal: &Principal,
         desired: &Desired,
     ) -> Result<Diagnostics, ControlError> {
         let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
-        self.ask_handlers_of(p, desired, resources).await
+        self.ask_handlers_of(principal, desired, resources).await
     }
 
     /// Like [`ask_handlers`](Self::ask_handlers), but only for the given resources.
@@ -46,7 +46,7 @@ impl Consultant {
     /// The same as for [`ask_handlers`](Self::ask_handlers).
     pub(crate) async fn ask_handlers_of<'r>(
         &self,
-        p: &Principal,
+        principal: &Principal,
         desired: &Desired,
         resources: impl Iterator<Item = &'r ResourceDesired> + Send,
     ) -> Result<Diagnostics, ControlError> {
@@ -57,7 +57,7 @@ impl Consultant {
             return Ok(all);
         }
         let _phase = progress::enter(Phase::Asking);
-        let slot = self.handler_limits.enter(&p.owner)?;
+        let slot = self.handler_limits.enter(&principal.owner)?;
         let turns = Semaphore::new(PARALLEL);
         let mut answers: Vec<PendingDiagnostics<'_>> = Vec::new();
         for batch in batches(&asked) {

@@ -21,7 +21,7 @@ impl Consultant {
     /// `FORBIDDEN` if the caller may not start one of the providers; a provider's failure to answer; `RATE_LIMITED`.
     pub(crate) async fn ask_providers(
         &self,
-        p: &Principal,
+        principal: &Principal,
         desired: &Desired,
     ) -> Result<Diagnostics, ControlError> {
         let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
@@ -30,9 +30,9 @@ impl Consultant {
             .filter_map(|resource| Some((resource, self.catalog.provider_of(&namespace_of(resource)?)?)))
             .collect();
         for (resource, plugin) in &asked {
-            self.host.check_host_to_validate(p, resource, plugin.namespace()).await?;
+            self.host.check_host_to_validate(principal, resource, plugin.namespace()).await?;
         }
-        let slot = self.handler_limits.enter(&p.owner)?;
+        let slot = self.handler_limits.enter(&principal.owner)?;
         let mut answers: Vec<BoxFuture<'_, Result<Vec<Diagnostic>, ControlError>>> = Vec::new();
         for (resource, plugin) in asked {
             answers.push(Box::pin(slot.call(self.validate_with_provider(&**plugin, resource))));

@@ -71,10 +71,11 @@ pub(in crate::deploy) struct ShownReads(Mutex<VecDeque<ReadsOfPlan>>);
 
 impl Consultant {
     /// Starts the consultation for a plan. If the caller was just shown the `approved` plan, it has that plan's reads.
-    pub(crate) fn consultation(&self, p: &Clearance, approved: Option<PlanHash>) -> Consultation {
+    pub(crate) fn consultation(&self, clearance: &Clearance, approved: Option<PlanHash>) -> Consultation {
         let mut consultation = Consultation::default();
         let recent = self.recent_reads();
-        let shown = recent.iter().rev().find(|shown| Some(shown.hash) == approved && shown.actor == p.actor);
+        let shown =
+            recent.iter().rev().find(|shown| Some(shown.hash) == approved && shown.actor == clearance.actor);
         for TargetRead { question, opinion, id, private } in shown.into_iter().flat_map(|shown| &shown.reads)
         {
             consultation.opinions.answers.insert(question.key, opinion.clone());
@@ -87,7 +88,7 @@ impl Consultant {
     }
 
     /// Keeps the reads that a plan's consultation made.
-    pub(crate) fn keep_reads(&self, p: &Clearance, hash: PlanHash, consultation: Consultation) {
+    pub(crate) fn keep_reads(&self, clearance: &Clearance, hash: PlanHash, consultation: Consultation) {
         let reads = consultation.target_reads;
         let answers = consultation.opinions.answers.into_iter();
         let group_reads: Vec<_> =
@@ -100,7 +101,7 @@ impl Consultant {
             recent.pop_front();
         }
         recent.push_back(ReadsOfPlan {
-            actor: p.actor.clone(),
+            actor: clearance.actor.clone(),
             hash,
             at: self.clock.now(),
             reads,

@@ -23,7 +23,7 @@ impl Observer {
     /// `RATE_LIMITED`.
     pub(crate) async fn drift_of_rows(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         rows: &[Row],
         all: &[Row],
@@ -57,7 +57,7 @@ impl Observer {
         }
         // A provider plans from the private bytes of a read, which the first one did not keep.
         let fresh = Arc::<FreshPrivate>::default();
-        let again = self.observe_into(p, project, doubtful.clone(), all, share, &fresh).await?;
+        let again = self.observe_into(clearance, project, doubtful.clone(), all, share, &fresh).await?;
         // Ask each provider to plan the row's last declaration against the live object.
         let mut asked = Vec::new();
         let mut questions = Vec::new();
@@ -78,15 +78,15 @@ impl Observer {
         let known: Vec<Row> = doubtful.iter().chain(targets).cloned().collect();
         let request = AskRequest {
             project,
-            actor: &p.actor,
-            trace: p.trace.as_deref(),
+            actor: &clearance.actor,
+            trace: clearance.trace.as_deref(),
             questions: &questions,
             desired: None,
             rows: &known,
             types: &*self.catalog,
             fresh: &fresh,
         };
-        let answers = self.handler_limits.enter(&p.owner)?.read_batch(self.engine.ask(request)).await;
+        let answers = self.handler_limits.enter(&clearance.owner)?.read_batch(self.engine.ask(request)).await;
         let answers: HashMap<_, _> = answers.into_iter().collect();
         for (key, row, seen) in asked {
             let Some(opinion) = answers.get(&key) else { continue };

@@ -31,10 +31,10 @@ impl Record for TargetOwner {
 
 impl TargetOwner {
     /// The caller's credential, as an owner.
-    pub(crate) fn of(p: &Principal) -> Self {
-        let actor = p.actor.clone();
-        let owner = Some(p.owner.clone());
-        Self { actor, owner, ceilings: p.subject.ceilings(), is_gone: false }
+    pub(crate) fn of(principal: &Principal) -> Self {
+        let actor = principal.actor.clone();
+        let owner = Some(principal.owner.clone());
+        Self { actor, owner, ceilings: principal.subject.ceilings(), is_gone: false }
     }
 
     /// An owner of which only the credential's id is known.
@@ -61,12 +61,12 @@ impl TargetOwner {
     ///
     /// An admin creates keys for different people, so one such key succeeds another only after that has stopped
     /// working.
-    pub(super) fn matches_caller(&self, p: &Principal) -> bool {
-        if self.actor == p.actor {
+    pub(super) fn matches_caller(&self, principal: &Principal) -> bool {
+        if self.actor == principal.actor {
             return true;
         }
-        self.owner.as_ref() == Some(&p.owner)
-            && p.subject.ceilings().is_subset(&self.ceilings)
-            && (p.role == Role::User || self.is_gone)
+        self.owner.as_ref() == Some(&principal.owner)
+            && principal.subject.ceilings().is_subset(&self.ceilings)
+            && (principal.role == Role::User || self.is_gone)
     }
 }

@@ -18,15 +18,17 @@ impl EffectAuthoriser {
     /// `FORBIDDEN`.
     pub(crate) async fn clear_lookup(
         self: &Arc<Self>,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         purpose: Purpose,
     ) -> Result<Clearance, ControlError> {
         let any = Srn::unknown(project, STACK_SRN_TYPE);
-        let may = |purpose: Purpose| p.subject.is_allowed_somewhere(purpose.action(), &any, &Context::new());
+        let may = |purpose: Purpose| {
+            principal.subject.is_allowed_somewhere(purpose.action(), &any, &Context::new())
+        };
         let only_applies = purpose.action() == PLAN && !may(purpose) && may(Purpose::Apply);
         let purpose = if only_applies { Purpose::Apply } else { purpose };
-        self.clear(p, project, purpose, Effect::NoStack.into()).await
+        self.clear(principal, project, purpose, Effect::NoStack.into()).await
     }
 }
 

@@ -102,13 +102,13 @@ impl EffectAuthoriser {
     /// As [`Clearance::authorise`].
     pub(crate) async fn clear(
         self: &Arc<Self>,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         purpose: Purpose,
         effects: Effects,
     ) -> Result<Clearance, ControlError> {
         let clearance = Clearance {
-            principal: p.clone(),
+            principal: principal.clone(),
             project: project.clone(),
             purpose,
             authoriser: Arc::clone(self),
@@ -384,7 +384,8 @@ impl Clearance {
             targets = self.authoriser.shared_targets(&self.project, usage, &matters).await?;
         }
         // A preview is checked twice: for itself, and for the apply that would follow it.
-        let now = EffectChecker { p: self, project: &self.project, purpose, usage, targets: &targets };
+        let now =
+            EffectChecker { principal: self, project: &self.project, purpose, usage, targets: &targets };
         let later = EffectChecker { purpose: purpose.carried_out(), ..now };
         for effect in effects {
             if let Some(lack) = now.lack(effect) {

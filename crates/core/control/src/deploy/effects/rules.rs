@@ -97,7 +97,7 @@ impl MissingPermission {
 /// Decides the effects of one caller's request.
 #[derive(Clone, Copy)]
 pub(super) struct EffectChecker<'a> {
-    pub(super) p: &'a Principal,
+    pub(super) principal: &'a Principal,
     pub(super) project: &'a ProjectId,
     pub(super) purpose: Purpose,
     /// Both are empty for a caller who may apply all stacks.
@@ -107,9 +107,9 @@ pub(super) struct EffectChecker<'a> {
 
 /// Whether a caller has one of these actions on every present and future stack. Checking the name `*` would not be
 /// enough, because a statement that denies `*-prod` does not match that name.
-pub(super) fn may_all(p: &Principal, project: &ProjectId, actions: &[&str]) -> bool {
+pub(super) fn may_all(principal: &Principal, project: &ProjectId, actions: &[&str]) -> bool {
     let srn = Srn::unknown(project, STACK_SRN_TYPE);
-    actions.iter().any(|action| access::may(p, &AccessRequest::new(*action, project, srn.clone())))
+    actions.iter().any(|action| access::may(principal, &AccessRequest::new(*action, project, srn.clone())))
 }
 
 impl<'a> EffectChecker<'a> {
@@ -123,7 +123,7 @@ impl<'a> EffectChecker<'a> {
             Effect::Stack(stack) => on_stack(self.may_stack(&[own], stack), own, stack, ""),
             Effect::NoStack => {
                 let srn = Srn::unknown(self.project, STACK_SRN_TYPE);
-                let is_allowed = self.p.subject.is_allowed_somewhere(own, &srn, &Context::new())
+                let is_allowed = self.principal.subject.is_allowed_somewhere(own, &srn, &Context::new())
                     && !self.is_denied(own, STACK_SRN_TYPE, "*");
                 on_stack(is_allowed, own, "*", "")
             }
@@ -182,12 +182,15 @@ impl<'a> EffectChecker<'a> {
     }
 
     fn may(self, action: &str, srn_type: &str, name: &str) -> bool {
-        access::may(self.p, &AccessRequest::new(action, self.project, Srn::new(self.project, srn_type, name)))
+        access::may(
+            self.principal,
+            &AccessRequest::new(action, self.project, Srn::new(self.project, srn_type, name)),
+        )
     }
 
     /// Whether a policy explicitly denies an action, as opposed to only not allowing it.
     fn is_denied(self, action: &str, srn_type: &str, name: &str) -> bool {
-        self.p.subject.is_denied(action, &Srn::new(self.project, srn_type, name), &Context::new())
+        self.principal.subject.is_denied(action, &Srn::new(self.project, srn_type, name), &Context::new())
     }
 
     /// Whether the caller has at least one of these actions on a stack.
@@ -216,7 +219,7 @@ impl<'a> EffectChecker<'a> {
         }
         let srn = Srn::new(self.project, srn_type, name);
         self.may(action, srn_type, name)
-            && (self.p.subject.is_allowed_by_name(action, &srn, &Context::new())
+            && (self.principal.subject.is_allowed_by_name(action, &srn, &Context::new())
                 || stacks.into_iter().all(|stack| !self.is_denied(APPLY, STACK_SRN_TYPE, stack)))
     }
 
@@ -228,8 +231,8 @@ impl<'a> EffectChecker<'a> {
         let is_implied = match (users, self.targets.get(label)) {
             (Some(users), _) => users.iter().all(|stack| self.may_stack(actions, stack)),
             (None, Some(target)) => {
-                target.keeper.as_ref().is_some_and(|owner| owner.matches_caller(self.p))
-                    || may_all(self.p, self.project, actions)
+                target.keeper.as_ref().is_some_and(|owner| owner.matches_caller(self.principal))
+                    || may_all(self.principal, self.project, actions)
             }
             (None, None) => true,
         };
@@ -269,7 +272,7 @@ impl<'a> EffectChecker<'a> {
     /// Being a target's only user is not enough: somebody else may have stored its credentials.
     fn missing_to_move_secrets(self, label: &str) -> Option<MissingPermission> {
         let users = self.stacks_at(label);
-        let is_implied = may_all(self.p, self.project, &[APPLY]);
+        let is_implied = may_all(self.principal, self.project, &[APPLY]);
         let reason =
             "it sends that target's stored secrets to another address; state them in the forma instead";
         (!self.is_permitted(CHANGE_TARGET, TARGET_SRN_TYPE, label, users, is_implied))
@@ -337,8 +340,8 @@ impl<'a> EffectChecker<'a> {
             self.may_stack(actions, stack) && (!destroys || !self.purpose.changes() || self.may_expire(stack))
         };
         let (is_implied, reason) = if users.is_empty() {
-            let is_own = keeper.is_none_or(|owner| owner.matches_caller(self.p));
-            (is_own || may_all(self.p, self.project, actions), "another credential wrote that policy")
+            let is_own = keeper.is_none_or(|owner| owner.matches_caller(self.principal));
+            (is_own || may_all(self.principal, self.project, actions), "another credential wrote that policy")
         } else {
             (users.iter().all(may_affect), "that policy acts on stacks that are closed to this credential")
         };

@@ -115,10 +115,10 @@ impl EffectAuthoriser {
 
 /// The writes that record a caller for the shared targets that a plan configures. A change counts as much as a
 /// creation: otherwise whoever first took a label would get the credentials that somebody else stored under it later.
-pub(in crate::deploy) fn target_owner_writes(plan: &Plan, p: &Principal) -> Vec<ObjectWrite> {
+pub(in crate::deploy) fn target_owner_writes(plan: &Plan, principal: &Principal) -> Vec<ObjectWrite> {
     let record = |step: &Step| {
         // Nothing is kept of an earlier record: it describes another credential.
-        let object = TargetOwner::of(p)
+        let object = TargetOwner::of(principal)
             .new_object(&owner_record_id(&plan.project, step.label.as_str()), Some(&plan.project));
         [forgotten_keeper(&plan.project, step.label.as_str()), ObjectWrite::Insert(object)]
     };

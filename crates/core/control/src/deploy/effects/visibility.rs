@@ -24,10 +24,13 @@ impl EffectAuthoriser {
     /// The labels of the shared targets that lists leave out for a caller, with their unmanaged objects.
     pub(crate) async fn unlisted_targets(
         self: &Arc<Self>,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
     ) -> Result<BTreeSet<String>, ControlError> {
-        self.clear(p, project, Purpose::List, Effects::default()).await?.closed_targets(Purpose::List).await
+        self.clear(principal, project, Purpose::List, Effects::default())
+            .await?
+            .closed_targets(Purpose::List)
+            .await
     }
 }
 

@@ -58,7 +58,7 @@ impl Assessor {
     /// The errors and warnings about the contents of all objects that a plan deletes.
     async fn contents_of(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         prepared: &PreparedPlan,
         places: &Places,
     ) -> Result<Diagnostics, ControlError> {
@@ -70,8 +70,8 @@ impl Assessor {
             return Ok(found);
         }
         let stack_names = self.conventions.stack_names(&*self.reader, project).await?;
-        let hidden = p.hidden_stacks().await?;
-        let reach = p.reach().await?;
+        let hidden = clearance.hidden_stacks().await?;
+        let reach = clearance.reach().await?;
         let others = self.rows_outside(prepared, &stack_names).await?;
         let rows: Vec<&Row> = prepared.rows.iter().chain(&others).collect();
         let residents = inventory::residents(prepared, &rows, &*self.catalog);

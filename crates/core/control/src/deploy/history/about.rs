@@ -51,12 +51,12 @@ impl Provenance {
     /// Collects the circumstances from the caller's client, the plan and the review that it applies, if any.
     pub(super) fn of(
         person: Option<String>,
-        p: &Principal,
+        principal: &Principal,
         prepared: &PreparedPlan,
         review: Option<&ReviewRecord>,
     ) -> Self {
         let notes = &prepared.notes;
-        let mut report = p.via.report.as_deref().cloned().unwrap_or_default();
+        let mut report = principal.via.report.as_deref().cloned().unwrap_or_default();
         let own = StartedIn { project: report.project.clone(), environment: report.environment.clone() };
         // For a review or a saved plan, describe the source as the planning client reported it.
         if let Some(source) = review.map(|review| &review.doc.report).or(notes.planned_from.as_ref()) {
@@ -116,12 +116,15 @@ impl Provenance {
 }
 
 /// The name of the person, service account or sign-on rule behind a request.
-pub(crate) async fn person_of(reader: &dyn Reader, p: &Principal) -> Result<Option<String>, ControlError> {
-    let doc = reader.object(p.owner.as_str()).await?.map(|object| object.doc).unwrap_or_default();
-    let name = if p.via.is_job {
+pub(crate) async fn person_of(
+    reader: &dyn Reader,
+    principal: &Principal,
+) -> Result<Option<String>, ControlError> {
+    let doc = reader.object(principal.owner.as_str()).await?.map(|object| object.doc).unwrap_or_default();
+    let name = if principal.via.is_job {
         doc["username"].as_str().or(doc["name"].as_str())
     } else {
         doc["username"].as_str()
     };
-    Ok(name.map(str::to_owned).or_else(|| p.via.report.as_ref()?.account.clone()))
+    Ok(name.map(str::to_owned).or_else(|| principal.via.report.as_ref()?.account.clone()))
 }

@@ -99,14 +99,15 @@ impl Starter {
     /// The entries of an operation that is about to begin. `minted` has the ids of its new rows.
     pub(super) async fn history_entries(
         &self,
-        p: &Principal,
+        principal: &Principal,
         prepared: &PreparedPlan,
         minted: &[RowId],
         review: Option<&super::approval::ReviewRecord>,
         emergency: Option<&super::approval::EmergencyReason>,
     ) -> Result<Vec<HistoryEntry>, ControlError> {
         let plan = &*prepared.plan;
-        let mut about = Provenance::of(person_of(&*self.reader, p).await?, p, prepared, review);
+        let mut about =
+            Provenance::of(person_of(&*self.reader, principal).await?, principal, prepared, review);
         about.emergency = emergency.map(|reason| reason.as_str().to_owned());
         let mut entries = vec![HistorySubject::About(&plan.project).entry(&about)];
         let settings = StoredSettings::of(self.conventions, prepared);

@@ -84,9 +84,9 @@ impl Notes {
 
     /// A copy of the notes for a plan that is saved. It adds the client's report and the working directory, since the
     /// plan may be applied from another checkout.
-    pub(crate) fn saved(&self, p: &Principal) -> Self {
+    pub(crate) fn saved(&self, principal: &Principal) -> Self {
         Self {
-            planned_from: Some(p.via.report.as_deref().cloned().unwrap_or_default()),
+            planned_from: Some(principal.via.report.as_deref().cloned().unwrap_or_default()),
             planned_in: WorkingDirectory::current(),
             ..self.clone()
         }

@@ -49,17 +49,17 @@ impl Importer {
     /// `RATE_LIMITED`.
     pub(in crate::deploy) async fn import(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         asked: Vec<(Row, ImportQuestion)>,
         targets: &[Row],
     ) -> Result<ImportAnswers, ControlError> {
         let types = asked.iter().filter_map(|(row, _)| Some((&row.type_name, row.target()?)));
-        self.host.check_host_for_modules(p, project, types.collect()).await?;
+        self.host.check_host_for_modules(principal, project, types.collect()).await?;
         let (rows, questions): (Vec<_>, _) =
             asked.into_iter().map(|(row, question)| (row.clone(), (row.id, question))).unzip();
-        let request = self.locator.observing(p, project, rows, targets, Share::Whole);
-        let slot = self.handler_limits.enter(&p.owner)?;
+        let request = self.locator.observing(principal, project, rows, targets, Share::Whole);
+        let slot = self.handler_limits.enter(&principal.owner)?;
         Ok(slot.read_batch(self.engine.import(request, questions)).await)
     }
 
@@ -68,7 +68,7 @@ impl Importer {
     /// be the native id.
     pub(super) async fn call_imports(
         &self,
-        p: &Principal,
+        principal: &Principal,
         desired: &mut Desired,
         inputs: ImportInputs<'_>,
         fresh: &FreshPrivate,
@@ -111,7 +111,7 @@ impl Importer {
             return Ok(BTreeMap::new());
         }
         let mut answers =
-            self.import_in_rounds(p, &desired.project, asked, declarations, rows, targets).await?;
+            self.import_in_rounds(principal, &desired.project, asked, declarations, rows, targets).await?;
         // Write the answers back into the declarations.
         let mut all = BTreeMap::new();
         for (id, resource, own) in resources {

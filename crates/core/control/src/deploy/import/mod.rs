@@ -53,7 +53,7 @@ impl Importer {
     /// `RATE_LIMITED`.
     pub(crate) async fn imports(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         desired: &mut Desired,
         rows: &[Row],
         instances: &Instances,
@@ -64,18 +64,18 @@ impl Importer {
         {
             return Ok(known);
         }
-        p.authorise_imports(desired, rows).await?;
-        let mut targets = self.matching_shared_targets(p, desired).await?;
+        clearance.authorise_imports(desired, rows).await?;
+        let mut targets = self.matching_shared_targets(clearance, desired).await?;
         targets.extend(rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).cloned());
-        self.host.check_host_to_import(p, &desired.project, &targets, &[]).await?;
+        self.host.check_host_to_import(clearance, &desired.project, &targets, &[]).await?;
         // Some plugins import objects themselves. The objects of the others are read like managed ones, further down.
         let inputs = ImportInputs { rows, targets: &targets, instances, known: &known };
-        let mut answers = self.call_imports(p, desired, inputs, fresh).await?;
+        let mut answers = self.call_imports(clearance, desired, inputs, fresh).await?;
         let desired = &*desired;
         let mut imports = known;
         let mut to_read: BTreeMap<RowId, ImportRequest<'_>> = BTreeMap::new();
         let new_targets = targets.iter().filter(|row| is_stand_in(row)).map(|row| row.clone().into());
-        let mut scopes = Scopes::of_request(&self.locator, p).with_new_targets(new_targets);
+        let mut scopes = Scopes::of_request(&self.locator, clearance).with_new_targets(new_targets);
         let mut earlier: BTreeMap<_, Vec<ImportRequest<'_>>> = BTreeMap::new();
         for wanted in wanted(desired, rows).collect::<Vec<_>>() {
             if imports.contains_key(&key(&wanted)) {
@@ -83,7 +83,7 @@ impl Importer {
             }
             let project = &desired.project;
             let type_name = &wanted.resource.type_name;
-            let mut why = self.rejection_reason(p, project, &wanted, rows, &mut scopes).await?;
+            let mut why = self.rejection_reason(clearance, project, &wanted, rows, &mut scopes).await?;
             let twins = earlier.entry((type_name, wanted.native_id)).or_default();
             // The planner rejects two imports of one object on the same target, so only other targets are checked
             // here.
@@ -116,7 +116,7 @@ impl Importer {
             to_read.iter().map(|(id, wanted)| self.placeholder(id, wanted)).collect();
         for (id, observation) in self
             .observer
-            .observe_into(p, &desired.project, placeholders, &targets, Share::Whole, fresh)
+            .observe_into(clearance, &desired.project, placeholders, &targets, Share::Whole, fresh)
             .await?
         {
             let Some(wanted) = to_read.get(&id) else { continue };
@@ -161,7 +161,7 @@ impl Importer {
     /// The reason to reject an import, if one is known without reading the object from its provider.
     async fn rejection_reason(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         wanted: &ImportRequest<'_>,
         rows: &[Row],
@@ -172,7 +172,7 @@ impl Importer {
             let access = Access::of(&self.catalog, type_name)?;
             let found = object_of(&*self.reader, project, type_name, wanted.native_id).await?;
             // An object that the caller may not see is reported as missing, as its direct route does.
-            if !found.is_some_and(|object| access::may(p, &access.getting(p, &object))) {
+            if !found.is_some_and(|object| access::may(clearance, &access.getting(clearance, &object))) {
                 return Ok(Some(not_found_message(wanted)));
             }
         }
@@ -183,7 +183,7 @@ impl Importer {
         let is_seen =
             |owner: &Row| owner.target() == Some(&wanted.target) && rows.iter().any(|row| row.id == owner.id);
         let Some(owner) = owners.iter().find(|owner| !is_seen(owner)) else { return Ok(None) };
-        if !p.sees_row(owner).await? {
+        if !clearance.sees_row(owner).await? {
             return Ok(Some(format!("is owned by {HIDDEN_RESOURCE}")));
         }
         let record = self.reader.object(owner.stack.as_str()).await?;
@@ -207,13 +207,14 @@ impl Importer {
     /// The store failed.
     async fn matching_shared_targets(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         desired: &Desired,
     ) -> Result<Vec<Row>, ControlError> {
         let stacks = desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id));
         let declared: Vec<_> =
             stacks.flat_map(|stack| &stack.resources).filter(|resource| is_target(resource)).collect();
-        if declared.is_empty() || !access::may(p, &stack_request("stacks:ListStacks", &desired.project, "*"))
+        if declared.is_empty()
+            || !access::may(clearance, &stack_request("stacks:ListStacks", &desired.project, "*"))
         {
             return Ok(Vec::new());
         }
@@ -222,7 +223,7 @@ impl Importer {
             declared.iter().any(|target| target.label == row.label && self.has_same_config(target, row))
         });
         if !rows.is_empty() {
-            let closed = p.closed_targets(Purpose::List).await?;
+            let closed = clearance.closed_targets(Purpose::List).await?;
             rows.retain(|row| !closed.contains(row.label.as_str()));
         }
         Ok(rows)

@@ -27,7 +27,7 @@ impl Importer {
     /// `FORBIDDEN`; `RATE_LIMITED`.
     pub(super) async fn import_in_rounds(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         asked: Vec<(Row, ImportQuestion)>,
         declarations: Vec<Option<Expr>>,
@@ -35,7 +35,7 @@ impl Importer {
         targets: &[Row],
     ) -> Result<ImportAnswers, ControlError> {
         if declarations.iter().all(Option::is_none) {
-            return self.import(p, project, asked, targets).await;
+            return self.import(principal, project, asked, targets).await;
         }
         let name = |row: &Row| (row.type_name.clone(), row.label.clone());
         let own = rows.iter().filter(|row| asked.iter().any(|(imported, _)| imported.stack == row.stack));
@@ -66,7 +66,7 @@ impl Importer {
                 }
                 round.push((row, question));
             }
-            answers.extend(self.import(p, project, round, targets).await?);
+            answers.extend(self.import(principal, project, round, targets).await?);
             for (id, name) in names {
                 if let Some(Ok(Some(found))) = answers.get(&id) {
                     known.insert(name, found.stored.clone());

@@ -19,7 +19,7 @@ impl Locator {
     /// Builds the request to read rows whose targets are among `all`.
     pub(crate) fn observing(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         rows: Vec<Row>,
         all: &[Row],
@@ -27,8 +27,8 @@ impl Locator {
     ) -> ObserveRequest {
         ObserveRequest {
             project: project.clone(),
-            actor: p.actor.clone(),
-            trace: p.trace.clone(),
+            actor: principal.actor.clone(),
+            trace: principal.trace.clone(),
             rows,
             targets: all.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).cloned().collect(),
             types: self.catalog.clone(),

@@ -135,7 +135,7 @@ impl Locator {
     /// `VALIDATION_FAILED` for a target that leads elsewhere.
     pub(in crate::deploy) async fn check_places(
         &self,
-        p: &Principal,
+        principal: &Principal,
         desired: &Desired,
         rows: &[Row],
         state: &mut Relocations,
@@ -154,7 +154,7 @@ impl Locator {
                 declared_in_place(endpoints, state, stack, name).map(|endpoint| (name.to_owned(), endpoint)),
             );
             if !state.places.found.contains_key(name) {
-                checks.push(self.find_planned(p, endpoints, state, stack, name, is_used));
+                checks.push(self.find_planned(principal, endpoints, state, stack, name, is_used));
             }
         }
         let found = try_join_all(checks).await?;
@@ -166,7 +166,7 @@ impl Locator {
     /// Checks a target of a request that is being planned; `None` if it needs no check.
     async fn find_planned(
         &self,
-        p: &Principal,
+        principal: &Principal,
         endpoints: Endpoints<'_>,
         state: &Relocations,
         stack: &StackId,
@@ -200,7 +200,7 @@ impl Locator {
                 // A create-only key changes, and the objects were read at the new address already.
                 Some(_) if state.readdress.contains(name) && state.checked.contains(&target.id) => true,
                 Some(endpoint) if state.readdress.contains(name) || is_renamed(recorded, now) => {
-                    self.has_all_objects(p, project, target, endpoint).await?
+                    self.has_all_objects(principal, project, target, endpoint).await?
                 }
                 _ => false,
             };
@@ -363,14 +363,14 @@ impl Locator {
     /// Whether every object of a target is found with another configuration.
     async fn has_all_objects(
         &self,
-        p: &Principal,
+        principal: &Principal,
         project: &ProjectId,
         target: &Row,
         endpoint: &Endpoint,
     ) -> Result<bool, ControlError> {
         let mut rows = self.resources_at(project, target).await?;
         rows.retain(|row| row.target().is_some_and(|name| name.as_str() == target.label.as_str()));
-        let request = self.observing(p, project, rows, &[], Share::Whole);
+        let request = self.observing(principal, project, rows, &[], Share::Whole);
         // The objects may be of any stack, so their number is not shown to the caller.
         let seen = progress::during(Phase::Checking, self.engine.observe_at(request, endpoint, None)).await;
         Ok(seen.values().all(|seen| matches!(seen, Observation::Present { .. })))

@@ -71,8 +71,8 @@ impl<'a> Scopes<'a> {
     }
 
     /// Asks plugins about the request's own targets, and uses the records of the others.
-    pub(crate) fn of_request(locator: &'a Locator, p: &'a Clearance) -> Self {
-        Self { clearance: Some(p), ..Self::new(locator, ScopeSource::Plugins) }
+    pub(crate) fn of_request(locator: &'a Locator, clearance: &'a Clearance) -> Self {
+        Self { clearance: Some(clearance), ..Self::new(locator, ScopeSource::Plugins) }
     }
 
     /// Also resolves the names of targets that do not exist yet. The caller must have been cleared to connect to them.
@@ -201,7 +201,7 @@ impl<'a> Scopes<'a> {
         let new = self.new_targets.iter().find(|endpoint| endpoint.row.id == target.id).cloned();
         let is_stored = new.is_none();
         if self.source == ScopeSource::Plugins
-            && self.clearance.is_none_or(|p| p.may_probe(target))
+            && self.clearance.is_none_or(|clearance| clearance.may_probe(target))
             && let Some(scope) =
                 reported(&self.locator.engine, project, &new.unwrap_or_else(|| target.clone().into())).await
         {
@@ -321,7 +321,7 @@ impl Locator {
     /// For each step that adopts an object: the rows that have or adopt its type and id in another scope.
     pub(crate) async fn owners_elsewhere(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         plan: &Plan,
         secrets: &SecretSlots,
         minted: &[RowId],
@@ -338,7 +338,7 @@ impl Locator {
             }
         }
         let new_targets = plan.steps.iter().filter_map(|step| created_target(step, secrets));
-        let mut scopes = Scopes::of_request(self, p).with_new_targets(new_targets);
+        let mut scopes = Scopes::of_request(self, clearance).with_new_targets(new_targets);
         let mut elsewhere: BTreeMap<StepId, Vec<RowId>> = BTreeMap::new();
         for ((type_name, native_id), steps) in &adoptions {
             let owners = self.owners(type_name, native_id).await?;

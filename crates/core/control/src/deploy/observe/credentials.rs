@@ -25,7 +25,7 @@ impl Observer {
     /// `FORBIDDEN` if the new configuration reaches a part of the server that the caller may not; `RATE_LIMITED`.
     pub(crate) async fn declared_credentials(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         desired: &Desired,
         rows: &[Row],
         going: &[&Row],
@@ -56,20 +56,24 @@ impl Observer {
             };
             // The declared credentials are used only if the stored ones fail, and the new ones find an object there.
             if let Some(secrets) = secrets
-                && p.would_allow(Effect::ChangeTarget(name.to_owned())).await?
-                && p.would_allow(Effect::MoveSecrets(name.to_owned())).await?
+                && clearance.would_allow(Effect::ChangeTarget(name.to_owned())).await?
+                && clearance.would_allow(Effect::MoveSecrets(name.to_owned())).await?
                 && self
-                    .read_at(p, &desired.project, &objects[..1], &Endpoint::from(target.clone()))
+                    .read_at(clearance, &desired.project, &objects[..1], &Endpoint::from(target.clone()))
                     .await?
                     .iter()
                     .any(has_failed)
             {
-                self.host.check_host_access(p, desired, rows, &[], true).await?;
+                self.host.check_host_access(clearance, desired, rows, &[], true).await?;
                 let endpoint = Endpoint { row: target.clone(), secrets };
                 let record = ScopeRecord::of(&*self.reader, target).await?;
                 let finding = self.locator.find(&desired.project, target, &record, Some(&endpoint)).await?;
                 if (record.scope.is_none() || matches!(finding, PlaceFinding::Same))
-                    && self.read_at(p, &desired.project, &objects, &endpoint).await?.iter().any(is_present)
+                    && self
+                        .read_at(clearance, &desired.project, &objects, &endpoint)
+                        .await?
+                        .iter()
+                        .any(is_present)
                 {
                     renewed.push(endpoint);
                     continue;
@@ -116,14 +120,14 @@ impl Observer {
     /// Reads objects at an endpoint.
     async fn read_at(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         objects: &[Row],
         endpoint: &Endpoint,
     ) -> Result<Vec<Observation>, ControlError> {
         let _phase = progress::enter(Phase::Checking);
-        let request = self.locator.observing(p, project, objects.to_vec(), &[], Share::Whole);
-        let slot = self.handler_limits.enter(&p.owner)?;
+        let request = self.locator.observing(clearance, project, objects.to_vec(), &[], Share::Whole);
+        let slot = self.handler_limits.enter(&clearance.owner)?;
         let seen = slot.read_batch(self.engine.observe_at(request, endpoint, None)).await;
         Ok(seen.into_values().collect())
     }

@@ -28,27 +28,31 @@ impl Observer {
     /// `FORBIDDEN`; `VALIDATION_FAILED` if the target leads elsewhere.
     pub(crate) async fn check_lookup_target(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         desired: &Desired,
         rows: &[Row],
         target: &str,
         place: LookupPlace,
     ) -> Result<Option<Failure>, ControlError> {
-        self.host.check_host_access(p, desired, rows, &[], true).await?;
+        self.host.check_host_access(clearance, desired, rows, &[], true).await?;
         if place == LookupPlace::Replaced {
             return Ok(None);
         }
         let take_over = place == LookupPlace::TakenOver;
         let mut state = Relocations { may_connect: true, take_over, ..Relocations::default() };
-        self.locator.check_places(p, desired, rows, &mut state).await?;
+        self.locator.check_places(clearance, desired, rows, &mut state).await?;
         match state.places.found.remove(target) {
             Some(PlaceFinding::Unverified(failure)) => Ok(Some(failure)),
             Some(PlaceFinding::Arrived(arrival))
                 if arrival.reason == crate::deploy::locate::places::Reason::TakenOver =>
             {
                 // A takeover needs the permission to change the target.
-                p.authorise(Effect::ChangeTarget(target.to_owned()).into()).await?;
-                if p.may_connect() { Ok(None) } else { Err(p.refusal_to_connect(target).await?) }
+                clearance.authorise(Effect::ChangeTarget(target.to_owned()).into()).await?;
+                if clearance.may_connect() {
+                    Ok(None)
+                } else {
+                    Err(clearance.refusal_to_connect(target).await?)
+                }
             }
             _ => Ok(None),
         }

@@ -29,23 +29,23 @@ impl Observer {
     /// `RATE_LIMITED`.
     pub(crate) async fn observe(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         rows: &[Row],
         all: &[Row],
     ) -> Result<BTreeMap<RowId, Observation>, ControlError> {
-        self.observe_with(p, project, rows.to_vec(), all, Share::Whole).await
+        self.observe_with(clearance, project, rows.to_vec(), all, Share::Whole).await
     }
 
     /// Those of the `wanted` secrets that a row stores, or that a read of its object returns.
     pub(crate) async fn sent_secrets(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         row: &Row,
         wanted: Vec<Digest>,
     ) -> Vec<(Digest, Secret<Json>)> {
-        self.engine.sent_secrets(project, &p.actor, row, wanted).await
+        self.engine.sent_secrets(project, &clearance.actor, row, wanted).await
     }
 
     /// Like [`observe`](Self::observe), but uses the given share of the providers' rate limits.
@@ -54,16 +54,17 @@ impl Observer {
     /// `RATE_LIMITED`.
     pub(crate) async fn observe_with(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         live: Vec<Row>,
         all: &[Row],
         share: Share,
     ) -> Result<BTreeMap<RowId, Observation>, ControlError> {
-        let mut request = self.locator.observing(p, project, live, all, share);
+        let mut request = self.locator.observing(clearance, project, live, all, share);
         // Reads at a target that leads elsewhere, or that cannot be verified, are reported as failed.
         let unproven = self.keep_in_place(&mut request).await;
-        let mut seen = self.observe_into(p, project, request.rows, all, share, &Arc::default()).await?;
+        let mut seen =
+            self.observe_into(clearance, project, request.rows, all, share, &Arc::default()).await?;
         unproven.mark(&mut seen);
         Ok(seen)
     }
@@ -75,7 +76,7 @@ impl Observer {
     /// `RATE_LIMITED`.
     pub(crate) async fn observe_into(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         mut live: Vec<Row>,
         all: &[Row],
@@ -89,13 +90,13 @@ impl Observer {
         let is_outside =
             |row: &Row| row.current.as_ref().is_some_and(|object| self.catalog.is_outside(&object.type_name));
         let goes_outside = live.iter().any(is_outside);
-        let request = self.locator.observing(p, project, live, all, share);
+        let request = self.locator.observing(clearance, project, live, all, share);
         if goes_outside {
             // Spare reads are slow by design, so they get their own quota and the caller's plans do not queue
             // behind them.
             let slot = match share {
-                Share::Whole => self.handler_limits.enter(&p.owner)?,
-                Share::Spare => self.handler_limits.enter(&format!("{}/spare", p.owner).into())?,
+                Share::Whole => self.handler_limits.enter(&clearance.owner)?,
+                Share::Spare => self.handler_limits.enter(&format!("{}/spare", clearance.owner).into())?,
             };
             return Ok(slot.read_batch(self.engine.observe_into(request, fresh)).await);
         }
@@ -110,7 +111,7 @@ impl Observer {
     /// `RATE_LIMITED`.
     pub(crate) async fn observe_as_declared(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         desired: &Desired,
         relocations: &Relocations,
         mut live: Vec<Row>,
@@ -148,16 +149,17 @@ impl Observer {
             };
             let (mut rows, others): (Vec<Row>, Vec<Row>) =
                 live.extract_if(.., is_there).partition(takes_part_in_planning);
-            let as_stored = self.observe_into(p, project, others.clone(), all, Share::Whole, fresh).await?;
+            let as_stored =
+                self.observe_into(clearance, project, others.clone(), all, Share::Whole, fresh).await?;
             rows.extend(others.into_iter().filter(|row| has_failed(as_stored.get(&row.id))));
             seen.extend(as_stored);
             if !rows.is_empty() {
-                let request = self.locator.observing(p, project, rows, &[], Share::Whole);
+                let request = self.locator.observing(clearance, project, rows, &[], Share::Whole);
                 let reading = self.engine.observe_at(request, &endpoint, Some(Arc::clone(fresh)));
-                seen.extend(self.handler_limits.enter(&p.owner)?.read_batch(reading).await);
+                seen.extend(self.handler_limits.enter(&clearance.owner)?.read_batch(reading).await);
             }
         }
-        seen.extend(self.observe_into(p, project, live, all, Share::Whole, fresh).await?);
+        seen.extend(self.observe_into(clearance, project, live, all, Share::Whole, fresh).await?);
         unproven.mark(&mut seen);
         Ok(seen)
     }

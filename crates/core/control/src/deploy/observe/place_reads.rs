@@ -115,7 +115,7 @@ impl Importer {
     /// `VALIDATION_FAILED` if a target leads elsewhere; `RATE_LIMITED`.
     pub(crate) async fn import_in_place(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         asked: Vec<(Row, ImportQuestion)>,
         targets: &[Row],
@@ -128,7 +128,7 @@ impl Importer {
             }
         }
         check_none_redirected(&places)?;
-        self.import(p, project, asked, targets).await
+        self.import(clearance, project, asked, targets).await
     }
 }
 

@@ -15,12 +15,12 @@ impl Observer {
     /// `SECRET_UNAVAILABLE`.
     pub(crate) async fn reveal(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         project: &ProjectId,
         row: &Row,
         reference: &Ref,
     ) -> Result<Secret<Json>, ControlError> {
-        let found = self.engine.secret(project, &p.actor, &row.id, reference).await;
+        let found = self.engine.secret(project, &clearance.actor, &row.id, reference).await;
         found.map_err(|failure| ControlError::new(WireCode::SecretUnavailable, failure.message))
     }
 

@@ -33,7 +33,7 @@ impl Assessor {
     /// Reads the groups that the plan deletes after an unsuccessful run, so that these checks see all of their objects.
     pub(in crate::deploy) async fn observe_unsettled(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         prepared: &mut PreparedPlan,
     ) -> Result<(), ControlError> {
         let unsettled = unsettled(prepared);
@@ -41,8 +41,9 @@ impl Assessor {
             return Ok(());
         }
         // Authorise the plan here, because this read comes before the guard that normally does so.
-        p.authorise_plan(&prepared.plan, &prepared.rows).await?;
-        let seen = self.observer.observe(p, &prepared.plan.project, &unsettled, &prepared.rows).await?;
+        clearance.authorise_plan(&prepared.plan, &prepared.rows).await?;
+        let seen =
+            self.observer.observe(clearance, &prepared.plan.project, &unsettled, &prepared.rows).await?;
         prepared.observed.extend(seen);
         Ok(())
     }

@@ -55,11 +55,11 @@ impl Assessor {
     /// either is a group.
     pub(super) async fn shared_with_groups(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         prepared: &PreparedPlan,
     ) -> Result<Vec<Diagnostic>, ControlError> {
         if deletes_or_changes_group(&prepared.plan) {
-            self.compare_with_groups(p, prepared).await
+            self.compare_with_groups(clearance, prepared).await
         } else {
             Ok(Vec::new())
         }
@@ -70,13 +70,13 @@ impl Assessor {
     /// project that has a group.
     pub(in crate::deploy::guards) async fn overwritten_in_groups(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         prepared: &PreparedPlan,
     ) -> Result<Vec<Diagnostic>, ControlError> {
         if deletes_or_changes_group(&prepared.plan) {
             Ok(Vec::new())
         } else {
-            self.compare_with_groups(p, prepared).await
+            self.compare_with_groups(clearance, prepared).await
         }
     }
 
@@ -84,7 +84,7 @@ impl Assessor {
     /// each step.
     async fn compare_with_groups(
         &self,
-        p: &Clearance,
+        clearance: &Clearance,
         prepared: &PreparedPlan,
     ) -> Result<Vec<Diagnostic>, ControlError> {
         let plan = &*prepared.plan;
@@ -106,7 +106,7 @@ impl Assessor {
 
         let shared_targets = self.reader.rows(&target_stack(project)).await?;
         let targets: Vec<&Row> = rows.iter().copied().chain(&shared_targets).collect();
-        let hidden = p.hidden_stacks().await?;
+        let hidden = clearance.hidden_stacks().await?;
         let mut scopes = Scopes::new(&self.locator, ScopeSource::Records);
         let mut found = Vec::new();
         let mut reported = BTreeSet::new();
