@@ -1,6 +1,6 @@
 //! The state that the router gives to every handler and middleware.
 
-use crate::ServerOptions;
+use crate::options::ServerOptions;
 use crate::progress::RecordedRequests;
 use axum::http::Method;
 use formwork_control::Control;

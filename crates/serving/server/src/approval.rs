@@ -4,11 +4,12 @@
 //! or one of their objects, unless it is listed here or by its extension. A route whose path has no id must be listed, which
 //! `crates/agents/agent-runtime/tests/it/approval.rs` checks.
 
-use crate::Extensions;
 use crate::app::App;
 use crate::caller::Caller;
 use crate::endpoint::Endpoint;
+use crate::extension::Extensions;
 use crate::failure::ApiFailure;
+use crate::routes::table::table_with;
 use axum::extract::{FromRequestParts, RawPathParams, Request, State};
 use axum::http::Method;
 use axum::middleware::Next;
@@ -101,7 +102,7 @@ pub struct WritingRoute {
 
 /// All writing routes of a server with these extensions.
 pub fn writing_routes(extensions: &Extensions) -> Vec<WritingRoute> {
-    let table = extensions.table();
+    let table = table_with(extensions);
     let writing = table.iter().filter(|endpoint| !endpoint.method.is_safe());
     let route = |endpoint: &Endpoint| WritingRoute {
         method: endpoint.method.to_string(),

@@ -66,15 +66,6 @@ impl Extensions {
     pub fn with(self, extension: Arc<dyn Extension>) -> Result<Self, RouteError> {
         Self::new(self.0.into_iter().chain([extension]))
     }
-
-    /// Returns the server's routes together with the added ones.
-    pub(crate) fn table(&self) -> Vec<Endpoint> {
-        let mut table = table();
-        for (position, extension) in self.0.iter().enumerate() {
-            extension_routes::extend(&mut table, position, extension.routes());
-        }
-        table
-    }
 }
 
 /// A method and a path that the server or an extension serves.

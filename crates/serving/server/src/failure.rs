@@ -1,7 +1,7 @@
 //! The error type of all routes, and its conversion to an HTTP response with the standard error body.
 
-use crate::status::{status_of_name, status_of_registered};
-use crate::{request_context, status_of};
+use crate::request_context;
+use crate::status::{status_of, status_of_name, status_of_registered};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use formwork_api::{Detail, ErrorBody, ErrorDetail};
@@ -115,8 +115,8 @@ impl From<ControlError> for ApiFailure {
     }
 }
 
-impl From<crate::Refusal> for ApiFailure {
-    fn from(crate::Refusal { status, code, message, meta }: crate::Refusal) -> Self {
+impl From<crate::extension::Refusal> for ApiFailure {
+    fn from(crate::extension::Refusal { status, code, message, meta }: crate::extension::Refusal) -> Self {
         let status = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
         Self { status, body: Box::new(ErrorDetail { code, message, meta }), refusal: None }
     }

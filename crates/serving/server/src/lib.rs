@@ -8,8 +8,7 @@
 //!
 //! `soat` serves the same routes below `/soat`. It only renames a path and reshapes an answer, outside all guards.
 //!
-//! Imports point downwards: `router`, `routes`, the middleware and `endpoint`, `app`, `options`, `failure`. The one cycle
-//! is that a route serves the OpenAPI document, which `openapi` makes from the table of `routes` and `extensions`.
+//! Imports point downwards: `router`, `routes`, `openapi`, the middleware and `endpoint`, `app`, `options`, `failure`.
 
 mod app;
 mod approval;
@@ -64,12 +63,11 @@ pub use extensions::RouteError;
 pub use formwork_forma_model::export::Exporter;
 pub use listening::Listening;
 pub use monitor::{OpenRequest, RequestMonitor};
-pub use openapi::{openapi_document, openapi_document_with};
 pub use options::{ConsoleFiles, SchemaSource, ServerOptions};
 pub use parameter::Parameter;
 pub use router::{local_router, router};
 pub use routes::formae::shown as plan_document;
-pub use routes::table::{EndpointInfo, endpoints};
+pub use routes::table::{EndpointInfo, endpoints, openapi_document, openapi_document_with};
 pub use serve::{Exposure, ListenError, Listeners, run, serve};
 pub use shutdown::Shutdown;
 pub use status::status_of;

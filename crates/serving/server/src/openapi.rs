@@ -2,27 +2,14 @@
 
 use crate::endpoint::Endpoint;
 use crate::parameter::Parameter;
-use crate::routes::table::table;
 use formwork_api as wire;
 use formwork_core_model::Json;
 use formwork_platform::{RestRoute, UpdateMode, openapi_schemas, rest_routes};
 use serde_json::{Map, json};
 use utoipa::{PartialSchema, ToSchema};
 
-/// The whole document (OpenAPI 3.1).
-pub fn openapi_document() -> Json {
-    openapi_document_with(&[])
-}
-
-/// The document of a server with these added routes.
-pub fn openapi_document_with(added: &[crate::RouteSpec]) -> Json {
-    let mut table = table();
-    crate::extension_routes::extend(&mut table, 0, added);
-    document_of(&table)
-}
-
-/// Builds the document of a table of routes.
-pub(crate) fn document_of(table: &[Endpoint]) -> Json {
+/// Builds the document of a table of routes. `own` has the server's routes without those of extensions.
+pub(crate) fn document_of(table: &[Endpoint], own: &[Endpoint]) -> Json {
     let mut paths = Map::new();
     for endpoint in table.iter().filter(|endpoint| endpoint.documented) {
         let path = paths.entry(endpoint.full_path()).or_insert_with(|| json!({}));
@@ -41,7 +28,7 @@ pub(crate) fn document_of(table: &[Endpoint]) -> Json {
         "paths": paths,
         "components": {
             "securitySchemes": { "bearer": { "type": "http", "scheme": "bearer" } },
-            "schemas": schemas(),
+            "schemas": schemas(own),
         },
     })
 }
@@ -242,7 +229,7 @@ fn add_sign_on(all: &mut Map<String, Json>) {
     add::<wire::ConsoleLink>(all);
 }
 
-fn schemas() -> Map<String, Json> {
+fn schemas(own: &[Endpoint]) -> Map<String, Json> {
     let mut all = Map::new();
     add::<wire::ErrorBody>(&mut all);
     add::<wire::RequestProgress>(&mut all);
@@ -341,7 +328,7 @@ fn schemas() -> Map<String, Json> {
             all.insert(of("Put"), schemas.update);
         }
     }
-    close_bodies(&mut all);
+    close_bodies(&mut all, own);
     all.sort_keys();
     all
 }
@@ -398,8 +385,8 @@ fn within_parent(mut create: Json, route: &RestRoute) -> Json {
 }
 
 /// A body has no fields but its own: the routes refuse others.
-fn close_bodies(all: &mut Map<String, Json>) {
-    for body in table().into_iter().filter_map(|endpoint| endpoint.body) {
+fn close_bodies(all: &mut Map<String, Json>, own: &[Endpoint]) {
+    for body in own.iter().filter_map(|endpoint| endpoint.body.as_ref()) {
         let body = body.schema();
         let name = body["$ref"].as_str().and_then(|reference| reference.rsplit('/').next());
         let schema = name.and_then(|name| all.get_mut(name)).and_then(Json::as_object_mut);

@@ -1,6 +1,9 @@
 //! The server's settings: limits on sizes, times and concurrency, and its optional parts.
 
-use crate::{Extensions, Listening, RequestMonitor, Shutdown};
+use crate::extension::Extensions;
+use crate::listening::Listening;
+use crate::monitor::RequestMonitor;
+use crate::shutdown::Shutdown;
 use formwork_api::PluginSchema;
 use formwork_control::RelyingParty;
 use formwork_forma_model::export::Exporter;

@@ -3,8 +3,10 @@
 use crate::app::App;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
+use crate::options::ServerOptions;
 use crate::progress::RecordedRequests;
-use crate::{ServerOptions, approval, context, guard, monitor, parallelism, peer, project_rules};
+use crate::routes::table::table_with;
+use crate::{approval, context, guard, monitor, parallelism, peer, project_rules};
 use axum::Router;
 use axum::extract::Request;
 use axum::http::{StatusCode, Uri};
@@ -21,7 +23,7 @@ pub fn local_router(control: Arc<Control>, options: ServerOptions) -> Router {
 
 /// The whole API for sockets. A request of which no socket says where it comes from is nobody's.
 pub fn router(control: Arc<Control>, options: ServerOptions) -> Router {
-    let mut table = options.extensions.table();
+    let mut table = table_with(&options.extensions);
     if options.console.is_some() {
         table.extend(crate::routes::console::files::endpoints());
     }

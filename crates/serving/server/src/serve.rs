@@ -1,8 +1,12 @@
 //! Sockets: who may listen where, and how the server stops.
 
+use crate::listening::Listening;
+use crate::options::ServerOptions;
 use crate::peer::Peer;
 use crate::protocol_errors::{ErrorBodyStream, Turn};
-use crate::{Listening, ServerOptions, Shutdown, Tls, router};
+use crate::router::router;
+use crate::shutdown::Shutdown;
+use crate::tls::Tls;
 use axum::Router;
 use formwork_control::Control;
 use futures_util::future::BoxFuture;

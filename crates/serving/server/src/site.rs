@@ -1,7 +1,7 @@
 //! The address at which a browser reaches the server. Cookies and the check of `Origin` depend on it.
 
-use crate::ServerOptions;
 use crate::failure::ApiFailure;
+use crate::options::ServerOptions;
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, header};
 use formwork_control::PublicUrl;

@@ -7,6 +7,7 @@ use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::guard::KEY_ROTATED;
 use crate::openapi::document_of;
+use crate::routes::table::{table, table_with};
 use axum::extract::State;
 use axum::http::{Method, StatusCode, header};
 use axum::response::IntoResponse as _;
@@ -85,5 +86,5 @@ async fn metrics(State(app): State<App>, Caller(principal): Caller) -> RouteResu
 }
 
 async fn document(State(app): State<App>) -> RouteResult {
-    json(StatusCode::OK, &document_of(&app.options.extensions.table()))
+    json(StatusCode::OK, &document_of(&table_with(&app.options.extensions), &table()))
 }

@@ -1,8 +1,11 @@
 //! The table of all routes.
 
 use crate::endpoint::Endpoint;
+use crate::extension::{Extensions, RouteSpec};
+use crate::openapi::document_of;
 use crate::parameter::Parameter;
-use crate::routes;
+use crate::{extension_routes, routes};
+use formwork_core_model::Json;
 
 const EMERGENCY: Parameter = Parameter {
     name: formwork_api::EMERGENCY,
@@ -41,6 +44,27 @@ pub fn endpoints() -> Vec<EndpointInfo> {
             permission: endpoint.permission,
         })
         .collect()
+}
+
+/// The whole document (OpenAPI 3.1).
+pub fn openapi_document() -> Json {
+    openapi_document_with(&[])
+}
+
+/// The document of a server with these added routes.
+pub fn openapi_document_with(added: &[RouteSpec]) -> Json {
+    let mut served = table();
+    extension_routes::extend(&mut served, 0, added);
+    document_of(&served, &table())
+}
+
+/// The server's routes together with those that extensions add.
+pub(crate) fn table_with(extensions: &Extensions) -> Vec<Endpoint> {
+    let mut table = table();
+    for (position, extension) in extensions.0.iter().enumerate() {
+        extension_routes::extend(&mut table, position, extension.routes());
+    }
+    table
 }
 
 /// All routes, with their handlers.
