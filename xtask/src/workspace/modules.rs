@@ -8,8 +8,13 @@ use std::io;
 use std::path::Path;
 
 /// The source directory of a crate, and the path of the module whose children are checked.
-const CHECKED: [(&str, &[&str]); 3] =
-    [("crates/cli/src", &[]), ("crates/cli/src", &["commands"]), ("crates/clients/client/src", &[])];
+const CHECKED: [(&str, &[&str]); 5] = [
+    ("crates/agents/platform/src", &[]),
+    ("crates/cli/src", &[]),
+    ("crates/cli/src", &["commands"]),
+    ("crates/clients/client/src", &[]),
+    ("crates/serving/server/src", &[]),
+];
 
 /// A source file.
 struct Source {

@@ -1,7 +1,9 @@
 //! The static checks that follow from a type's schema: unknown and missing properties, JSON types and allowed values.
 //! The messages match those for templates. Each type checks its own list elements and object members.
 
-use crate::{Findings, Node, TypeEntry, versions::LABEL};
+use crate::definition::{LABEL, TypeEntry};
+use crate::findings::Findings;
+use crate::node::Node;
 use formwork_core_model::{DiagnosticCode, Json, Kind, Path, PropertySchema, TypeRules, name_problem, same};
 
 /// Whether what is required must be there.

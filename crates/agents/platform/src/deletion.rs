@@ -1,13 +1,14 @@
 //! Deleting an object: which dependents block the delete, are deleted with it, or lose their reference to it. Each type
 //! declares its dependents as data.
 
-use crate::{
-    PlatformCatalog, Refusal, TypeEntry,
-    definition::{DependentRule, Dependents},
-    document::Document,
-    in_use, project,
-    rewrite::{clear, rewrite},
-};
+use crate::definition::{DependentRule, Dependents, TypeEntry};
+use crate::document::Document;
+use crate::findings::Refusal;
+use crate::in_use;
+use crate::project;
+use crate::registry;
+use crate::rewrite::{clear, rewrite};
+use crate::types::agent::needs::needed_by_agent;
 use formwork_core_model::{InstanceKey, ProjectId};
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
 use serde_json::{Map, json};
@@ -28,7 +29,7 @@ pub(crate) fn delete(
 ) -> Result<(), DomainError> {
     // The types that depend on each other form a short chain, so this goes a few calls deep
     // whatever is stored.
-    let Some(entry) = PlatformCatalog::shared().entry(&object.type_name) else {
+    let Some(entry) = registry::catalog().entry(&object.type_name) else {
         tx.delete(&object.id)?;
         return Ok(());
     };
@@ -50,7 +51,7 @@ pub(crate) fn delete(
     // What it owns may name it as its user, so it goes first.
     tx.delete(&object.id)?;
     entry.kind().depart(tx, object)?;
-    crate::work::lifecycle::deleted(tx, key, object)?;
+    crate::observer::deleted(tx, registry::catalog(), key, object)?;
     delete_owned(tx, key, entry, object, force)
 }
 
@@ -89,7 +90,7 @@ pub(crate) fn along(
     let mut seen = BTreeSet::from([object.id.clone()]);
     let mut open = vec![object.clone()];
     while let Some(object) = open.pop() {
-        let Some(entry) = PlatformCatalog::shared().entry(&object.type_name) else { continue };
+        let Some(entry) = registry::catalog().entry(&object.type_name) else { continue };
         for dependents in entry.dependents() {
             let goes = match dependents.rule {
                 DependentRule::Cascade => true,
@@ -119,7 +120,7 @@ pub(crate) fn reached(
     object: StoredObject,
     force: bool,
 ) -> Result<BTreeSet<String>, DomainError> {
-    let catalog = PlatformCatalog::shared();
+    let catalog = registry::catalog();
     let mut deleted = BTreeSet::new();
     let mut detached = BTreeSet::new();
     let mut open = vec![object];
@@ -144,7 +145,7 @@ pub(crate) fn reached(
 
 /// Whether deleting objects of a type takes a permission of its own.
 fn needs_own_permission(type_name: &str) -> bool {
-    let entry = PlatformCatalog::shared().entry(type_name);
+    let entry = registry::catalog().entry(type_name);
     entry.is_some_and(|entry| entry.srn_parent().is_none() && entry.definition().route.delete.is_some())
 }
 
@@ -200,7 +201,7 @@ pub(crate) fn blocked(
         }
     }
     if refusal_code.is_none()
-        && let Some(refusal) = crate::types::needed_by_agent(tx, object, leaving)?
+        && let Some(refusal) = needed_by_agent(tx, registry::catalog(), object, leaving)?
     {
         return Ok(Some(refusal));
     }
@@ -212,7 +213,7 @@ pub(crate) fn blocked(
 }
 
 fn title_of(type_name: &'static str) -> &'static str {
-    PlatformCatalog::shared().entry(type_name).map_or(type_name, |entry| entry.definition().title)
+    registry::catalog().entry(type_name).map_or(type_name, |entry| entry.definition().title)
 }
 
 /// `3 dependent generation(s) and 1 trace(s)`.
@@ -289,12 +290,12 @@ impl Leaving<'_> {
 
 /// The objects that take this one along when they are deleted.
 fn holders(tx: &mut dyn DomainTx, object: &StoredObject) -> Result<Vec<StoredObject>, DomainError> {
-    if PlatformCatalog::shared().entry(&object.type_name).is_none() {
+    if registry::catalog().entry(&object.type_name).is_none() {
         return Ok(Vec::new());
     }
     let document = Document::of(object)?;
     let mut holders = Vec::new();
-    for entry in PlatformCatalog::shared().entries() {
+    for entry in registry::catalog().entries() {
         for dependents in entry.definition().dependents {
             let takes_along = matches!(dependents.rule, DependentRule::Cascade);
             if !takes_along || dependents.type_name != object.type_name {
@@ -365,7 +366,7 @@ fn detach(
     field: &str,
     dependent: &StoredObject,
 ) -> Result<(), DomainError> {
-    rewrite(tx, key, dependent, |document| clear(document, field)).map(drop)
+    rewrite(tx, registry::catalog(), key, dependent, |document| clear(document, field)).map(drop)
 }
 
 fn query(

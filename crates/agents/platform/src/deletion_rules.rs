@@ -1,6 +1,10 @@
 //! The platform's answers to those who delete or prune its objects without knowing their types.
 
-use crate::{Platform, deletion, history, in_use, pruning};
+use crate::deletion;
+use crate::history;
+use crate::in_use;
+use crate::platform::Platform;
+use crate::pruning;
 use async_trait::async_trait;
 use formwork_core_model::{Json, NativeId, ProjectId, TypeName};
 use formwork_store_core::{

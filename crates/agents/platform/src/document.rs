@@ -1,7 +1,7 @@
 //! The stored form of an object: its properties with each secret sealed (encrypted), the paths of those secrets, and
 //! the system part, which only the server writes.
 
-use crate::{Node, Refusal, TypeEntry};
+use crate::findings::Refusal;
 use formwork_core_model::{
     Digest, InstanceKey, Json, Path, Sealed, Segment, WireCode, canonical_bytes, digest_of,
 };
@@ -14,6 +14,11 @@ use std::collections::BTreeSet;
 /// The key of the object that replaces a secret. Only the paths in [`Document::sealed`] count:
 /// the same shape in a person's own data means nothing.
 const SEALED: &str = "$sealed";
+
+/// The member of the system part and of representations that counts the writes.
+pub(crate) const VERSION: &str = "version";
+/// Names, in a file's system part, the document that the file backs.
+pub(crate) const FILE_DOCUMENT: &str = "document_id";
 
 /// The document of a [`StoredObject`].
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -142,26 +147,6 @@ impl Document {
             cut(&mut properties, path);
         }
         properties
-    }
-
-    /// The credentials that an earlier release stored in the clear. The object's next write seals them, or
-    /// [`seal_unsealed`](Self::seal_unsealed).
-    pub(crate) fn unsealed(&self, entry: &TypeEntry) -> Vec<Path> {
-        let mut places = entry.kind().sensitive(Node::Plain(&self.properties));
-        places.retain(|place| !self.sealed.iter().any(|sealed| sealed.contains(place)));
-        places
-    }
-
-    /// Seals the credentials that an earlier release stored in the clear.
-    pub(crate) fn seal_unsealed(&mut self, entry: &TypeEntry, key: &InstanceKey, id: &str) {
-        let places = effective(&self.properties, self.unsealed(entry).into_iter().collect());
-        if places.is_empty() {
-            return;
-        }
-        let plain = Secret::new(std::mem::take(&mut self.properties));
-        let Self { properties, sealed, .. } = Self::seal(key, id, &plain, &places, Map::new());
-        self.properties = properties;
-        self.sealed.extend(sealed);
     }
 
     /// The properties with each sealed leaf masked.

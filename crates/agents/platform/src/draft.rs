@@ -3,16 +3,16 @@
 //! Create and update, from a formation and over REST, all pass through here, so that what one
 //! refuses the other refuses.
 
-use crate::{
-    Completeness, Findings, Node, Refusal, TypeEntry, check_bag,
-    document::{Document, Opened, cannot_be_opened, effective},
-    redaction::{redacted, without_secrets},
-    references,
-    scene::{Revealed, WriteContext},
-    signing,
-    versions::{LABEL, Written},
-    work::{self, lifecycle},
-};
+use crate::bag::{Completeness, check_bag};
+use crate::definition::{LABEL, PlatformCatalog, Revealed, TypeEntry, WriteContext};
+use crate::document::{Document, Opened, cannot_be_opened, effective};
+use crate::findings::{Findings, Refusal};
+use crate::node::Node;
+use crate::pause;
+use crate::redaction::{redacted, without_secrets};
+use crate::references;
+use crate::signing;
+use crate::versions::{self, Written};
 use formwork_core_model::{
     ActorId, DiagnosticCode, ImmutableRule, InstanceKey, Json, Path, ProjectId, Segment, TypeRules, WireCode,
     as_text, mask, same,
@@ -40,8 +40,22 @@ pub(crate) struct WriteInput {
     pub(crate) actor: ActorId,
 }
 
+impl WriteInput {
+    /// An input that names no secrets.
+    pub(crate) fn plain(properties: Json, completeness: Completeness, actor: &ActorId) -> Self {
+        Self {
+            properties: Secret::new(properties),
+            secret_paths: Vec::new(),
+            kept_paths: Vec::new(),
+            completeness,
+            actor: actor.clone(),
+        }
+    }
+}
+
 /// The properties as they will be, in the clear.
 struct Draft<'a> {
+    catalog: &'a PlatformCatalog,
     entry: &'a TypeEntry,
     key: &'a InstanceKey,
     id: &'a str,
@@ -63,19 +77,21 @@ pub(crate) struct Created {
 /// A refusal, a taken key, or a fault of the store.
 pub(crate) fn create(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     entry: &TypeEntry,
     key: &InstanceKey,
     id: &str,
     home: Option<&ProjectId>,
     given: &WriteInput,
 ) -> Result<Created, DomainError> {
-    let Created { object, revealed } = insert(tx, entry, key, id, home, given)?;
-    Ok(Created { object: lifecycle::created(tx, key, object, &given.actor)?, revealed })
+    let Created { object, revealed } = insert(tx, catalog, entry, key, id, home, given)?;
+    Ok(Created { object: catalog.observer().created(tx, catalog, key, object, &given.actor)?, revealed })
 }
 
 /// A [`create`] without its events.
 pub(crate) fn insert(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     entry: &TypeEntry,
     key: &InstanceKey,
     id: &str,
@@ -85,7 +101,7 @@ pub(crate) fn insert(
     check_given(entry, given, Completeness::Whole)?;
     let properties = completed(tx, entry, home, given.properties.expose().clone())?;
     let secrets = expanded(given.properties.expose(), &given.secret_paths);
-    let draft = Draft::new(entry, key, id, home, properties, secrets)?;
+    let draft = Draft::new(catalog, entry, key, id, home, properties, secrets)?;
     draft.validate(tx, given, None)?;
     let mut system = Map::new();
     let mut revealed = Revealed::new();
@@ -111,17 +127,19 @@ pub(crate) fn insert(
 /// A refusal, a version conflict, a taken key, or a fault of the store.
 pub(crate) fn update(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     entry: &TypeEntry,
     key: &InstanceKey,
     object: StoredObject,
     given: &WriteInput,
 ) -> Result<StoredObject, DomainError> {
-    update_without(tx, entry, key, object, given, &[])
+    update_without(tx, catalog, entry, key, object, given, &[])
 }
 
 /// An [`update`] that also clears some properties.
 pub(crate) fn update_without(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     entry: &TypeEntry,
     key: &InstanceKey,
     object: StoredObject,
@@ -138,7 +156,7 @@ pub(crate) fn update_without(
     check_given(entry, given, Completeness::Partial)?;
     let before = stored.open(key, &object.id);
     let (properties, secrets) = merged(tx, entry, home.as_ref(), &stored, &before, given, removed)?;
-    let draft = Draft::new(entry, key, &object.id, home.as_ref(), properties, secrets)?;
+    let draft = Draft::new(catalog, entry, key, &object.id, home.as_ref(), properties, secrets)?;
     draft.validate(tx, given, Some(&before))?;
     if before.shut.is_empty() && draft.is_same_as(&before) {
         return Ok(object);
@@ -156,7 +174,7 @@ pub(crate) fn update_without(
         links,
     };
     let changed = tx.update(change).map_err(conflict)?;
-    lifecycle::changed(tx, key, &object, &changed)?;
+    catalog.observer().changed(tx, catalog, key, &object, &changed)?;
     Ok(changed)
 }
 
@@ -178,7 +196,7 @@ fn check_given(entry: &TypeEntry, given: &WriteInput, completeness: Completeness
 /// Rejects a mask that is sent back as a value. Storing it would overwrite the secret.
 fn refuse_masks(entry: &TypeEntry, stored: &Document, given: &WriteInput) -> Result<(), Refusal> {
     let masked = |path: &&Path| path.get(given.properties.expose()) == Some(&mask());
-    let unsealed = stored.unsealed(entry);
+    let unsealed = entry.unsealed(stored);
     let Some(path) = stored.sealed.iter().chain(&unsealed).find(masked) else { return Ok(()) };
     let message = format!("`{path}` holds the mask of a secret: send its value, or leave the property out");
     let mut findings = Findings::default();
@@ -356,6 +374,7 @@ fn expanded(properties: &Json, paths: &[Path]) -> BTreeSet<Path> {
 impl<'a> Draft<'a> {
     /// A draft that knows all its secrets: those it was told of, and those by their place.
     fn new(
+        catalog: &'a PlatformCatalog,
         entry: &'a TypeEntry,
         key: &'a InstanceKey,
         id: &'a str,
@@ -371,7 +390,7 @@ impl<'a> Draft<'a> {
         }
         secrets.extend(entry.secret_places(Node::Plain(properties.expose())));
         let secrets = effective(properties.expose(), secrets);
-        Ok(Self { entry, key, id, home, properties, secrets })
+        Ok(Self { catalog, entry, key, id, home, properties, secrets })
     }
 
     /// Refuses what is not right. Messages quote values, so the secrets are taken out of them.
@@ -439,7 +458,10 @@ impl<'a> Draft<'a> {
     /// a tool can be deleted under an agent.
     fn resolve(&self, tx: &mut dyn DomainTx, is_named: impl Fn(&str) -> bool) -> Result<(), DomainError> {
         for reference in self.entry.references(self.properties.expose()) {
-            if is_named(reference.property()) && references::resolve(tx, self.home, &reference)?.is_none() {
+            let is_global =
+                self.catalog.entry(reference.kind.type_name()).is_some_and(|entry| entry.is_global());
+            let home = if is_global { None } else { self.home };
+            if is_named(reference.property()) && references::resolve(tx, home, &reference)?.is_none() {
                 return Err(self.entry.kind().missing(&reference).into());
             }
         }
@@ -470,9 +492,10 @@ impl<'a> Draft<'a> {
                 properties: &self.properties,
                 secrets: &self.secrets,
             };
-            versions.add(tx, &written, system)?;
+            versions::add(tx, versions, &written, system)?;
         }
         let mut scene = WriteContext {
+            catalog: self.catalog,
             key: self.key,
             id: self.id,
             project,
@@ -487,7 +510,7 @@ impl<'a> Draft<'a> {
             signing::mint(&mut scene);
         }
         if let Some(was_inert) = self.entry.kind().was_inert() {
-            work::mark_unless_inert(&mut scene, was_inert);
+            pause::mark_unless_inert(scene.before, scene.system, was_inert);
         }
         self.entry.kind().accompany(tx, &mut scene)
     }

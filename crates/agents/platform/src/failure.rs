@@ -1,6 +1,7 @@
 //! From a failed job over objects to an answer.
 
-use crate::{Refusal, TypeEntry};
+use crate::definition::TypeEntry;
+use crate::findings::Refusal;
 use formwork_core_model::WireCode;
 use formwork_store_core::{DomainError, DomainFailure, StoreError};
 use serde_json::json;

@@ -1,7 +1,8 @@
 //! The history that deleting an object takes along. No source declares it, so a new object cannot get it back.
 
 use crate::definition::DependentRule;
-use crate::{PlatformCatalog, rest::content_id};
+use crate::registry;
+use crate::types::file::content_id;
 use formwork_core_model::WireCode;
 use formwork_store_core::{DomainError, DomainTx, KeptByHistory, Link, ListQuery, StoredObject};
 use std::collections::BTreeSet;
@@ -33,11 +34,11 @@ pub(crate) fn refusal(
         ),
         _ => return Ok(None),
     };
-    let entry = crate::records::entry(&object.type_name)?;
+    let entry = registry::catalog().require(&object.type_name)?;
     let leaving = deleted.iter().map(String::as_str).collect();
     let refusal = crate::deletion::blocked(tx, entry, object, false, &leaving)?;
     // An ingestion rule also keeps its agent, but the plan may change the rule first.
-    let by_history = |refusal: &crate::Refusal| {
+    let by_history = |refusal: &crate::findings::Refusal| {
         let mut counts = refusal.meta.iter().filter_map(|meta| meta.as_object()).flatten();
         counts.any(|(name, count)| name != "ingestionRuleCount" && *count != 0)
     };
@@ -52,7 +53,7 @@ pub(crate) fn first_history(
     object: &StoredObject,
     declared: &BTreeSet<String>,
 ) -> Result<Option<String>, DomainError> {
-    let catalog = PlatformCatalog::shared();
+    let catalog = registry::catalog();
     let Some(entry) = catalog.entry(&object.type_name) else { return Ok(None) };
     if object.type_name == "file" && tx.get(&content_id(&object.id))?.is_some() {
         return Ok(Some("its uploaded bytes".to_owned()));
@@ -63,8 +64,9 @@ pub(crate) fn first_history(
             continue;
         }
         let Some(kind) = catalog.entry(dependents.type_name) else { continue };
+        let is_declarable = catalog.declarable(kind.name()).is_some();
         let is_history = HISTORY.contains(&kind.name());
-        if !is_history && !kind.is_declarable() {
+        if !is_history && !is_declarable {
             continue;
         }
         for field in dependents.fields {
@@ -72,7 +74,7 @@ pub(crate) fn first_history(
                 type_name: kind.name().to_owned(),
                 projects: object.project.iter().cloned().collect(),
                 linked: Some(Link { field: (*field).to_owned(), to: object.id.clone() }),
-                limit: if kind.is_declarable() { usize::MAX } else { 1 },
+                limit: if is_declarable { usize::MAX } else { 1 },
                 offset: 0,
             })?;
             let count = page.total - page.items.iter().filter(|item| declared.contains(&item.id)).count();

@@ -1,8 +1,20 @@
 //! Warnings about settings that can be deployed but that the agent runtime does not run. They are listed for users in
 //! `docs/concepts/agent-limits.md`.
 
-use crate::{Findings, Node};
+use crate::findings::Findings;
+use crate::node::Node;
 use formwork_core_model::{DiagnosticCode, Path};
+
+/// Operations of SOAT that no tool can call here. They are accepted, so that a template written for SOAT deploys.
+const ABSENT_ACTIONS: &str = "bootstrap-user complete-ingestion-callback create-presigned-url \
+    export-audit-entries get-audit-entry get-queue-stats list-activity list-ai-provider-models \
+    list-approval-recurrences login-user remove-conversation-message upload-file \
+    upload-file-with-token";
+
+/// Whether this is the name of an operation that no tool can call.
+pub(crate) fn is_absent_action(name: &str) -> bool {
+    ABSENT_ACTIONS.split(' ').any(|absent| absent == name)
+}
 
 /// Adds a warning for each such setting in an object's properties.
 pub(crate) fn warn(type_name: &str, properties: Node<'_>, findings: &mut Findings) {
@@ -26,7 +38,7 @@ pub(crate) fn warn(type_name: &str, properties: Node<'_>, findings: &mut Finding
         }
         "tool" if properties.member("type").and_then(Node::text) == Some("builtin") => {
             for (at, action) in items("actions") {
-                if let Some(name) = action.text().filter(|name| crate::types::is_absent_action(name)) {
+                if let Some(name) = action.text().filter(|name| is_absent_action(name)) {
                     warn(
                         at,
                         &format!("the action `{name}`"),

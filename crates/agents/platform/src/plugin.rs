@@ -1,13 +1,15 @@
 //! The platform as a plugin: each call is one transaction under the caller's fence and token.
 
-use crate::{
-    Completeness, Platform, Refusal, TypeEntry,
-    deletion::{self, blocked},
-    draft::{self, WriteInput},
-    failure::Failed,
-    ids::new_id,
-    view::View,
-};
+use crate::bag::Completeness;
+use crate::definition::TypeEntry;
+use crate::deletion::{self, blocked};
+use crate::draft::{self, WriteInput};
+use crate::failure::Failed;
+use crate::findings::Refusal;
+use crate::ids::new_id;
+use crate::platform::Platform;
+use crate::registry;
+use crate::view::View;
 use async_trait::async_trait;
 use formwork_core_model::{Json, NativeId, OperationErrorCode, TypeName, WireCode};
 use formwork_plugin::{
@@ -63,7 +65,7 @@ impl ResourcePlugin for Platform {
             let id = new_id(job_entry.definition().id_prefix);
             let home = job_entry.home(&project);
             // What is told once is told over REST only.
-            let made = draft::create(tx, &job_entry, &key, &id, home, &given)?;
+            let made = draft::create(tx, registry::catalog(), &job_entry, &key, &id, home, &given)?;
             Ok(json!(View::of(&job_entry, &key, &made.object)?))
         });
         self.call(context, operation, &entry, job).await
@@ -114,7 +116,8 @@ impl ResourcePlugin for Platform {
         let job: DomainJob = Box::new(move |tx| {
             let found = tx.get(id.as_str())?.filter(|object| job_entry.owns(object, &project));
             let object = found.ok_or_else(|| DomainError::NotFound { id: id.to_string() })?;
-            let object = draft::update_without(tx, &job_entry, &key, object, &given, &removed)?;
+            let object =
+                draft::update_without(tx, registry::catalog(), &job_entry, &key, object, &given, &removed)?;
             Ok(json!(View::of(&job_entry, &key, &object)?))
         });
         self.call(context, operation, &entry, job).await

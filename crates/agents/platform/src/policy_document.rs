@@ -1,7 +1,8 @@
 //! Policy documents, for policies and for an agent's boundary. Both are parsed by `formwork-iam`, which also makes the
 //! access decisions.
 
-use crate::{Findings, Node};
+use crate::findings::Findings;
+use crate::node::Node;
 use formwork_core_model::{Diagnostic, DiagnosticCode, Path, WireCode};
 use formwork_iam::{Look, ViolationKind, check_document};
 

@@ -1,10 +1,10 @@
 //! A project's settings: their valid values, and their effect on the platform's types. Projects themselves are managed
 //! in `control`.
 
-use crate::{
-    Findings, Node, RefKind, Reference, Refusal, references,
-    rest::{members, refuse_unknown},
-};
+use crate::fields::{members, refuse_unknown};
+use crate::findings::{Findings, Refusal};
+use crate::node::Node;
+use crate::references::{self, RefKind, Reference};
 use formwork_core_model::{DiagnosticCode, Json, Path, ProjectId, WireCode};
 use formwork_store_core::{
     DomainError, DomainTx, Link, ListQuery, ObjectChange, StoredObject, UniqueKey, UnreadableRecord,

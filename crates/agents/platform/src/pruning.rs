@@ -1,7 +1,7 @@
 //! The usage events, webhook deliveries and trigger firings that may be pruned once they are old.
 
+use crate::automation::queue;
 use crate::document::Document;
-use crate::work::queue;
 use formwork_core_model::ProjectId;
 use formwork_store_core::{DomainError, DomainTx, ListQuery, PrunableType, StoredObject};
 use serde::Deserialize;

@@ -1,60 +1,17 @@
 //! Reading and writing the platform's objects inside a transaction of the agent runtime. The caller has checked
 //! permissions; the rules of each type are applied here.
 
-use crate::{
-    Completeness, PlatformCatalog, TypeEntry, deletion,
-    document::Document,
-    draft::{self, WriteInput},
-    view::representation,
-};
+use crate::bag::Completeness;
+use crate::deletion;
+use crate::document::Document;
+use crate::draft::{self, WriteInput};
+use crate::registry;
 use formwork_core_model::{ActorId, InstanceKey, Json, ProjectId, Timestamp};
 use formwork_secret::Secret;
-use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
+use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde_json::Map;
 
-/// In the system part of a generation or trace: when its content was purged, or withheld from the start.
-pub const PURGED: &str = "content_purged_at";
-/// In the system part of a generation: it is there while a process runs it.
-pub const RUNNING: &str = "running";
-/// In the system part of a generation or approval that waits: the encrypted state to go on from.
-pub const PAUSED: &str = "paused";
-/// In the system part of a running generation: the encrypted tool calls that its session gets if the process dies.
-pub const UNFINISHED: &str = "unfinished_reply";
-
-/// The link by which objects with this member in their system part are listed.
-pub(crate) fn marks(system: &Map<String, Json>, member: &str) -> Option<Link> {
-    system.contains_key(member).then(|| mark(member))
-}
-
-fn mark(member: &str) -> Link {
-    Link { field: member.to_owned(), to: member.to_owned() }
-}
-
-/// The query for [`RUNNING`] generations or [`PAUSED`] approvals, in all projects.
-pub fn marked(type_name: &str, member: &str, limit: usize) -> ListQuery {
-    ListQuery {
-        type_name: type_name.to_owned(),
-        projects: Vec::new(),
-        linked: Some(mark(member)),
-        limit,
-        offset: 0,
-    }
-}
-
-pub(crate) fn entry(type_name: &str) -> Result<&'static TypeEntry, DomainError> {
-    let found = PlatformCatalog::shared().entry(type_name).map(|entry| &**entry);
-    found.ok_or_else(|| DomainError::Fault(format!("`{type_name}` is not a type of the platform").into()))
-}
-
-fn given(properties: Json, completeness: Completeness, actor: &ActorId) -> WriteInput {
-    WriteInput {
-        properties: Secret::new(properties),
-        secret_paths: Vec::new(),
-        kept_paths: Vec::new(),
-        completeness,
-        actor: actor.clone(),
-    }
-}
+pub use crate::marks::{PAUSED, PURGED, RUNNING, UNFINISHED, marked};
 
 /// A new id with this prefix.
 pub fn new_id(prefix: &str) -> String {
@@ -68,7 +25,7 @@ pub fn iso(moment: Timestamp) -> String {
 
 /// The object as the routes show it.
 pub fn shown(object: &StoredObject) -> Result<Json, DomainError> {
-    representation(entry(&object.type_name)?, object)
+    crate::view::shown(registry::catalog(), object)
 }
 
 /// The properties, with their secrets decrypted.
@@ -92,10 +49,10 @@ pub fn create(
     properties: Json,
     actor: &ActorId,
 ) -> Result<StoredObject, DomainError> {
-    let entry = entry(type_name)?;
+    let entry = registry::catalog().require(type_name)?;
     let id = id.map_or_else(|| new_id(entry.definition().id_prefix), str::to_owned);
-    let given = given(properties, Completeness::Whole, actor);
-    Ok(draft::create(tx, entry, key, &id, entry.home(project), &given)?.object)
+    let given = WriteInput::plain(properties, Completeness::Whole, actor);
+    Ok(draft::create(tx, registry::catalog(), entry, key, &id, entry.home(project), &given)?.object)
 }
 
 /// Changes the named properties, with all rules of the type. Null clears one.
@@ -106,8 +63,15 @@ pub fn update(
     properties: Json,
     actor: &ActorId,
 ) -> Result<StoredObject, DomainError> {
-    let entry = entry(&object.type_name)?;
-    draft::update(tx, entry, key, object, &given(properties, Completeness::Partial, actor))
+    let entry = registry::catalog().require(&object.type_name)?;
+    draft::update(
+        tx,
+        registry::catalog(),
+        entry,
+        key,
+        object,
+        &WriteInput::plain(properties, Completeness::Partial, actor),
+    )
 }
 
 /// Changes the stored properties and the system part without asking the type's rules. Keys and links follow.
@@ -117,22 +81,25 @@ pub fn rewrite(
     object: &StoredObject,
     change: impl FnOnce(&mut Json, &mut Map<String, Json>),
 ) -> Result<StoredObject, DomainError> {
-    crate::rewrite::rewrite(tx, key, object, |document| {
+    crate::rewrite::rewrite(tx, registry::catalog(), key, object, |document| {
         change(&mut document.properties, &mut document.system);
     })
 }
 
 /// Whether an object has credentials that an earlier release stored in the clear.
 pub fn has_clear_credentials(object: &StoredObject) -> bool {
-    let found = entry(&object.type_name).ok().zip(Document::of(object).ok());
-    found.is_some_and(|(entry, document)| !document.unsealed(entry).is_empty())
+    let found = registry::catalog().require(&object.type_name).ok().zip(Document::of(object).ok());
+    found.is_some_and(|(entry, document)| !entry.unsealed(&document).is_empty())
 }
 
 /// Encrypts those credentials, if the object with this id has any.
 pub fn seal_credentials(tx: &mut dyn DomainTx, key: &InstanceKey, id: &str) -> Result<(), DomainError> {
     let Some(object) = tx.get(id)?.filter(has_clear_credentials) else { return Ok(()) };
-    let entry = entry(&object.type_name)?;
-    crate::rewrite::rewrite(tx, key, &object, |document| document.seal_unsealed(entry, key, id)).map(drop)
+    let entry = registry::catalog().require(&object.type_name)?;
+    crate::rewrite::rewrite(tx, registry::catalog(), key, &object, |document| {
+        entry.seal_unsealed(document, key, id);
+    })
+    .map(drop)
 }
 
 /// Deletes an object with what its type takes along.
@@ -151,7 +118,7 @@ pub fn end_reply(
     key: &InstanceKey,
     generation: &StoredObject,
 ) -> Result<(), DomainError> {
-    crate::types::end_reply(tx, key, generation)
+    crate::types::session::end_reply(tx, registry::catalog(), key, generation)
 }
 
 /// The value of a JSON Logic expression, within a bounded cost.
@@ -190,5 +157,20 @@ pub fn text_of(value: &Json) -> String {
 
 /// The variables that a JSON Logic expression reads.
 pub fn variables(logic: &Json) -> Vec<&str> {
-    crate::json_logic::variables(crate::Node::Plain(logic))
+    crate::json_logic::variables(crate::node::Node::Plain(logic))
+}
+
+/// Adds a message to the end of a conversation. `about` holds its `role` and, where they apply, `actor_id`,
+/// `agent_id`, `generation_id` and `metadata`.
+///
+/// # Errors
+/// The conversation does not exist, or a fault of the store.
+pub fn append_message(
+    tx: &mut dyn DomainTx,
+    key: &InstanceKey,
+    conversation_id: &str,
+    text: &str,
+    about: Map<String, Json>,
+) -> Result<StoredObject, DomainError> {
+    crate::types::message::append_message(tx, registry::catalog(), key, conversation_id, text, about)
 }

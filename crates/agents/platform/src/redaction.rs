@@ -1,6 +1,6 @@
 //! Removes secrets from a refusal (an error that changed nothing), whose messages may quote values.
 
-use crate::Refusal;
+use crate::findings::Refusal;
 use formwork_core_model::{Json, Path};
 use formwork_secret::{Redactor, Secret};
 use formwork_store_core::DomainError;

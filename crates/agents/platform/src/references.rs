@@ -1,6 +1,6 @@
 //! Finds the ids in an object's properties, and resolves them only within the object's own project.
 
-use crate::{PlatformCatalog, Refusal};
+use crate::findings::Refusal;
 use formwork_core_model::{Json, ProjectId, WireCode};
 use formwork_store_core::{DomainError, DomainTx, Link, StoredObject};
 
@@ -171,18 +171,16 @@ fn each(value: &Json) -> std::slice::Iter<'_, Json> {
     }
 }
 
-/// The object a reference names, if it is in the project, or global as its type is.
+/// The object that a reference names, if it is in the project `home`. A global object is in none.
 ///
 /// # Errors
 /// A fault of the store.
 pub(crate) fn resolve(
     tx: &mut dyn DomainTx,
-    project: Option<&ProjectId>,
+    home: Option<&ProjectId>,
     reference: &Reference,
 ) -> Result<Option<StoredObject>, DomainError> {
     let type_name = reference.kind.type_name();
-    let is_global = PlatformCatalog::shared().entry(type_name).is_some_and(|entry| entry.is_global());
-    let home = if is_global { None } else { project };
     let found = tx.get(&reference.to)?;
     Ok(found.filter(|object| object.type_name == type_name && object.project.as_ref() == home))
 }

@@ -2,13 +2,15 @@
 //!
 //! The calls run the code of the real ones, so a plan needs no copy of any type's rules.
 
-use crate::{
-    Completeness, DependentRule, Platform, PlatformCatalog, TypeEntry, deletion,
-    draft::{self, WriteInput},
-    failure::Failed,
-    ids::new_id,
-    view::View,
-};
+use crate::bag::Completeness;
+use crate::definition::{DependentRule, TypeEntry};
+use crate::deletion;
+use crate::draft::{self, WriteInput};
+use crate::failure::Failed;
+use crate::ids::new_id;
+use crate::platform::Platform;
+use crate::registry;
+use crate::view::View;
 use formwork_core_model::{ActorId, InstanceKey, Json, Path, ProjectId, Timestamp, TypeName, WireCode};
 use formwork_secret::Secret;
 use formwork_store_core::{
@@ -133,7 +135,15 @@ impl Rehearsal<'_> {
         let entry = entry_of(type_name)?;
         let given = self.given(write, Completeness::Whole);
         let id = new_id(entry.definition().id_prefix);
-        let made = draft::create(&mut self.tx, &entry, self.key, &id, entry.home(self.project), &given);
+        let made = draft::create(
+            &mut self.tx,
+            registry::catalog(),
+            &entry,
+            self.key,
+            &id,
+            entry.home(self.project),
+            &given,
+        );
         self.written(&entry, made.map(|made| made.object))
     }
 
@@ -148,7 +158,15 @@ impl Rehearsal<'_> {
         let removed = std::mem::take(&mut write.removed);
         let given = self.given(write, Completeness::Partial);
         let updated = match self.own_object(&entry, id)? {
-            Some(object) => draft::update_without(&mut self.tx, &entry, self.key, object, &given, &removed),
+            Some(object) => draft::update_without(
+                &mut self.tx,
+                registry::catalog(),
+                &entry,
+                self.key,
+                object,
+                &given,
+                &removed,
+            ),
             None => Err(DomainError::NotFound { id: id.to_owned() }),
         };
         self.written(&entry, updated)
@@ -189,7 +207,7 @@ impl Rehearsal<'_> {
         if let Some(holder) = key_holder {
             // The path of a document is a key of its file.
             for (id, type_name, field) in self.tx.links_to(&holder, MAX_LINKS)? {
-                let owner = PlatformCatalog::shared().entry(&type_name);
+                let owner = registry::catalog().entry(&type_name);
                 if owner.is_some_and(|owner| owner.kind().owned().contains(&field.as_str())) {
                     objection.key_holders.push(id);
                 }
@@ -204,7 +222,7 @@ impl Rehearsal<'_> {
         let mut blocking = Vec::new();
         let mut others = Vec::new();
         for (referrer, type_name, field) in self.tx.links_to(id, MAX_LINKS)? {
-            if PlatformCatalog::shared().declarable(&type_name).is_none() {
+            if registry::catalog().declarable(&type_name).is_none() {
                 continue;
             }
             let rule = entry

@@ -1,11 +1,11 @@
 //! Purging the content of what is older than its project keeps it.
 
-use crate::{
-    Platform, PlatformError, ProjectSettings,
-    failure::Failed,
-    project,
-    types::{PURGED_AT_ONCE, REPORTED, purge_before},
-};
+use crate::failure::Failed;
+use crate::platform::Platform;
+use crate::project::{self, ProjectSettings};
+use crate::registry;
+use crate::rest::PlatformError;
+use crate::types::reported::{PURGED_AT_ONCE, REPORTED, purge_before};
 use formwork_core_model::{ProjectId, Timestamp};
 use formwork_store_core::{DomainJob, ListQuery};
 use serde_json::json;
@@ -54,7 +54,15 @@ impl Platform {
                 let key = self.key.clone();
                 let project = project.clone();
                 let job: DomainJob = Box::new(move |tx| {
-                    Ok(json!(purge_before(tx, &key, type_name, content, &project, before)?))
+                    Ok(json!(purge_before(
+                        tx,
+                        registry::catalog(),
+                        &key,
+                        type_name,
+                        content,
+                        &project,
+                        before
+                    )?))
                 });
                 let answer = self.store.domain(None, None, job).await;
                 let answer = answer.map_err(|failure| Failed::of(failure, None))?;

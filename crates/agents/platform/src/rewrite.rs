@@ -1,7 +1,8 @@
 //! Changes that the platform makes to an object by itself. They touch nothing that the type's rules
 //! speak of, so none of them is asked again.
 
-use crate::{PlatformCatalog, document::Document, work::lifecycle};
+use crate::definition::PlatformCatalog;
+use crate::document::Document;
 use formwork_core_model::{InstanceKey, Path};
 use formwork_store_core::{DomainError, DomainTx, ObjectChange, StoredObject, encode_over};
 
@@ -11,6 +12,7 @@ use formwork_store_core::{DomainError, DomainTx, ObjectChange, StoredObject, enc
 /// A fault of the store.
 pub(crate) fn rewrite(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     key: &InstanceKey,
     object: &StoredObject,
     change: impl FnOnce(&mut Document),
@@ -19,7 +21,7 @@ pub(crate) fn rewrite(
     change(&mut document);
     let opened = document.open(key, &object.id);
     let properties = opened.properties.expose();
-    let entry = PlatformCatalog::shared().entry(&object.type_name);
+    let entry = catalog.entry(&object.type_name);
     let changed = tx.update(ObjectChange {
         id: object.id.clone(),
         expected_version: Some(object.version),
@@ -27,7 +29,7 @@ pub(crate) fn rewrite(
         keys: entry.map(|entry| entry.kind().keys(properties)).unwrap_or_default(),
         links: entry.map(|entry| entry.links(properties, &document.system)).unwrap_or_default(),
     })?;
-    lifecycle::changed(tx, key, object, &changed)?;
+    catalog.observer().changed(tx, catalog, key, object, &changed)?;
     Ok(changed)
 }
 

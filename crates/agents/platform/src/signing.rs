@@ -1,14 +1,16 @@
 //! Signing secrets. They are generated, encrypted at rest, returned to the caller who creates or rotates one, and
 //! otherwise readable only through a route with its own permission. They cannot be outputs of a formation.
 
-use crate::{Act, Refusal, document::Document, rewrite::rewrite, scene::WriteContext, view::representation};
+use crate::definition::{Act, SIGNING_SECRET, WriteContext};
+use crate::document::Document;
+use crate::findings::Refusal;
+use crate::rewrite::rewrite;
+use crate::view::representation;
 use formwork_core_model::{Json, WireCode};
 use formwork_secret::{Secret, hex, random_bytes};
 use formwork_store_core::{DomainError, DomainTx};
 use serde_json::json;
 
-/// Its name in responses, and the credential that no formation may output.
-pub(crate) const SECRET: &str = "secret";
 /// Where the system part holds it, sealed.
 pub(crate) const SEALED: &str = "signing_secret";
 
@@ -16,7 +18,7 @@ pub(crate) const SEALED: &str = "signing_secret";
 pub(crate) fn mint(scene: &mut WriteContext<'_>) {
     let secret = generate();
     scene.system.insert(SEALED.to_owned(), Document::seal_text(scene.key, scene.id, SEALED, &secret));
-    scene.reveal(SECRET, secret);
+    scene.reveal(SIGNING_SECRET, secret);
 }
 
 fn generate() -> Secret<String> {
@@ -29,7 +31,7 @@ pub(crate) fn read(act: &Act<'_>) -> Result<Json, DomainError> {
     let Some(sealed) = document.system.get(SEALED) else { return Err(none(act).into()) };
     let secret = Document::open_text(act.key, &act.object.id, SEALED, sealed);
     let secret = secret.ok_or_else(|| shut(act))?;
-    Ok(json!({ SECRET: secret.expose() }))
+    Ok(json!({ SIGNING_SECRET: secret.expose() }))
 }
 
 /// `POST …/rotate-secret`: the object with a new secret; the old one is gone at once.
@@ -39,11 +41,11 @@ pub(crate) fn rotate(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, Domai
     }
     let secret = generate();
     let sealed = Document::seal_text(act.key, &act.object.id, SEALED, &secret);
-    let object = rewrite(tx, act.key, &act.object, |document| {
+    let object = rewrite(tx, act.catalog, act.key, &act.object, |document| {
         document.system.insert(SEALED.to_owned(), sealed);
     })?;
     let mut shown = representation(act.entry, &object)?;
-    shown[SECRET] = json!(secret.expose());
+    shown[SIGNING_SECRET] = json!(secret.expose());
     Ok(shown)
 }
 

@@ -1,11 +1,13 @@
 //! The tags of an object: what they may be, and the routes of their own on which they are read,
 //! replaced or merged, by the same rules as a change of the object.
 
-use crate::{
-    Act, ActionBody, ActionMethod, Completeness, Findings, Node, Refusal, RestAction,
-    document::Document,
-    draft::{self, WriteInput},
-};
+use crate::bag::Completeness;
+use crate::definition::Act;
+use crate::document::Document;
+use crate::draft::{self, WriteInput};
+use crate::findings::{Findings, Refusal};
+use crate::node::Node;
+use crate::route::{ActionBody, ActionMethod, RestAction};
 use formwork_core_model::{DiagnosticCode, Json, Kind, Path, PropertySchema, WireCode};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx};
@@ -104,7 +106,7 @@ pub(crate) fn act(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainEr
         completeness: Completeness::Partial,
         actor: act.actor.clone(),
     };
-    let object = draft::update(tx, act.entry, act.key, act.object.clone(), &given)?;
+    let object = draft::update(tx, act.catalog, act.entry, act.key, act.object.clone(), &given)?;
     Ok(Json::Object(of(&Document::of(&object)?)))
 }
 

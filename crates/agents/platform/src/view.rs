@@ -1,6 +1,8 @@
 //! How an object is shown: to the engine, and over REST.
 
-use crate::{Refusal, TypeEntry, document::Document, versions::VERSION};
+use crate::definition::{PlatformCatalog, TypeEntry};
+use crate::document::{Document, VERSION};
+use crate::findings::Refusal;
 use formwork_core_model::{Digest, InstanceKey, Json, NativeId, Path, Timestamp, TypeRules, WireCode};
 use formwork_store_core::{DomainError, StoredObject};
 use serde::{Deserialize, Serialize};
@@ -31,7 +33,7 @@ impl View {
         object: &StoredObject,
     ) -> Result<Self, DomainError> {
         let mut document = Document::of(object)?;
-        document.seal_unsealed(entry, key, &object.id);
+        entry.seal_unsealed(&mut document, key, &object.id);
         let digests = document.digests(key, &object.id).ok_or_else(|| {
             let message = format!("A secret of '{}' cannot be opened with this instance's key", object.id);
             Refusal::new(WireCode::SecretNotDecryptable, message)
@@ -56,7 +58,7 @@ impl View {
 pub(crate) fn representation(entry: &TypeEntry, object: &StoredObject) -> Result<Json, DomainError> {
     let document = Document::of(object)?;
     let mut shown = document.masked();
-    for place in document.unsealed(entry) {
+    for place in entry.unsealed(&document) {
         if let Some(value) = place.get_mut(&mut shown) {
             *value = formwork_core_model::mask();
         }
@@ -83,6 +85,11 @@ pub(crate) fn representation(entry: &TypeEntry, object: &StoredObject) -> Result
     members.insert("created_at".to_owned(), json!(iso(object.created_at)));
     members.insert("updated_at".to_owned(), json!(iso(object.updated_at)));
     Ok(Json::Object(members))
+}
+
+/// The [`representation`] of an object of any type.
+pub(crate) fn shown(catalog: &PlatformCatalog, object: &StoredObject) -> Result<Json, DomainError> {
+    representation(catalog.require(&object.type_name)?, object)
 }
 
 /// Formats a time as ISO 8601 in UTC, with milliseconds.

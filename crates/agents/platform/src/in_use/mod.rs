@@ -3,9 +3,10 @@
 mod needs;
 mod unfinished;
 
-pub(crate) use unfinished::{UNFINISHED, index};
+pub(crate) use unfinished::index;
 
-use crate::{PlatformCatalog, Refusal};
+use crate::findings::Refusal;
+use crate::registry;
 use formwork_core_model::{NativeId, ProjectId, WireCode};
 use formwork_store_core::{DomainError, DomainTx, InUse, StoredObject};
 use needs::Needs;
@@ -31,9 +32,8 @@ const MOST_NAMED: usize = 10;
 
 /// The refusal to delete an object that this work needs.
 fn needed_by(object: &StoredObject, work: &[&StoredObject]) -> InUse {
-    let definition = |record: &StoredObject| {
-        PlatformCatalog::shared().entry(&record.type_name).map(|entry| entry.definition())
-    };
+    let definition =
+        |record: &StoredObject| registry::catalog().entry(&record.type_name).map(|entry| entry.definition());
     let named = &work[..work.len().min(MOST_NAMED)];
     let name = |record: &&StoredObject| {
         format!("{} '{}'", definition(record).map_or("", |definition| definition.title), record.id)

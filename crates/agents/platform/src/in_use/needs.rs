@@ -1,8 +1,9 @@
 //! Finds the objects that a piece of unfinished work will still use.
 
 use super::can_be_needed;
+use crate::project::ProjectSettings;
+use crate::registry;
 use crate::versions::{PROPERTIES, find_version};
-use crate::{PlatformCatalog, ProjectSettings};
 use formwork_core_model::Json;
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde::Deserialize;
@@ -70,7 +71,10 @@ impl<'c> Needs<'c> {
             }
         };
         if let Some(object) = pinned.as_ref().map(|id| tx.get(id)).transpose()?.flatten() {
-            let found = version.map(|version| find_version(tx, &object, version)).transpose()?.flatten();
+            let found = version
+                .map(|version| find_version(tx, registry::catalog(), &object, version))
+                .transpose()?
+                .flatten();
             let properties = found
                 .as_ref()
                 .map_or(&object.doc["properties"], |stored| &stored.doc["properties"][PROPERTIES]);
@@ -107,7 +111,7 @@ fn references(
     object: &StoredObject,
     properties: &Json,
 ) -> Result<Vec<String>, DomainError> {
-    let Some(entry) = PlatformCatalog::shared().entry(&object.type_name) else { return Ok(Vec::new()) };
+    let Some(entry) = registry::catalog().entry(&object.type_name) else { return Ok(Vec::new()) };
     let found = entry
         .references(properties)
         .into_iter()

@@ -1,15 +1,14 @@
 //! Lists the unfinished work of a project without reading its history.
 
-use crate::records::{PAUSED, marked};
+use crate::automation::queue::{self, Kind};
+use crate::marks::{PAUSED, UNFINISHED_RUN, marked};
+use crate::registry;
 use crate::rewrite::rewrite;
-use crate::types::is_unfinished_run;
-use crate::work::queue::{self, Kind};
+use crate::types::queued::is_unfinished_run;
 use formwork_core_model::{InstanceKey, ProjectId};
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, NewObject, StoredObject};
 use serde_json::json;
 
-/// The mark by which orchestration runs that have not ended are listed.
-pub(crate) const UNFINISHED: &str = "unfinished";
 /// The id and type of the object which says that the records of earlier releases have their marks.
 const INDEXED: &str = "unfinished_work_index";
 const PAGE: usize = 200;
@@ -19,7 +18,7 @@ type Marked = (&'static str, &'static str, fn(&StoredObject) -> bool);
 
 /// The types whose records had no mark in earlier releases.
 const MARKED: [Marked; 2] = [
-    ("orchestration_run", UNFINISHED, is_unfinished_run),
+    ("orchestration_run", UNFINISHED_RUN, is_unfinished_run),
     ("generation", PAUSED, |generation| generation.doc["system"].get(PAUSED).is_some()),
 ];
 
@@ -60,7 +59,7 @@ pub(crate) fn index(tx: &mut dyn DomainTx, key: &InstanceKey) -> Result<(), Doma
     }
     for (type_name, _, is_unfinished) in MARKED {
         for record in select(tx, query(type_name, None, None), is_unfinished)? {
-            rewrite(tx, key, &record, |_| {})?;
+            rewrite(tx, registry::catalog(), key, &record, |_| {})?;
         }
     }
     let id = INDEXED.to_owned();

@@ -3,7 +3,7 @@
 use super::evaluation::{Evaluation, Fault};
 use super::paths::Scope;
 use super::{MOST_COST, PER_ELEMENT, first_argument, is_true};
-use crate::Node;
+use crate::node::Node;
 use formwork_core_model::Json;
 use std::cell::Cell;
 

@@ -12,7 +12,8 @@ mod paths;
 pub(crate) use coerce::{is_true, text};
 pub(crate) use guard::{evaluate, holds, inexact_literal, map};
 
-use crate::{Findings, Node};
+use crate::findings::Findings;
+use crate::node::Node;
 use formwork_core_model::{DiagnosticCode, Path};
 use operators::{OPERATORS, operator};
 

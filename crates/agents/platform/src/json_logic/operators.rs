@@ -1,6 +1,6 @@
 //! The operators of JSON Logic, and how many arguments each takes.
 
-use crate::Node;
+use crate::node::Node;
 
 /// An operator.
 pub(super) struct Operator {

@@ -1,7 +1,8 @@
 //! Warnings about settings that will not reach a model.
 
 use super::{ModelFacts, RESERVED_CONFIG};
-use crate::{Findings, Node};
+use crate::findings::Findings;
+use crate::node::Node;
 use formwork_core_model::{Desired, Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Path, RefTarget};
 use std::collections::BTreeMap;
 

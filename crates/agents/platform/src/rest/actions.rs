@@ -1,13 +1,18 @@
 //! Actions: the operations on an item beyond reading and writing it.
 
-use crate::{
-    Act, ActionBody, ActionField, Caller, Node, Platform, PlatformError, Refusal, RestAction,
-    bag::is_kind,
-    rest::{
-        body,
-        handlers::{is_visible, served},
-    },
+use crate::bag::is_kind;
+use crate::caller::Caller;
+use crate::definition::Act;
+use crate::fields;
+use crate::findings::Refusal;
+use crate::node::Node;
+use crate::platform::Platform;
+use crate::registry;
+use crate::rest::{
+    PlatformError,
+    handlers::{is_visible, served},
 };
+use crate::route::{ActionBody, ActionField, RestAction};
 use formwork_core_model::{Json, ProjectId, TypeName, WireCode};
 use formwork_store_core::{DomainError, DomainJob};
 use futures_util::future::BoxFuture;
@@ -46,6 +51,7 @@ impl Platform {
                 }
                 let act = Act {
                     operation,
+                    catalog: registry::catalog(),
                     entry: &job_entry,
                     key: &key,
                     object,
@@ -73,7 +79,7 @@ fn members(takes: ActionBody, body: Json) -> Result<Map<String, Json>, Refusal> 
     if takes == ActionBody::Nothing && body.is_null() {
         return Ok(Map::new());
     }
-    let members = body::members(body)?;
+    let members = fields::members(body)?;
     let fields = match takes {
         ActionBody::Texts => {
             let wrong = members.iter().find(|(_, value)| !value.is_string() && !value.is_null());
@@ -85,11 +91,11 @@ fn members(takes: ActionBody, body: Json) -> Result<Map<String, Json>, Refusal> 
         ActionBody::Nothing => &[][..],
         ActionBody::Fields(fields) => fields,
     };
-    body::refuse_unknown(&members, |name| fields.iter().any(|field| field.name == name))?;
+    fields::refuse_unknown(&members, |name| fields.iter().any(|field| field.name == name))?;
     let given = |field: &&ActionField| members.get(field.name).is_some_and(|value| !value.is_null());
     let missing: Vec<&str> =
         fields.iter().filter(|field| field.required && !given(field)).map(|field| field.name).collect();
-    body::refuse_missing(&missing)?;
+    fields::refuse_missing(&missing)?;
     for field in fields.iter().filter(given) {
         if !is_kind(Node::Plain(&members[field.name]), field.kind) {
             return Err(invalid(format!("`{}` must be {}", field.name, field.kind.in_words())));

@@ -1,19 +1,23 @@
 //! The bytes of files: kept beside the file's record, bounded, and gone with it.
 
 use super::handlers::{is_visible, served};
-use crate::{
-    Caller, Completeness, Platform, PlatformError, Refusal,
-    document::Document,
-    draft::{self, WriteInput},
-    ids::new_id,
-    rest::body,
-    types::FILE_DOCUMENT,
-    view::representation,
-};
+use crate::bag::Completeness;
+use crate::body;
+use crate::caller::Caller;
+use crate::document::{Document, FILE_DOCUMENT};
+use crate::draft::{self, WriteInput};
+use crate::fields;
+use crate::findings::Refusal;
+use crate::ids::new_id;
+use crate::platform::Platform;
+use crate::registry;
+use crate::rest::PlatformError;
+use crate::types::file::content_id;
+use crate::view::representation;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use formwork_core_model::{Json, ProjectId, TypeName, WireCode};
 use formwork_secret::Secret;
-use formwork_store_core::{DomainError, DomainJob, DomainTx, NewObject, StoredObject, UnreadableRecord};
+use formwork_store_core::{DomainJob, NewObject, StoredObject, UnreadableRecord};
 use serde_json::{Map, json};
 use std::sync::Arc;
 
@@ -49,7 +53,7 @@ impl Platform {
         body: Json,
     ) -> Result<Json, PlatformError> {
         let entry = served(&TypeName::from(FILE))?;
-        let (bytes, properties) = split(body::members(body)?)?;
+        let (bytes, properties) = split(fields::members(body)?)?;
         let properties = body::of_create(&entry, Some(project), Json::Object(properties))?;
         let given = WriteInput {
             properties: Secret::new(properties),
@@ -63,7 +67,7 @@ impl Platform {
         let job_entry = Arc::clone(&entry);
         let job: DomainJob = Box::new(move |tx| {
             let id = new_id(job_entry.definition().id_prefix);
-            let made = draft::create(tx, &job_entry, &key, &id, Some(&project), &given)?;
+            let made = draft::create(tx, registry::catalog(), &job_entry, &key, &id, Some(&project), &given)?;
             tx.insert(NewObject {
                 id: content_id(&id),
                 type_name: TYPE.to_owned(),
@@ -108,22 +112,6 @@ impl Platform {
     }
 }
 
-/// Takes a file's bytes along with it.
-///
-/// # Errors
-/// A fault of the store.
-pub(crate) fn delete(tx: &mut dyn DomainTx, file: &StoredObject) -> Result<(), DomainError> {
-    let id = content_id(&file.id);
-    match tx.get(&id)? {
-        Some(_) => tx.delete(&id).map(drop),
-        None => Ok(()),
-    }
-}
-
-pub(crate) fn content_id(file: &str) -> String {
-    format!("{file}.content")
-}
-
 /// The bytes in a body, and the rest of it with their number.
 fn split(mut members: Map<String, Json>) -> Result<(Vec<u8>, Map<String, Json>), Refusal> {
     let invalid = |message: String| Refusal::new(WireCode::ValidationFailed, message);
@@ -131,7 +119,7 @@ fn split(mut members: Map<String, Json>) -> Result<(Vec<u8>, Map<String, Json>),
         return Err(invalid("`size` is what `content` has: leave it out".to_owned()));
     }
     let Some(content) = members.shift_remove(CONTENT) else {
-        body::refuse_missing(&[CONTENT])?;
+        fields::refuse_missing(&[CONTENT])?;
         return Ok((Vec::new(), members));
     };
     let bytes = content.as_str().and_then(|text| BASE64_STANDARD.decode(text).ok());

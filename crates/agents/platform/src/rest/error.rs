@@ -1,6 +1,7 @@
 //! Why a REST call was refused.
 
-use crate::{Refusal, failure::Failed};
+use crate::failure::Failed;
+use crate::findings::Refusal;
 use formwork_core_model::{Json, WireCode};
 use formwork_store_core::{DomainError, StoreError, UnreadableRecord};
 

@@ -1,41 +1,26 @@
 //! REST CRUD: the functions of the plugin, with compare-and-set on the version.
 
-use crate::{
-    Completeness, Platform, PlatformCatalog, PlatformError, Refusal, TypeEntry, deletion,
-    draft::{self, WriteInput},
-    failure::Failed,
-    ids::new_id,
-    rest::{body, companion::accompanied},
-    scene::Revealed,
-    view::representation,
-};
-use formwork_core_model::{ActorId, ClientToken, Json, ProjectId, TypeName, WireCode};
+use crate::bag::Completeness;
+use crate::body;
+use crate::caller::Caller;
+use crate::companion::accompanied;
+use crate::definition::{Revealed, TypeEntry};
+use crate::deletion;
+use crate::draft::{self, WriteInput};
+use crate::failure::Failed;
+use crate::findings::Refusal;
+use crate::ids::new_id;
+use crate::platform::Platform;
+use crate::registry;
+use crate::rest::PlatformError;
+use crate::view::representation;
+use formwork_core_model::{ClientToken, Json, ProjectId, TypeName, WireCode};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainJob, StoredObject};
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-
 use std::sync::{Arc, OnceLock};
-
-/// Who calls. Authorisation has happened by then; this is who the change is by.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Caller {
-    /// The user or key.
-    pub actor: ActorId,
-    /// Whether that is a person or a program.
-    pub kind: CallerKind,
-}
-
-/// The kind of a caller, which guards read as `principal.kind`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub enum CallerKind {
-    /// A user who logged in, or the owner of the data directory.
-    User,
-    /// An API key or a token that somebody created.
-    ApiKey,
-}
 
 /// The answer to a create.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
@@ -52,15 +37,6 @@ impl std::fmt::Debug for Made {
         let mut shown = formatter.debug_struct("Made");
         shown.field("id", &self.shown["id"]).field("existed", &self.existed).finish_non_exhaustive()
     }
-}
-
-/// The HTTP method of an update. With either, properties that the body does not name keep their values.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum UpdateMode {
-    /// `PUT`.
-    Put,
-    /// `PATCH`.
-    Patch,
 }
 
 impl Platform {
@@ -104,7 +80,8 @@ impl Platform {
                     return Ok(json!(Made { shown: representation(&job_entry, &object)?, existed: true }));
                 }
                 let id = new_id(job_entry.definition().id_prefix);
-                let made = draft::create(tx, &job_entry, &key, &id, home.as_ref(), &given)?;
+                let made =
+                    draft::create(tx, registry::catalog(), &job_entry, &key, &id, home.as_ref(), &given)?;
                 tell.get_or_init(|| made.revealed);
                 Ok(json!(Made { shown: representation(&job_entry, &made.object)?, existed: false }))
             });
@@ -175,7 +152,15 @@ impl Platform {
                 if let Some(expected) = expected_version.filter(|expected| *expected != object.version) {
                     return Err(DomainError::VersionConflict { id, expected, found: object.version });
                 }
-                let object = draft::update_without(tx, &job_entry, &key, object, &given, &cleared)?;
+                let object = draft::update_without(
+                    tx,
+                    registry::catalog(),
+                    &job_entry,
+                    &key,
+                    object,
+                    &given,
+                    &cleared,
+                )?;
                 if let Some(companion) = &companion {
                     companion.changed(&object)?;
                 }
@@ -240,7 +225,7 @@ impl Platform {
 /// The type that a route serves.
 pub(super) fn served(type_name: &TypeName) -> Result<Arc<TypeEntry>, Refusal> {
     let missing = || Refusal::new(WireCode::ResourceNotFound, format!("No such type: {type_name}"));
-    PlatformCatalog::shared().entry(type_name.as_str()).cloned().ok_or_else(missing)
+    registry::catalog().entry(type_name.as_str()).cloned().ok_or_else(missing)
 }
 
 /// Where a new object is to live.

@@ -1,9 +1,12 @@
 //! Lists: paged by the store where it can filter, scanned page by page where it can't.
 
-use crate::{
-    Listed, Platform, PlatformError, Refusal, TypeEntry, document::Document, rest::handlers::served,
-    view::representation,
-};
+use crate::definition::{Filter, TypeEntry};
+use crate::document::Document;
+use crate::findings::Refusal;
+use crate::platform::Platform;
+use crate::rest::{PlatformError, handlers::served};
+use crate::route::Listed;
+use crate::view::representation;
 use formwork_core_model::{Json, Kind, ProjectId, TypeName, WireCode};
 use formwork_store_core::{DomainError, Link, ListQuery, Page, Reader, StoreError, StoredObject};
 use futures_util::future::BoxFuture;
@@ -29,14 +32,6 @@ pub struct RestList {
     pub limit: Option<usize>,
     /// How many to pass over.
     pub offset: usize,
-}
-
-/// A parsed filter of a type's list.
-pub(crate) enum Filter {
-    /// Objects that link to this id.
-    Linked(Link),
-    /// Objects that pass a test.
-    Test(Box<dyn Fn(&Document) -> bool + Send + Sync>),
 }
 
 impl Platform {

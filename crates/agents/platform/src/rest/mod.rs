@@ -2,9 +2,7 @@
 //! from which routes, commands and the OpenAPI document are made.
 
 mod actions;
-mod body;
 mod bytes;
-mod companion;
 mod error;
 mod handlers;
 mod list;
@@ -13,16 +11,8 @@ mod prices;
 mod routes;
 
 pub use bytes::{FileBytes, MOST_FILE_BYTES};
-pub use companion::Companion;
 pub use error::PlatformError;
-pub use handlers::{Caller, CallerKind, Made, UpdateMode};
+pub use handlers::Made;
 pub use list::{MaySee, RestList, page_where};
 pub use openapi::{TypeSchemas, openapi_schemas, rest_schema};
-pub use routes::{
-    ActionBody, ActionField, ActionMethod, DeleteStatus, Listed, RestAction, RestParent, RestRoute,
-    rest_routes,
-};
-
-pub(crate) use body::{members, of_create, refuse_unknown};
-pub(crate) use bytes::{content_id, delete as delete_bytes};
-pub(crate) use list::Filter;
+pub use routes::rest_routes;

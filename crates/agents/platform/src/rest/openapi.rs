@@ -1,6 +1,8 @@
 //! JSON Schemas for the OpenAPI document, generated from the types' own schemas.
 
-use crate::{PlatformCatalog, TypeEntry, versions::VERSION};
+use crate::definition::TypeEntry;
+use crate::document::VERSION;
+use crate::registry;
 use formwork_core_model::{Json, PropertySchema, Schema, TypeName, TypeRules, mask};
 use indexmap::IndexMap;
 use serde_json::{Map, json};
@@ -21,13 +23,13 @@ pub struct TypeSchemas {
 
 /// A type's title and the schema of its objects, for building requests from command-line flags.
 pub fn rest_schema(type_name: &str) -> Option<(&'static str, Arc<Schema>)> {
-    let entry = PlatformCatalog::shared().entry(type_name)?;
+    let entry = registry::catalog().entry(type_name)?;
     Some((entry.definition().title, Arc::clone(entry.stored_schema())))
 }
 
 /// The JSON Schemas of all types, in their order.
 pub fn openapi_schemas() -> IndexMap<TypeName, TypeSchemas> {
-    let entries = PlatformCatalog::shared().entries();
+    let entries = registry::catalog().entries();
     entries.map(|entry| (TypeName::from(entry.name()), schemas(entry))).collect()
 }
 
@@ -140,7 +142,7 @@ fn representation(entry: &TypeEntry) -> Json {
     members.insert("created_at".to_owned(), time.clone());
     members.insert("updated_at".to_owned(), time);
     let required: Vec<String> = members.keys().cloned().collect();
-    if entry.is_declarable() {
+    if registry::catalog().declarable(entry.name()).is_some() {
         members.insert("managed_by".to_owned(), managed_by());
         let doc = "After a direct write: a warning that a formation owns the object, and that the next \
                    deploy may revert the change.";

@@ -1,14 +1,18 @@
 //! Reads and replaces a project's whole price list.
 
 use super::handlers::served;
-use crate::{
-    Caller, Completeness, Platform, PlatformError, Refusal, TypeEntry,
-    document::Document,
-    draft::{self, WriteInput},
-    ids::new_id,
-    rest::body,
-    view::representation,
-};
+use crate::bag::Completeness;
+use crate::body;
+use crate::caller::Caller;
+use crate::definition::TypeEntry;
+use crate::document::Document;
+use crate::draft::{self, WriteInput};
+use crate::findings::Refusal;
+use crate::ids::new_id;
+use crate::platform::Platform;
+use crate::registry;
+use crate::rest::PlatformError;
+use crate::view::representation;
 use formwork_core_model::{Json, ProjectId, TypeName, WireCode};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainJob, DomainTx};
@@ -53,8 +57,11 @@ impl Platform {
             let set = given.iter().map(|given| {
                 let id = new_id(job_entry.definition().id_prefix);
                 let object = match existing(tx, &job_entry, &project, given)? {
-                    Some(object) => draft::update(tx, &job_entry, &key, object, given)?,
-                    None => draft::create(tx, &job_entry, &key, &id, Some(&project), given)?.object,
+                    Some(object) => draft::update(tx, registry::catalog(), &job_entry, &key, object, given)?,
+                    None => {
+                        draft::create(tx, registry::catalog(), &job_entry, &key, &id, Some(&project), given)?
+                            .object
+                    }
                 };
                 representation(&job_entry, &object)
             });

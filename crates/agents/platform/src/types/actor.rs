@@ -1,15 +1,17 @@
 //! `actor`: who takes part in conversations, an end user or a persona with an agent or a chat
 //! behind it.
 
-use crate::{
-    Act, Definition, DependentRule, Dependents, Findings, Node, PlatformType, RestRoute, UpdateMode, tags,
-};
+use crate::definition::{Act, Definition, DependentRule, Dependents, PlatformType};
+use crate::findings::Findings;
+use crate::node::Node;
+use crate::route::{RestRoute, UpdateMode};
+use crate::tags;
 use formwork_core_model::{
     DiagnosticCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode,
 };
 use formwork_store_core::{DomainError, DomainTx, StoredObject, UniqueKey};
 
-pub(super) struct Actor;
+pub(crate) struct Actor;
 
 static ROUTE: RestRoute = RestRoute {
     type_name: "actor",

@@ -1,9 +1,12 @@
 //! `ai_provider`: a model vendor with the key to reach it.
 
-use crate::{Definition, DependentRule, Dependents, Findings, Node, PlatformType, RestRoute, UpdateMode};
+use crate::definition::{Definition, DependentRule, Dependents, PlatformType};
+use crate::findings::Findings;
+use crate::node::Node;
+use crate::route::{RestRoute, UpdateMode};
 use formwork_core_model::{ImmutableRule, Kind, Path, PropertySchema, WireCode};
 
-pub(super) struct AiProvider;
+pub(crate) struct AiProvider;
 
 const PROVIDERS: &[&str] = &[
     "openai",

@@ -2,22 +2,23 @@
 //! digest is stored.
 
 use super::check_texts;
-use crate::{
-    Definition, Extra, Findings, Node, Platform, PlatformType, Refusal, RestRoute, UpdateMode,
-    scene::WriteContext, view::iso,
-};
+use crate::definition::{Definition, Extra, PlatformType, WriteContext};
+use crate::findings::{Findings, Refusal};
+use crate::node::Node;
+use crate::route::{RestRoute, UpdateMode};
+use crate::view::iso;
 use formwork_core_model::{
-    ActorId, DiagnosticCode, Digest, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, Timestamp,
-    WireCode,
+    ActorId, DiagnosticCode, Digest, ImmutableRule, InstanceKey, Json, Kind, Path, ProjectId, PropertySchema,
+    Timestamp, WireCode,
 };
 use formwork_secret::{Secret, hex, random_bytes};
 use formwork_store_core::{
-    DomainError, DomainTx, Record, StoreError, StoredObject, UniqueKey, UnreadableRecord,
+    DomainError, DomainTx, Reader, Record, StoreError, StoredObject, UniqueKey, UnreadableRecord,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, json};
 
-pub(super) struct ApiKey;
+pub(crate) struct ApiKey;
 
 const NAME: &str = "api_key";
 const KEY: &str = "key";
@@ -280,19 +281,15 @@ impl ApiKeyRecord {
     }
 }
 
-impl Platform {
-    /// Finds an API key's record. It takes one lookup by the key's digest, however many keys there are, and
-    /// one read of the key's record. An attacker can't compute digests, so how long a lookup takes
-    /// tells nothing; the digests are compared in constant time.
-    ///
-    /// # Errors
-    /// Faults of the store.
-    pub async fn find_api_key(&self, plain: &Secret<String>) -> Result<Option<ApiKeyRecord>, StoreError> {
-        let digest = self.key.digest(plain.expose().as_bytes());
-        let reader = self.store.reader();
-        let found = KeyDigest::find(&*reader, None, &digest_key(&digest)).await?;
-        let Some(found) = found.filter(|found| found.doc.digest == digest) else { return Ok(None) };
-        let Some(key) = reader.object(&found.doc.api_key_id).await? else { return Ok(None) };
-        Ok(ApiKeyRecord::of(&key)?)
-    }
+/// Finds the record of a key by its digest. `Platform::find_api_key` explains why the timing reveals nothing.
+pub(crate) async fn find(
+    reader: &dyn Reader,
+    key: &InstanceKey,
+    plain: &Secret<String>,
+) -> Result<Option<ApiKeyRecord>, StoreError> {
+    let digest = key.digest(plain.expose().as_bytes());
+    let found = KeyDigest::find(reader, None, &digest_key(&digest)).await?;
+    let Some(found) = found.filter(|found| found.doc.digest == digest) else { return Ok(None) };
+    let Some(record) = reader.object(&found.doc.api_key_id).await? else { return Ok(None) };
+    Ok(ApiKeyRecord::of(&record)?)
 }

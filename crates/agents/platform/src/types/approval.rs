@@ -1,12 +1,14 @@
 //! `approval`: a tool call, a node or a transition that waits until a person decides. The agent runtime files and resolves it.
 
-use crate::records::{PAUSED, marks};
-use crate::{Definition, PlatformType, RestRoute, scene::WriteContext, work::runs::RUN_OF_APPROVAL};
+use crate::automation::runs::RUN_OF_APPROVAL;
+use crate::definition::{Definition, PlatformType, WriteContext};
+use crate::marks::{PAUSED, marks};
+use crate::route::RestRoute;
 use formwork_core_model::{ImmutableRule, Json, Kind, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, Link};
 use serde_json::Map;
 
-pub(super) struct Approval;
+pub(crate) struct Approval;
 
 static ROUTE: RestRoute = RestRoute {
     type_name: "approval",

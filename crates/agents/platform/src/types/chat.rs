@@ -2,11 +2,14 @@
 //! declaration is another chat.
 
 use super::model_choice;
-use crate::{Definition, DependentRule, Dependents, Findings, Node, PlatformType, RestRoute};
+use crate::definition::{Definition, DependentRule, Dependents, PlatformType};
+use crate::findings::Findings;
+use crate::node::Node;
+use crate::route::RestRoute;
 use formwork_core_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx};
 
-pub(super) struct Chat;
+pub(crate) struct Chat;
 
 static ROUTE: RestRoute = RestRoute {
     type_name: "chat",

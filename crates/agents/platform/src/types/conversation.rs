@@ -1,14 +1,16 @@
 //! `conversation`: a list of messages that several may write.
 
 use super::message;
-use crate::{
-    Act, ActionBody, ActionField, Definition, DependentRule, Dependents, Findings, Listed, Node,
-    PlatformType, Refusal, RestAction, RestRoute, UpdateMode, records, tags,
-};
+use crate::definition::{Act, Definition, DependentRule, Dependents, PlatformType};
+use crate::findings::{Findings, Refusal};
+use crate::node::Node;
+use crate::route::{ActionBody, ActionField, Listed, RestAction, RestRoute, UpdateMode};
+use crate::tags;
+use crate::view;
 use formwork_core_model::{ImmutableRule, Json, Kind, PropertySchema, WireCode};
 use formwork_store_core::{DomainError, DomainTx};
 
-pub(super) struct Conversation;
+pub(crate) struct Conversation;
 
 const MESSAGES: &str = "ListConversationMessages";
 /// Its messages, whichever session they were sent through.
@@ -135,5 +137,8 @@ fn add(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainError> {
     }
     let about = act.body.iter().filter(|(name, _)| ["role", "actor_id", "metadata"].contains(&name.as_str()));
     let about = about.map(|(name, value)| (name.clone(), value.clone())).collect();
-    records::shown(&message::append_message(tx, act.key, id, text("message").unwrap_or_default(), about)?)
+    view::shown(
+        act.catalog,
+        &message::append_message(tx, act.catalog, act.key, id, text("message").unwrap_or_default(), about)?,
+    )
 }

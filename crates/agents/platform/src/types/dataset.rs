@@ -1,10 +1,11 @@
 //! `dataset`: the cases that evals put to an agent.
 
-use crate::{Definition, DependentRule, Dependents, PlatformType, RestRoute, UpdateMode};
+use crate::definition::{Definition, DependentRule, Dependents, PlatformType};
+use crate::route::{RestRoute, UpdateMode};
 use formwork_core_model::{ImmutableRule, Json, Kind, PropertySchema};
 use formwork_store_core::UniqueKey;
 
-pub(super) struct Dataset;
+pub(crate) struct Dataset;
 
 static ROUTE: RestRoute = RestRoute {
     type_name: "dataset",

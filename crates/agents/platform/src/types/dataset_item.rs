@@ -1,9 +1,12 @@
 //! `dataset_item`: one case of a dataset: what the agent is told, and what it should answer.
 
-use crate::{Definition, Extra, Findings, Node, PlatformType, RestParent, RestRoute, UpdateMode};
+use crate::definition::{Definition, Extra, PlatformType};
+use crate::findings::Findings;
+use crate::node::Node;
+use crate::route::{RestParent, RestRoute, UpdateMode};
 use formwork_core_model::{DiagnosticCode, ImmutableRule, Kind, Path, PropertySchema, WireCode};
 
-pub(super) struct DatasetItem;
+pub(crate) struct DatasetItem;
 
 static ROUTE: RestRoute = RestRoute {
     type_name: "dataset_item",

@@ -1,18 +1,18 @@
 //! `file`: the metadata of a file. Its bytes, if it was uploaded with any, are in a separate object; a
 //! document's text is stored in the document, whose backing file is one of these.
 
-use crate::{
-    Act, Definition, DependentRule, Dependents, Extra, Findings, Node, PlatformType, Refusal, RestRoute,
-    UpdateMode, node::GAP, rest::delete_bytes, scene::WriteContext, tags,
-};
+use crate::definition::{Act, Definition, DependentRule, Dependents, Extra, PlatformType, WriteContext};
+use crate::document::FILE_DOCUMENT;
+use crate::findings::{Findings, Refusal};
+use crate::node::{GAP, Node};
+use crate::route::{RestRoute, UpdateMode};
+use crate::tags;
 use formwork_core_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
 use formwork_store_core::{DomainError, DomainTx, StoredObject, UniqueKey};
 use serde_json::{Map, json};
 
-pub(super) struct File;
+pub(crate) struct File;
 
-/// Where the system part of a document's file names the document.
-pub(crate) const DOCUMENT: &str = "document_id";
 const PATH: &str = "path";
 
 static ROUTE: RestRoute = RestRoute {
@@ -121,7 +121,7 @@ impl PlatformType for File {
     }
 
     fn accompany(&self, _tx: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
-        let document = scene.system.get(DOCUMENT).and_then(Json::as_str);
+        let document = scene.system.get(FILE_DOCUMENT).and_then(Json::as_str);
         if let Some(document) = document
             && (scene.changes("prefix") || scene.changes("filename"))
         {
@@ -164,6 +164,23 @@ pub(super) fn path_of(properties: &Json) -> Option<String> {
 pub(super) fn parts_of(path: &str) -> (String, String) {
     let (directory, filename) = path.rsplit_once('/').unwrap_or(("", path));
     (format!("{directory}/"), filename.to_owned())
+}
+
+/// Takes a file's bytes along with it.
+///
+/// # Errors
+/// A fault of the store.
+fn delete_bytes(tx: &mut dyn DomainTx, file: &StoredObject) -> Result<(), DomainError> {
+    let id = content_id(&file.id);
+    match tx.get(&id)? {
+        Some(_) => tx.delete(&id).map(drop),
+        None => Ok(()),
+    }
+}
+
+/// The id of the object that holds a file's bytes.
+pub(crate) fn content_id(file: &str) -> String {
+    format!("{file}.content")
 }
 
 #[cfg(test)]

@@ -1,13 +1,15 @@
 //! `generation`: what an agent was asked and answered.
 
 use super::reported::{self, purge, shown};
-use crate::records::{PURGED, RUNNING, marks};
-use crate::{Act, Definition, Extra, PlatformType, Refusal, document::Document, scene::WriteContext};
+use crate::definition::{Act, Definition, Extra, PlatformType, WriteContext};
+use crate::document::Document;
+use crate::findings::Refusal;
+use crate::marks::{PURGED, RUNNING, marks};
 use formwork_core_model::{ImmutableRule, Json, Kind, ProjectId, PropertySchema, WireCode};
 use formwork_store_core::{DomainError, DomainTx, Link};
 use serde_json::{Map, json};
 
-pub(super) struct Generation;
+pub(crate) struct Generation;
 
 /// The properties that hold the conversation's content.
 pub(super) const CONTENT: &[&str] = &["input", "output", "error"];
@@ -114,7 +116,7 @@ impl PlatformType for Generation {
         reported::links(system)
             .into_iter()
             .chain(marks(system, RUNNING))
-            .chain(marks(system, crate::records::PAUSED))
+            .chain(marks(system, crate::marks::PAUSED))
             .collect()
     }
 

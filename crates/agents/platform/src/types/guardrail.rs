@@ -1,14 +1,16 @@
 //! `guardrail`: rates the risk of an action, and sets how it is then decided.
 
-use crate::{
-    Definition, DependentRule, Dependents, Extra, Findings, Node, PlatformType, Refusal, RestRoute,
-    UpdateMode, json_logic, project,
-    versions::{self, Versions},
-};
+use crate::definition::{Definition, DependentRule, Dependents, Extra, PlatformType, Versions};
+use crate::findings::{Findings, Refusal};
+use crate::json_logic;
+use crate::node::Node;
+use crate::project;
+use crate::route::{RestRoute, UpdateMode};
+use crate::types::version;
 use formwork_core_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
 use serde_json::{Map, json};
 
-pub(super) struct Guardrail;
+pub(crate) struct Guardrail;
 
 /// The routes' own spelling of what the guardrail decides: one object.
 const DOCUMENT: &str = "document";
@@ -190,7 +192,7 @@ impl PlatformType for Guardrail {
     }
 
     fn versioned(&self) -> Option<&'static Versions> {
-        Some(&versions::GUARDRAIL)
+        Some(&version::GUARDRAIL)
     }
 
     fn derive(&self, properties: &Json, members: &mut Map<String, Json>) {

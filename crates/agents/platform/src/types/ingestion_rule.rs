@@ -1,13 +1,16 @@
 //! `ingestion_rule`: how files of one content type are converted to text.
 
 use super::document;
-use crate::{Definition, Findings, Node, PlatformType, Refusal, RestRoute, UpdateMode};
+use crate::definition::{Definition, PlatformType};
+use crate::findings::{Findings, Refusal};
+use crate::node::Node;
+use crate::route::{RestRoute, UpdateMode};
 use formwork_core_model::{
     DiagnosticCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode,
 };
 use formwork_store_core::{DomainError, DomainTx, UniqueKey};
 
-pub(super) struct IngestionRule;
+pub(crate) struct IngestionRule;
 
 const GLOB: &str = "content_type_glob";
 const INVALID: WireCode = WireCode::IngestionRuleValidationFailed;

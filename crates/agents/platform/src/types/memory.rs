@@ -1,14 +1,14 @@
 //! `memory`: a collection of entries that agents remember.
 
 use super::check_texts;
-use crate::{
-    Definition, DependentRule, Dependents, Findings, Node, PlatformType, Refusal, RestRoute, UpdateMode,
-    rest::Filter,
-};
+use crate::definition::{Definition, DependentRule, Dependents, Filter, PlatformType};
+use crate::findings::{Findings, Refusal};
+use crate::node::Node;
+use crate::route::{RestRoute, UpdateMode};
 use formwork_core_model::{ImmutableRule, Json, Kind, Path, PropertySchema};
 use formwork_rules::Wildcards;
 
-pub(super) struct Memory;
+pub(crate) struct Memory;
 
 static ROUTE: RestRoute = RestRoute {
     type_name: "memory",

@@ -1,10 +1,13 @@
 //! `memory_entry`: one thing that a memory holds.
 
 use super::check_texts;
-use crate::{Definition, Extra, Findings, Node, PlatformType, Refusal, RestRoute, UpdateMode, rest::Filter};
+use crate::definition::{Definition, Extra, Filter, PlatformType};
+use crate::findings::{Findings, Refusal};
+use crate::node::Node;
+use crate::route::{RestRoute, UpdateMode};
 use formwork_core_model::{ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
 
-pub(super) struct MemoryEntry;
+pub(crate) struct MemoryEntry;
 
 static ROUTE: RestRoute = RestRoute {
     type_name: "memory_entry",

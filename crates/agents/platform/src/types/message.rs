@@ -1,14 +1,14 @@
 //! Messages of sessions and conversations. Routes and agents create these records; templates cannot declare them.
 
 use super::session::{self, CONVERSATION_ID, LAST_ACTIVITY};
-use crate::{
-    Definition, Extra, Findings, Node, PlatformType, Refusal, RestParent, RestRoute,
-    document::{Document, Opened},
-    ids::new_id,
-    rewrite::rewrite,
-    scene::WriteContext,
-    view::iso,
-};
+use crate::definition::{Definition, Extra, PlatformCatalog, PlatformType, WriteContext};
+use crate::document::{Document, Opened};
+use crate::findings::{Findings, Refusal};
+use crate::ids::new_id;
+use crate::node::Node;
+use crate::rewrite::rewrite;
+use crate::route::{RestParent, RestRoute};
+use crate::view::iso;
 use formwork_core_model::{
     DiagnosticCode, ImmutableRule, InstanceKey, Json, Kind, Path, ProjectId, PropertySchema, Timestamp,
     WireCode,
@@ -18,7 +18,7 @@ use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, NewObject, Sto
 use serde_json::{Map, json};
 use std::collections::BTreeSet;
 
-pub(super) struct Message;
+pub(crate) struct Message;
 
 const ACTOR_ID: &str = "actor_id";
 /// In a fork: the message that was first written with this text.
@@ -171,7 +171,7 @@ impl PlatformType for Message {
         if let Some(actor) = session.properties.get("actor_id") {
             scene.system.insert(ACTOR_ID.to_owned(), actor.clone());
         }
-        rewrite(tx, scene.key, &stored, |session| {
+        rewrite(tx, scene.catalog, scene.key, &stored, |session| {
             session.system.insert(LAST_ACTIVITY.to_owned(), json!(iso(now)));
         })
         .map(drop)
@@ -207,8 +207,9 @@ pub fn ensure_session_open(stored: &StoredObject, now: Timestamp) -> Result<(), 
 ///
 /// # Errors
 /// The conversation does not exist, or a fault of the store.
-pub fn append_message(
+pub(crate) fn append_message(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     key: &InstanceKey,
     conversation_id: &str,
     text: &str,
@@ -228,14 +229,15 @@ pub fn append_message(
     about.retain(|_, value| !value.is_null());
     let content =
         Opened { properties: Secret::new(properties), secrets: BTreeSet::new(), shut: BTreeSet::new() };
-    let message = insert(tx, key, conversation_id, &content, about)?;
-    crate::work::lifecycle::message_created(tx, key, &message)?;
+    let message = insert(tx, catalog, key, conversation_id, &content, about)?;
+    crate::automation::lifecycle::message_created(tx, catalog, key, &message)?;
     Ok(message)
 }
 
 /// Writes a message as the last of its conversation.
 pub(super) fn insert(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     key: &InstanceKey,
     conversation_id: &str,
     content: &Opened,
@@ -245,7 +247,7 @@ pub(super) fn insert(
     let project = project.ok_or_else(|| DomainError::NotFound { id: conversation_id.to_owned() })?;
     system.insert(POSITION.to_owned(), json!(said(tx, &project, conversation_id)? + 1));
     system.insert(CONVERSATION_ID.to_owned(), json!(conversation_id));
-    let entry = crate::PlatformCatalog::shared().entry("message");
+    let entry = catalog.entry("message");
     let links = entry.map(|entry| entry.links(content.properties.expose(), &system)).unwrap_or_default();
     let id = new_id("msg");
     tx.insert(NewObject {

@@ -1,112 +1,49 @@
-//! The types, one file each. Adding a type is adding a file and one line to [`ALL`].
+//! The types, one file each. Adding a type is adding a file and one line to a list in `registry`.
 
-mod actor;
-mod agent;
-mod ai_provider;
-mod api_key;
-mod approval;
-mod chat;
-mod conversation;
-mod dataset;
-mod dataset_item;
-mod document;
-mod eval;
-mod file;
-mod generation;
-mod guardrail;
-mod ingestion_rule;
-mod memory;
-mod memory_entry;
-mod message;
+pub(crate) mod actor;
+pub(crate) mod agent;
+pub(crate) mod ai_provider;
+pub(crate) mod api_key;
+pub(crate) mod approval;
+pub(crate) mod chat;
+pub(crate) mod conversation;
+pub(crate) mod dataset;
+pub(crate) mod dataset_item;
+pub(crate) mod document;
+pub(crate) mod eval;
+pub(crate) mod file;
+pub(crate) mod generation;
+pub(crate) mod guardrail;
+pub(crate) mod ingestion_rule;
+pub(crate) mod memory;
+pub(crate) mod memory_entry;
+pub(crate) mod message;
 mod model_choice;
-mod model_route;
-mod orchestration;
-mod policy;
-mod project_price;
-mod queued;
-mod quota;
-mod reported;
-mod secret;
-mod session;
-pub mod task;
-mod tool;
-mod trace;
-mod trigger;
-mod trigger_firing;
-mod webhook;
-mod webhook_delivery;
+pub(crate) mod model_route;
+pub(crate) mod orchestration;
+pub(crate) mod policy;
+pub(crate) mod project_price;
+pub(crate) mod queued;
+pub(crate) mod quota;
+pub(crate) mod reported;
+pub(crate) mod secret;
+pub(crate) mod session;
+pub(crate) mod task;
+pub(crate) mod tool;
+pub(crate) mod trace;
+pub(crate) mod trigger;
+pub(crate) mod trigger_firing;
+pub(crate) mod version;
+pub(crate) mod webhook;
+pub(crate) mod webhook_delivery;
 mod webhook_url;
-mod workflow;
+pub(crate) mod workflow;
 
-pub use api_key::{ApiKeyRecord, credential_lifetime};
-pub use document::ingested;
-pub use memory::glob_matches;
-pub use message::{append_message, ensure_session_open};
-pub use trigger_firing::NewFiring;
-
-use crate::{Findings, Node, PlatformType, node::GAP, versions};
+use crate::findings::Findings;
+use crate::node::{GAP, Node};
 use formwork_core_model::{DiagnosticCode, Json, Path, WireCode};
 use formwork_store_core::UniqueKey;
 use serde_json::json;
-
-pub use tool::actions::builtin_actions;
-
-pub(crate) use agent::needs::needed_by_agent;
-pub(crate) use file::DOCUMENT as FILE_DOCUMENT;
-pub(crate) use guardrail::IN_DOCUMENT as GUARDRAIL_DOCUMENT;
-pub(crate) use queued::is_unfinished_run;
-pub(crate) use reported::{PURGED_AT_ONCE, REPORTED, purge_before};
-pub(crate) use session::end_reply;
-pub(crate) use tool::actions::is_absent as is_absent_action;
-
-/// All types, in the order in which messages list them.
-pub(crate) const ALL: &[&dyn PlatformType] = &[
-    &ai_provider::AiProvider,
-    &tool::Tool,
-    &agent::Agent,
-    &actor::Actor,
-    &api_key::ApiKey,
-    &chat::Chat,
-    &conversation::Conversation,
-    &dataset::Dataset,
-    &dataset_item::DatasetItem,
-    &document::Document,
-    &file::File,
-    &guardrail::Guardrail,
-    &ingestion_rule::IngestionRule,
-    &memory::Memory,
-    &memory_entry::MemoryEntry,
-    &model_route::ModelRoute,
-    &eval::Eval,
-    &orchestration::Orchestration,
-    &policy::Policy,
-    &project_price::ProjectPrice,
-    &quota::Quota,
-    &secret::Secret,
-    &session::Session,
-    &webhook::Webhook,
-    &trigger::Trigger,
-    &workflow::Workflow,
-];
-
-/// The record types, which only the routes create: the history of agents' inputs and actions.
-pub(crate) const RECORDS: &[&dyn PlatformType] = &[
-    &message::Message,
-    &generation::Generation,
-    &trace::Trace,
-    &approval::Approval,
-    &trigger_firing::TriggerFiring,
-    &orchestration::OrchestrationRun,
-    &eval::EvalRun,
-    &eval::EvalResult,
-    &webhook_delivery::WebhookDelivery,
-    &task::Task,
-    &task::TaskTransition,
-    &versions::AGENT,
-    &versions::GUARDRAIL,
-    &versions::ORCHESTRATION,
-    &versions::WORKFLOW,
-];
 
 /// Whether a value is a list that is not empty.
 fn has_items(value: &Json) -> bool {

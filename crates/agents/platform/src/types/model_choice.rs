@@ -1,7 +1,8 @@
 //! Checks the source of an agent's or chat's model: one that it names, its provider's default, or the one that its
 //! project's default route picks.
 
-use crate::{ProjectSettings, Refusal};
+use crate::findings::Refusal;
+use crate::project::ProjectSettings;
 use formwork_core_model::{Json, ProjectId, WireCode};
 use formwork_store_core::{DomainError, DomainTx};
 

@@ -1,15 +1,17 @@
 //! `model_route`: models to try in order.
 
 use super::{check_least, name_key};
-use crate::{
-    Definition, DependentRule, Dependents, Findings, Node, PlatformType, RefKind, Reference, RestRoute,
-    UpdateMode, project, references,
-};
+use crate::definition::{Definition, DependentRule, Dependents, PlatformType};
+use crate::findings::Findings;
+use crate::node::Node;
+use crate::project;
+use crate::references::{self, RefKind, Reference};
+use crate::route::{RestRoute, UpdateMode};
 use formwork_core_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
 use formwork_store_core::UniqueKey;
 use serde_json::json;
 
-pub(super) struct ModelRoute;
+pub(crate) struct ModelRoute;
 
 /// How many attempts all targets together may allow.
 const MOST_ATTEMPTS: i64 = 10;

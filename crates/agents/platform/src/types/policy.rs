@@ -1,13 +1,14 @@
 //! `policy`: statements that allow or deny actions. Policies are global, and writing one requires the admin role.
 
-use crate::{
-    Definition, DependentRule, Dependents, Findings, Node, PlatformType, RestRoute, Scope, UpdateMode,
-    policy_document,
-};
+use crate::definition::{Definition, DependentRule, Dependents, PlatformType, Scope};
+use crate::findings::Findings;
+use crate::node::Node;
+use crate::policy_document;
+use crate::route::{RestRoute, UpdateMode};
 use formwork_core_model::{ImmutableRule, Kind, Path, PropertySchema, WireCode};
 use serde_json::json;
 
-pub(super) struct Policy;
+pub(crate) struct Policy;
 
 static ROUTE: RestRoute = RestRoute {
     type_name: "policy",

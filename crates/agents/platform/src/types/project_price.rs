@@ -1,13 +1,17 @@
 //! `project_price`: what one unit of use costs a project, from some moment on.
 
-use crate::{Definition, Findings, Node, PlatformType, Refusal, RestRoute, UpdateMode, view::iso};
+use crate::definition::{Definition, PlatformType};
+use crate::findings::{Findings, Refusal};
+use crate::node::Node;
+use crate::route::{RestRoute, UpdateMode};
+use crate::view::iso;
 use formwork_core_model::{
     DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, Timestamp, WireCode,
 };
 use formwork_store_core::UniqueKey;
 use serde_json::{Map, json};
 
-pub(super) struct ProjectPrice;
+pub(crate) struct ProjectPrice;
 
 const EFFECTIVE_FROM: &str = "effective_from";
 const KEY: [&str; 4] = ["provider", "model", "component", EFFECTIVE_FROM];

@@ -1,14 +1,12 @@
 //! The parts that runs and deliveries share: a status in the system part, and cancelling.
 
-use crate::{
-    Act, Extra, Refusal,
-    document::Document,
-    draft::CHANGED_BY,
-    rest::Filter,
-    rewrite::rewrite,
-    view::{iso, representation},
-    work,
-};
+use crate::automation::{queue, runs};
+use crate::definition::{Act, Extra, Filter};
+use crate::document::Document;
+use crate::draft::CHANGED_BY;
+use crate::findings::Refusal;
+use crate::rewrite::rewrite;
+use crate::view::{iso, representation};
 use formwork_core_model::{Json, WireCode};
 use formwork_store_core::{DomainError, DomainTx, Link, StoredObject};
 use serde_json::{Map, json};
@@ -29,7 +27,7 @@ pub(super) const SHOWN: Extra =
 /// An [`Extra`] that shows a member of the system part, or null.
 macro_rules! shown {
     ($name:expr, $kind:literal) => {
-        $crate::Extra {
+        $crate::definition::Extra {
             name: $name,
             kind: $kind,
             nullable: true,
@@ -112,7 +110,7 @@ pub(super) fn cancel(tx: &mut dyn DomainTx, act: &Act<'_>, how: &Cancelling) -> 
         }
     }
     if let Some(parent) = cancelled.doc["system"][PARENT].as_str() {
-        work::runs::wake(tx, act.key, parent)?;
+        runs::wake(tx, act.catalog, act.key, parent)?;
     }
     representation(act.entry, &cancelled)
 }
@@ -123,10 +121,10 @@ fn end(
     how: &Cancelling,
     run: &StoredObject,
 ) -> Result<StoredObject, DomainError> {
-    work::queue::remove(tx, &run.id)?;
-    work::runs::withdraw_approvals(tx, act.key, run)?;
+    queue::remove(tx, &run.id)?;
+    runs::withdraw_approvals(tx, act.catalog, act.key, run)?;
     let now = iso(tx.now()?);
-    rewrite(tx, act.key, run, |document| {
+    rewrite(tx, act.catalog, act.key, run, |document| {
         let system = &mut document.system;
         system.insert(STATUS.to_owned(), json!(how.status));
         system.insert(how.ended_at.to_owned(), json!(now));

@@ -1,14 +1,15 @@
 //! `quota`: a limit on usage within a time window.
 
-use crate::{
-    Definition, Extra, Findings, Node, PlatformType, RefKind, Reference, Refusal, RestRoute, UpdateMode,
-    references,
-};
+use crate::definition::{Definition, Extra, PlatformType};
+use crate::findings::{Findings, Refusal};
+use crate::node::Node;
+use crate::references::{self, RefKind, Reference};
+use crate::route::{RestRoute, UpdateMode};
 use formwork_core_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
 use formwork_store_core::UniqueKey;
 use serde_json::{Map, json};
 
-pub(super) struct Quota;
+pub(crate) struct Quota;
 
 const SCOPES: &[&str] = &["project", "api_key", "agent", "actor"];
 const METRICS: &[&str] = &["requests", "tokens", "cost_usd"];

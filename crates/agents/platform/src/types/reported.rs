@@ -1,15 +1,15 @@
 //! The routes of generations and traces, and the purge of what was said, which both have. The agent runtime writes
 //! these records, and another runtime may report them through the routes.
 
-use crate::{
-    Act, CallerKind, Listed, ProjectSettings, RestAction, RestRoute, TraceContentMode, UpdateMode,
-    document::Document,
-    draft::CHANGED_BY,
-    records::{PAUSED, PURGED, UNFINISHED},
-    rewrite::{clear, rewrite},
-    scene::WriteContext,
-    view::{iso, representation},
-};
+use crate::caller::CallerKind;
+use crate::definition::{Act, PlatformCatalog, WriteContext};
+use crate::document::Document;
+use crate::draft::CHANGED_BY;
+use crate::marks::{PAUSED, PURGED, UNFINISHED};
+use crate::project::{ProjectSettings, TraceContentMode};
+use crate::rewrite::{clear, rewrite};
+use crate::route::{Listed, RestAction, RestRoute, UpdateMode};
+use crate::view::{iso, representation};
 use formwork_core_model::{InstanceKey, Json, ProjectId, Timestamp};
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery};
 use serde_json::{Map, json};
@@ -62,7 +62,7 @@ pub(super) static TRACE: RestRoute = RestRoute {
 /// A member of the system part that answers show under its own name.
 macro_rules! shown {
     ($name:expr, $kind:literal) => {
-        $crate::Extra {
+        $crate::definition::Extra {
             name: $name,
             kind: $kind,
             nullable: true,
@@ -73,8 +73,8 @@ macro_rules! shown {
 pub(super) use shown;
 
 /// SOAT's name of the time of the purge.
-pub(super) const REDACTED: crate::Extra =
-    crate::Extra { name: "content_redacted_at", ..shown!(PURGED, "string") };
+pub(super) const REDACTED: crate::definition::Extra =
+    crate::definition::Extra { name: "content_redacted_at", ..shown!(PURGED, "string") };
 
 /// Takes the content out of a record; what it was about stays. Purging twice is purging once.
 pub(super) fn purge(tx: &mut dyn DomainTx, act: &Act<'_>, content: &[&str]) -> Result<Json, DomainError> {
@@ -86,7 +86,7 @@ pub(super) fn purge(tx: &mut dyn DomainTx, act: &Act<'_>, content: &[&str]) -> R
         CallerKind::User => "user",
         CallerKind::ApiKey => "api_key",
     };
-    let purged = rewrite(tx, act.key, &act.object, |document| {
+    let purged = rewrite(tx, act.catalog, act.key, &act.object, |document| {
         take_out(document, content, &Purge { at: &now, kind, by: act.actor.as_str() });
         document.system.insert(CHANGED_BY.to_owned(), act.actor.as_str().into());
     })?;
@@ -172,6 +172,7 @@ pub(super) fn links(system: &Map<String, Json>) -> Vec<Link> {
 /// A fault of the store.
 pub(crate) fn purge_before(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     key: &InstanceKey,
     type_name: &str,
     content: &[&str],
@@ -190,7 +191,7 @@ pub(crate) fn purge_before(
     let mut purged = 0;
     // The oldest come first.
     for record in page.items.iter().take_while(|record| record.created_at < before) {
-        rewrite(tx, key, record, |document| take_out(document, content, &sweep))?;
+        rewrite(tx, catalog, key, record, |document| take_out(document, content, &sweep))?;
         purged += 1;
     }
     Ok(purged)

@@ -1,11 +1,10 @@
 //! `secret`: a value that tools and providers use. It cannot be read back.
 
-use crate::{
-    Definition, DeleteStatus, DependentRule, Dependents, Extra, PlatformType, RestRoute, UpdateMode,
-};
+use crate::definition::{Definition, DependentRule, Dependents, Extra, PlatformType};
+use crate::route::{DeleteStatus, RestRoute, UpdateMode};
 use formwork_core_model::{ImmutableRule, Json, Kind, PropertySchema, WireCode};
 
-pub(super) struct Secret;
+pub(crate) struct Secret;
 
 static ROUTE: RestRoute = RestRoute {
     type_name: "secret",

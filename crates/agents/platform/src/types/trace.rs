@@ -1,13 +1,13 @@
 //! `trace`: the steps that an agent took in one generation.
 
 use super::reported::{self, purge, shown};
-use crate::records::PURGED;
-use crate::{Act, Definition, Extra, PlatformType, scene::WriteContext};
+use crate::definition::{Act, Definition, Extra, PlatformType, WriteContext};
+use crate::marks::PURGED;
 use formwork_core_model::{ImmutableRule, Json, Kind, ProjectId, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, Link};
 use serde_json::Map;
 
-pub(super) struct Trace;
+pub(crate) struct Trace;
 
 /// The properties that hold the trace's content.
 pub(super) const CONTENT: &[&str] = &["steps", "error"];

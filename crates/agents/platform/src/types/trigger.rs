@@ -1,22 +1,25 @@
 //! `trigger`: starts an agent, an orchestration, a tool or an eval.
 
 use super::{event_pattern_problem, name_key, trigger_firing};
-use crate::{
-    Act, ActionBody, Definition, DependentRule, Dependents, Extra, Findings, Node, PlatformType, RefKind,
-    Reference, Refusal, RestAction, RestRoute, UpdateMode,
-    cron::{Cron, CronError},
-    references,
-    scene::WriteContext,
-    signing,
-    work::{self, NEXT_FIRE_AT},
+use crate::automation::{
+    queue,
+    schedule::{self, NEXT_FIRE_AT},
 };
+use crate::cron::{Cron, CronError};
+use crate::definition::{Act, Definition, DependentRule, Dependents, Extra, PlatformType, WriteContext};
+use crate::findings::{Findings, Refusal};
+use crate::node::Node;
+use crate::pause;
+use crate::references::{self, RefKind, Reference};
+use crate::route::{ActionBody, RestAction, RestRoute, UpdateMode};
+use crate::signing;
 use formwork_core_model::{
     DiagnosticCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode,
 };
 use formwork_store_core::{DomainError, DomainTx, StoredObject, UniqueKey};
 use serde_json::json;
 
-pub(super) struct Trigger;
+pub(crate) struct Trigger;
 
 const CREATED_BY: &str = "created_by";
 /// The properties that say what a firing does.
@@ -188,16 +191,16 @@ impl PlatformType for Trigger {
         if ACTION_PROPERTIES.iter().any(|property| scene.changes(property)) {
             scene.system.insert(CREATED_BY.to_owned(), json!(scene.actor));
         }
-        work::mark_new(scene);
+        pause::mark_new(scene.before, scene.system);
         // Any other change leaves a firing that is due as it is.
         if scene.changes("cron") || scene.changes("active") {
-            work::schedule(tx, scene.id, scene.after, scene.system)?;
+            schedule::schedule(tx, scene.id, scene.after, scene.system)?;
         }
         Ok(())
     }
 
     fn depart(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
-        work::queue::remove(tx, &object.id)
+        queue::remove(tx, &object.id)
     }
 
     fn was_inert(&self) -> Option<fn(&Json) -> bool> {

@@ -1,20 +1,18 @@
 //! `trigger_firing`: the record that a trigger was fired, with its input and its result.
 
 use super::queued::shown;
-use crate::{
-    Act, ActionField, Completeness, Definition, Extra, PlatformCatalog, PlatformType, Refusal, RestRoute,
-    document::Document,
-    draft::{self, WriteInput},
-    ids::new_id,
-    view::representation,
-    work,
+use crate::automation::{
+    firings::{self, NewFiring},
+    queue,
 };
-use formwork_core_model::{ActorId, ImmutableRule, InstanceKey, Json, Kind, PropertySchema, WireCode};
-use formwork_secret::Secret;
+use crate::definition::{Act, Definition, Extra, PlatformType};
+use crate::route::{ActionField, RestRoute};
+use crate::view::representation;
+use formwork_core_model::{ImmutableRule, Json, Kind, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, Link, StoredObject};
-use serde_json::{Map, json};
+use serde_json::Map;
 
-pub(super) struct TriggerFiring;
+pub(crate) struct TriggerFiring;
 
 const NAME: &str = "trigger_firing";
 /// The operation that fires a trigger.
@@ -92,11 +90,11 @@ impl PlatformType for TriggerFiring {
     }
 
     fn depart(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
-        work::queue::remove(tx, &object.id)
+        queue::remove(tx, &object.id)
     }
 
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
-        super::queued::links(system, &[work::MINUTE])
+        super::queued::links(system, &[firings::MINUTE])
     }
 
     fn extras(&self) -> &'static [Extra] {
@@ -108,67 +106,7 @@ impl PlatformType for TriggerFiring {
 pub(super) fn fire(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainError> {
     let input = act.body.get("input").unwrap_or(&Json::Null);
     let firing = NewFiring { id: None, source: "manual", input, fired_by: act.actor };
-    let firing = firing.record(tx, act.key, &act.object)?;
-    let entry = PlatformCatalog::shared().entry(NAME);
+    let firing = firing.insert(tx, act.catalog, act.key, &act.object)?;
+    let entry = act.catalog.entry(NAME);
     representation(entry.ok_or_else(|| DomainError::NotFound { id: firing.id.clone() })?, &firing)
-}
-
-/// A firing that is to be recorded.
-#[derive(Clone, Copy, Debug)]
-pub struct NewFiring<'a> {
-    /// Its id; `None` for a random one.
-    pub id: Option<&'a str>,
-    /// `manual`, `schedule`, `webhook` or `event`.
-    pub source: &'a str,
-    /// An object that is merged over the trigger's input, or null.
-    pub input: &'a Json,
-    /// Who fired it.
-    pub fired_by: &'a ActorId,
-}
-
-impl NewFiring<'_> {
-    /// Records the firing as `pending`. It is not queued.
-    ///
-    /// # Errors
-    /// `TRIGGER_NOT_ACTIVE`, or a fault of the store.
-    pub fn record(
-        &self,
-        tx: &mut dyn DomainTx,
-        key: &InstanceKey,
-        object: &StoredObject,
-    ) -> Result<StoredObject, DomainError> {
-        let trigger = Document::of(object)?.open_whole(key, &object.id)?;
-        let properties = trigger.properties.expose();
-        if properties.get("active") == Some(&Json::Bool(false)) {
-            let message = format!("Trigger '{}' is not active.", object.id);
-            return Err(Refusal::new(WireCode::TriggerNotActive, message).into());
-        }
-        let entry = PlatformCatalog::shared().entry(NAME);
-        let (Some(entry), Some(project)) = (entry, object.project.as_ref()) else {
-            return Err(DomainError::NotFound { id: object.id.clone() });
-        };
-        let members = |value: &Json| value.as_object().cloned().unwrap_or_default();
-        let mut input: Map<String, Json> = members(&properties["input"]);
-        input.extend(members(self.input));
-        let given = WriteInput {
-            properties: Secret::new(json!({
-                "trigger_id": object.id,
-                "source": self.source,
-                "input": input,
-                "fired_by": self.fired_by,
-            })),
-            // What is secret in the trigger is secret in its firing.
-            secret_paths: trigger
-                .secrets
-                .iter()
-                .filter(|path| path.get(&json!({ "input": input })).is_some())
-                .cloned()
-                .collect(),
-            kept_paths: Vec::new(),
-            completeness: Completeness::Whole,
-            actor: self.fired_by.clone(),
-        };
-        let id = self.id.map_or_else(|| new_id(entry.definition().id_prefix), str::to_owned);
-        Ok(draft::create(tx, entry, key, &id, Some(project), &given)?.object)
-    }
 }

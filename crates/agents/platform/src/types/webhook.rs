@@ -1,15 +1,18 @@
 //! `webhook`: a URL that receives signed events.
 
 use super::{event_pattern_problem, url_problem, webhook_url};
-use crate::{
-    Act, Definition, DependentRule, Dependents, Extra, Findings, Node, PlatformType, RestAction, RestRoute,
-    UpdateMode, scene::WriteContext, signing, work,
-};
+use crate::automation::{audit_cursor, names, queue, subscriber};
+use crate::definition::{Act, Definition, DependentRule, Dependents, Extra, PlatformType, WriteContext};
+use crate::findings::Findings;
+use crate::node::Node;
+use crate::pause;
+use crate::route::{RestAction, RestRoute, UpdateMode};
+use crate::signing;
 use formwork_core_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde_json::{Map, json};
 
-pub(super) struct Webhook;
+pub(crate) struct Webhook;
 
 const PAUSED_EVENTS: &str = "paused_events";
 
@@ -39,7 +42,7 @@ static EXTRAS: [Extra; 2] = [
         name: "paused",
         kind: "boolean",
         nullable: false,
-        value: |system| work::lacks_mark(system).into(),
+        value: |system| pause::lacks_mark(system).into(),
     },
     Extra { name: PAUSED_EVENTS, kind: "array", nullable: false, value: |_| json!([]) },
 ];
@@ -98,23 +101,23 @@ impl PlatformType for Webhook {
     }
 
     fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
-        work::mark_new(scene);
-        work::notifications::note_subscriber(scene);
-        work::audit_feed::follow(tx, scene.id, scene.after, scene.system)
+        pause::mark_new(scene.before, scene.system);
+        subscriber::note_subscriber(scene);
+        audit_cursor::follow(tx, scene.id, scene.after, scene.system)
     }
 
     fn depart(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
-        work::queue::remove(tx, &object.id)
+        queue::remove(tx, &object.id)
     }
 
     fn was_inert(&self) -> Option<fn(&Json) -> bool> {
-        Some(|properties| !work::once_unsent(properties).is_empty())
+        Some(|properties| !names::once_unsent(properties).is_empty())
     }
 
     /// `paused` is about the whole webhook, which may still get the events that it always got.
     fn show_pause(&self, object: &StoredObject, members: &mut Map<String, Json>) {
-        if work::is_dormant(object) {
-            members.insert(PAUSED_EVENTS.to_owned(), json!(work::once_unsent(&object.doc["properties"])));
+        if pause::is_dormant(object, self.was_inert()) {
+            members.insert(PAUSED_EVENTS.to_owned(), json!(names::once_unsent(&object.doc["properties"])));
         }
     }
 

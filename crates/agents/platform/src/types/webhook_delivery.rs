@@ -1,14 +1,15 @@
 //! `webhook_delivery`: one event for one webhook, and the attempts to send it. Only events create it.
 
 use super::queued::{self, shown};
-use crate::{
-    Act, Definition, Extra, PlatformType, Refusal, RestAction, RestRoute, rest::Filter, view::representation,
-    work,
-};
+use crate::automation::{events, queue};
+use crate::definition::{Act, Definition, Extra, Filter, PlatformType};
+use crate::findings::Refusal;
+use crate::route::{RestAction, RestRoute};
+use crate::view::representation;
 use formwork_core_model::{ImmutableRule, Json, Kind, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 
-pub(super) struct WebhookDelivery;
+pub(crate) struct WebhookDelivery;
 
 static ROUTE: RestRoute = RestRoute {
     type_name: "webhook_delivery",
@@ -63,11 +64,11 @@ impl PlatformType for WebhookDelivery {
 
     /// Queues the same payload as a new delivery.
     fn act(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
-        representation(act.entry, &work::redeliver(tx, &act.object)?)
+        representation(act.entry, &events::redeliver(tx, &act.object)?)
     }
 
     fn depart(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
-        work::queue::remove(tx, &object.id)
+        queue::remove(tx, &object.id)
     }
 
     fn filter(&self, name: &str, value: &str) -> Result<Filter, Refusal> {

@@ -1,6 +1,6 @@
 //! The URLs of webhooks that are credentials: whoever knows one can post to the receiver.
 
-use crate::Node;
+use crate::node::Node;
 
 /// The shortest part of a path that is taken for a token.
 const SHORTEST_TOKEN: usize = 20;

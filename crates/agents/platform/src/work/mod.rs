@@ -2,37 +2,53 @@
 //! receive. Everything here runs inside the caller's transaction, so a record and its queue entry are written together.
 
 pub mod audit_feed;
-mod causes;
-mod events;
-mod firings;
-pub(crate) mod lifecycle;
-mod names;
 pub mod notifications;
-pub mod queue;
 pub mod restored;
 pub mod runs;
+pub mod tasks;
 mod upgraded;
 
-pub use crate::types::{NewFiring, task as tasks};
-pub use crate::versions::{find_version, restore_version};
-pub use causes::{caused_by, current as current_causes};
-pub(crate) use events::redeliver;
-pub use events::{Event, emit, has_queued_deliveries};
-pub use firings::EVENTS_PER_MINUTE;
-pub(crate) use firings::MINUTE;
-pub use lifecycle::MESSAGE;
-pub(crate) use names::once_unsent;
-pub(crate) use upgraded::{acts_at, is_dormant, lacks_mark, mark_new, mark_unless_inert};
+pub use crate::automation::causes::{caused_by, current as current_causes};
+pub use crate::automation::events::{Event, has_queued_deliveries};
+pub use crate::automation::firings::{EVENTS_PER_MINUTE, NewFiring};
+pub use crate::automation::lifecycle::MESSAGE;
+pub use crate::automation::queue;
 pub use upgraded::{is_paused, pausable, resume};
 
-use crate::{cron::Cron, document::Document, rewrite::rewrite, view::iso};
-use formwork_core_model::{InstanceKey, Json};
+use crate::automation::{events, schedule::schedule};
+use crate::document::Document;
+use crate::registry;
+use crate::rewrite::rewrite;
+use crate::types::version;
+use crate::versions;
+use formwork_core_model::{ActorId, InstanceKey};
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
-use queue::Kind;
-use serde_json::{Map, json};
 
-/// When a schedule trigger fires next, in its system part.
-pub(crate) const NEXT_FIRE_AT: &str = "next_fire_at";
+/// Writes and queues a delivery for each webhook and a firing for each trigger that asks for an event. Call it in the
+/// transaction of the cause. Returns how many there are.
+pub fn emit(tx: &mut dyn DomainTx, key: &InstanceKey, event: &Event<'_>) -> Result<usize, DomainError> {
+    events::emit(tx, registry::catalog(), key, event)
+}
+
+/// The record of one version of an object.
+pub fn find_version(
+    tx: &mut dyn DomainTx,
+    object: &StoredObject,
+    number: u64,
+) -> Result<Option<StoredObject>, DomainError> {
+    versions::find_version(tx, registry::catalog(), object, number)
+}
+
+/// Writes a version of an object again. All rules are asked anew: what it refers to may be gone.
+pub fn restore_version(
+    tx: &mut dyn DomainTx,
+    key: &InstanceKey,
+    object: StoredObject,
+    version: &StoredObject,
+    actor: &ActorId,
+) -> Result<StoredObject, DomainError> {
+    version::restore_version(tx, registry::catalog(), key, object, version, actor)
+}
 
 /// Moves a trigger's schedule to its next time after now.
 pub fn reschedule(
@@ -42,22 +58,20 @@ pub fn reschedule(
 ) -> Result<(), DomainError> {
     let Document { properties, mut system, .. } = Document::of(trigger)?;
     schedule(tx, &trigger.id, &properties, &mut system)?;
-    rewrite(tx, key, trigger, |document| document.system = system).map(drop)
+    rewrite(tx, registry::catalog(), key, trigger, |document| document.system = system).map(drop)
 }
 
-/// Sets `next_fire_at` of a trigger, and its queue entry unless it is paused.
-pub(crate) fn schedule(
-    tx: &mut dyn DomainTx,
-    id: &str,
-    properties: &Json,
-    system: &mut Map<String, Json>,
-) -> Result<(), DomainError> {
-    let cron = if properties["active"] == false { None } else { properties["cron"].as_str() };
-    let now = tx.now()?;
-    let next = cron.and_then(|text| Cron::parse(text).ok()).and_then(|cron| cron.next_after(now));
-    system.insert(NEXT_FIRE_AT.to_owned(), json!(next.map(iso)));
-    match next {
-        Some(due) if !lacks_mark(system) => queue::put(tx, Kind::Schedule, id, due),
-        _ => queue::remove(tx, id),
+impl NewFiring<'_> {
+    /// Records the firing as `pending`. It is not queued.
+    ///
+    /// # Errors
+    /// `TRIGGER_NOT_ACTIVE`, or a fault of the store.
+    pub fn record(
+        &self,
+        tx: &mut dyn DomainTx,
+        key: &InstanceKey,
+        object: &StoredObject,
+    ) -> Result<StoredObject, DomainError> {
+        self.insert(tx, registry::catalog(), key, object)
     }
 }

@@ -4,29 +4,18 @@
 //! Others may read a webhook's deliveries, or take the webhook over. So a delivery keeps its body where no route shows it,
 //! and is sent only while its subscriber is the webhook's.
 
-use super::events::{Event, delivery, is_allowed, listens, payload};
-use super::queue::{self, Entry, Kind};
-use crate::scene::WriteContext;
+use crate::automation::{
+    events::{Event, delivery, is_allowed, listens, payload},
+    queue::{self, Entry, Kind},
+    subscriber::{BODY, SUBSCRIBER},
+};
+use crate::registry;
 use formwork_core_model::{ActorId, InstanceKey, Json, ProjectId, Timestamp};
 use formwork_store_core::{ListQuery, ObjectWrite, Reader, StoreError, StoredObject};
 use serde_json::json;
 
 /// The start of the name of each such event. A pattern must spell it out.
 const FAMILY: &str = "stacks.";
-/// The subscriber, in the system part of a webhook and of a delivery.
-pub(crate) const SUBSCRIBER: &str = "subscriber";
-/// The real body, in the system part of a delivery.
-pub(crate) const BODY: &str = "body";
-
-/// Makes the writer of a webhook its subscriber, if the write decides what is sent or where.
-pub(crate) fn note_subscriber(scene: &mut WriteContext<'_>) {
-    // An absent property and a null one are the same.
-    let differs =
-        |before: &Json| ["url", "events", "policy_id"].iter().any(|name| before[name] != scene.after[name]);
-    if scene.before.is_none_or(differs) {
-        scene.system.insert(SUBSCRIBER.to_owned(), scene.actor.as_str().into());
-    }
-}
 
 /// A webhook that asks for an event.
 #[derive(Clone, Debug)]
@@ -48,7 +37,7 @@ pub async fn subscriptions(
         let Some(subscriber) = webhook.doc["system"][SUBSCRIBER].as_str().map(ActorId::from) else {
             continue;
         };
-        let listener = match listens(key, &webhook, event.name, FAMILY) {
+        let listener = match listens(registry::catalog(), key, &webhook, event.name, FAMILY) {
             Ok(Some(listener)) => listener,
             Ok(None) => continue,
             // A damaged webhook must not keep an operation from ending.

@@ -3,25 +3,25 @@
 //! The original may have finished or cancelled that work after the backup. The pause is part of each record or of its
 //! queue entry, so it ends when the record is cancelled or deleted.
 
-use super::queue::{self, Entry, Kind};
-use super::upgraded::{LIVE, resume as resume_schedule};
-use super::{audit_feed, tasks};
-use crate::records::{self, PAUSED, RUNNING, marked};
+use super::audit_feed;
+use super::upgraded::resume as resume_schedule;
+use crate::automation::queue::{self, Entry, Kind};
+use crate::caller::CallerKind;
+use crate::definition::Act;
+use crate::marks::{PAUSED, RUNNING, marked};
+use crate::pause::{LIVE, RESTORED};
+use crate::records;
+use crate::registry;
 use crate::rewrite::{clear, rewrite};
+use crate::types::{document::ingested::Ingestion, task as tasks};
 use crate::view::iso;
-use crate::{Act, CallerKind};
 use formwork_core_model::{ActorId, InstanceKey, Json, WireCode};
 use formwork_store_core::{DomainError, DomainTx, ListQuery, StoredObject};
 use serde_json::{Map, json};
 
-/// Marks, in the system part, a schedule or an approval that a restore has paused.
-pub(super) const MARK: &str = "restored";
-const DISCARDED: &str = "An operator discarded it after a restore.";
+pub use crate::pause::is_restored as is_marked;
 
-/// Whether an object is a schedule or an approval that a restore has paused.
-pub fn is_marked(object: &StoredObject) -> bool {
-    object.doc["system"].get(MARK).is_some()
-}
+const DISCARDED: &str = "An operator discarded it after a restore.";
 
 /// Pauses all queued work and schedules, and the expiry of approvals. It causes no event.
 pub fn pause(tx: &mut dyn DomainTx, key: &InstanceKey) -> Result<(), DomainError> {
@@ -32,19 +32,21 @@ pub fn pause(tx: &mut dyn DomainTx, key: &InstanceKey) -> Result<(), DomainError
         }
         queue::remove(tx, &entry.record)?;
         if let Some(trigger) = tx.get(&entry.record)? {
-            rewrite(tx, key, &trigger, |document| {
+            rewrite(tx, registry::catalog(), key, &trigger, |document| {
                 document.system.shift_remove(LIVE);
-                document.system.insert(MARK.to_owned(), json!(true));
+                document.system.insert(RESTORED.to_owned(), json!(true));
             })?;
         }
     }
     for approval in tx.list(&marked("approval", PAUSED, usize::MAX))?.items {
-        rewrite(tx, key, &approval, |document| drop(document.system.insert(MARK.to_owned(), json!(true))))?;
+        rewrite(tx, registry::catalog(), key, &approval, |document| {
+            document.system.insert(RESTORED.to_owned(), json!(true));
+        })?;
     }
     // No process continues a generation. Failing it later would tell webhooks of a failure that may not have happened.
     let now = iso(tx.now()?);
     for generation in tx.list(&marked("generation", RUNNING, usize::MAX))?.items {
-        rewrite(tx, key, &generation, |document| {
+        rewrite(tx, registry::catalog(), key, &generation, |document| {
             document.properties["status"] = json!("failed");
             if !document.system.contains_key(records::PURGED) {
                 let message = "The generation was running when the backup was taken. Its outcome is unknown.";
@@ -84,9 +86,10 @@ pub fn resume(tx: &mut dyn DomainTx, key: &InstanceKey, id: &str) -> Result<(), 
     }
     match tx.get(id)?.filter(is_marked) {
         Some(trigger) if trigger.type_name == "trigger" => resume_schedule(tx, key, &trigger),
-        Some(approval) => {
-            rewrite(tx, key, &approval, |document| drop(document.system.shift_remove(MARK))).map(drop)
-        }
+        Some(approval) => rewrite(tx, registry::catalog(), key, &approval, |document| {
+            document.system.shift_remove(RESTORED);
+        })
+        .map(drop),
         None => Ok(()),
     }
 }
@@ -103,26 +106,34 @@ pub fn discard(
         // A run has neither an entry nor the mark if it was cancelled with its parent.
         return if is_marked(&object) { discard_marked(tx, key, &object, actor) } else { Ok(()) };
     };
-    if let Some(state) = crate::ingested::Ingestion::of(&object)? {
+    if let Some(state) = Ingestion::of(&object)? {
         let failure = (WireCode::Canceled.as_str().to_owned(), DISCARDED.to_owned());
         return state.ended(Some(failure)).save(tx, key, &object).map(drop);
     }
     let error = json!({ "code": WireCode::Canceled.as_str(), "message": DISCARDED });
     match kind {
-        Kind::Task => return tasks::discard(tx, key, &object, error, actor),
+        Kind::Task => return tasks::discard(tx, registry::catalog(), key, &object, error, actor),
         Kind::AuditFeed => return audit_feed::restart(tx, key, &object),
         _ => {}
     }
     if matches!(kind, Kind::Run | Kind::EvalRun) {
-        let entry = records::entry(&object.type_name)?;
+        let entry = registry::catalog().require(&object.type_name)?;
         let body = &Map::new();
-        let cancel =
-            Act { operation: "CancelRun", entry, key, object, actor, actor_kind: CallerKind::User, body };
+        let cancel = Act {
+            operation: "CancelRun",
+            catalog: registry::catalog(),
+            entry,
+            key,
+            object,
+            actor,
+            actor_kind: CallerKind::User,
+            body,
+        };
         return entry.kind().act(tx, cancel).map(drop);
     }
     queue::remove(tx, id)?;
     let now = iso(tx.now()?);
-    rewrite(tx, key, &object, |document| {
+    rewrite(tx, registry::catalog(), key, &object, |document| {
         let ending = if matches!(kind, Kind::Delivery | Kind::DeliveryRetry) {
             [
                 ("status", json!("failed")),
@@ -145,19 +156,19 @@ fn discard_marked(
     actor: &ActorId,
 ) -> Result<(), DomainError> {
     for task in tasks::awaiting(tx, &object.id)? {
-        tasks::release(tx, key, &task, DISCARDED, actor)?;
+        tasks::release(tx, registry::catalog(), key, &task, DISCARDED, actor)?;
     }
     if object.type_name == "trigger" {
-        let inactive = rewrite(tx, key, object, |document| {
+        let inactive = rewrite(tx, registry::catalog(), key, object, |document| {
             clear(document, "active");
             document.properties["active"] = json!(false);
         })?;
         return resume_schedule(tx, key, &inactive);
     }
-    rewrite(tx, key, object, |document| {
+    rewrite(tx, registry::catalog(), key, object, |document| {
         document.properties["status"] = json!("expired");
         document.properties["resolution_reason"] = json!(DISCARDED);
-        document.system.retain(|name, _| name != MARK && name != PAUSED);
+        document.system.retain(|name, _| name != RESTORED && name != PAUSED);
     })
     .map(drop)
 }

@@ -1,28 +1,16 @@
-//! Links an orchestration run to the records that it waits for: its approvals and its child runs.
+//! Wakes an orchestration run and ends its approvals, for the agent runtime.
 
-use super::queue::{self, Kind};
-use super::{Event, emit, restored};
-use crate::records::{self, PAUSED};
-use crate::rewrite::rewrite;
-use formwork_core_model::{InstanceKey, Json};
-use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
-use serde_json::json;
+use crate::automation::runs;
+use crate::registry;
+use formwork_core_model::InstanceKey;
+use formwork_store_core::{DomainError, DomainTx, StoredObject};
 
-/// The link from an approval to the run that it is part of.
-pub const RUN_OF_APPROVAL: &str = "orchestration_run_id";
+pub use crate::automation::runs::RUN_OF_APPROVAL;
 
 /// Queues a run that waits, because something that it may wait for has ended. A run that a process works on is left
 /// alone: that process looks again before it lets the run rest.
 pub fn wake(tx: &mut dyn DomainTx, key: &InstanceKey, id: &str) -> Result<(), DomainError> {
-    let Some(run) = tx.get(id)?.filter(|run| run.doc["system"]["status"] == "awaiting_input") else {
-        return Ok(());
-    };
-    if queue::get(tx, id)?.is_some_and(|entry| entry.claim.is_some()) {
-        return Ok(());
-    }
-    queue::push(tx, Kind::Run, id)?;
-    let queued = [("status".to_owned(), json!("queued")), ("required_action".to_owned(), Json::Null)];
-    rewrite(tx, key, &run, |document| document.system.extend(queued)).map(drop)
+    runs::wake(tx, registry::catalog(), key, id)
 }
 
 /// Expires the pending approvals of a run that was cancelled or has failed, so that their calls can no longer run.
@@ -31,32 +19,5 @@ pub fn withdraw_approvals(
     key: &InstanceKey,
     run: &StoredObject,
 ) -> Result<(), DomainError> {
-    let Some(project) = &run.project else { return Ok(()) };
-    let query = ListQuery {
-        type_name: "approval".to_owned(),
-        projects: vec![project.clone()],
-        linked: Some(Link { field: RUN_OF_APPROVAL.to_owned(), to: run.id.clone() }),
-        limit: usize::MAX,
-        offset: 0,
-    };
-    for approval in
-        tx.list(&query)?.items.iter().filter(|approval| approval.doc["properties"]["status"] == "pending")
-    {
-        let expired = rewrite(tx, key, approval, |document| {
-            document.properties["status"] = json!("expired");
-            document.properties["resolution_reason"] = json!(format!("Run '{}' has ended.", run.id));
-            document.system.retain(|name, _| name != PAUSED && name != restored::MARK);
-        })?;
-        // The original of a restored approval may have been decided otherwise.
-        if !restored::is_marked(approval) {
-            let name = "approvals.expired";
-            let data = &json!({ "approval": records::shown(&expired)? });
-            emit(
-                tx,
-                key,
-                &Event { project, name, resource_type: "approval", resource_id: &expired.id, data },
-            )?;
-        }
-    }
-    Ok(())
+    runs::withdraw_approvals(tx, registry::catalog(), key, run)
 }

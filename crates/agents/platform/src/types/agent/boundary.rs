@@ -1,7 +1,9 @@
 //! `boundary_policy`: the limit on an agent's actions, whoever calls it. Its statements have the same form as a
 //! policy's.
 
-use crate::{Findings, Node, policy_document};
+use crate::findings::Findings;
+use crate::node::Node;
+use crate::policy_document;
 use formwork_core_model::Path;
 
 pub(super) fn check(properties: Node<'_>, findings: &mut Findings) {

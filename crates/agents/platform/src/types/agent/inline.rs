@@ -1,7 +1,11 @@
 //! Tools that stand in an agent's `tool_bindings`. The routes take them, and templates and formae do not.
 
-use crate::types::{check_known, tool::Tool};
-use crate::{Completeness, Findings, Node, PlatformCatalog, PlatformType as _, Reference, check_bag};
+use crate::bag::{Completeness, check_bag};
+use crate::definition::TypeEntry;
+use crate::findings::Findings;
+use crate::node::Node;
+use crate::references::Reference;
+use crate::types::check_known;
 use formwork_core_model::{DiagnosticCode, Json, Path};
 
 const BINDINGS: &str = "tool_bindings";
@@ -20,7 +24,13 @@ pub(super) fn refuse(agent: Node<'_>, findings: &mut Findings) {
 }
 
 /// Checks the binding at `at` by the rules of a tool of its own.
-pub(super) fn check(binding: Node<'_>, tool: Node<'_>, at: &Path, findings: &mut Findings) {
+pub(super) fn check(
+    tool_type: &TypeEntry,
+    binding: Node<'_>,
+    tool: Node<'_>,
+    at: &Path,
+    findings: &mut Findings,
+) {
     let mut refuse = |problem: &str| {
         findings.error(DiagnosticCode::InvalidValue, at.clone(), format!("`{at}` {problem}"));
     };
@@ -38,26 +48,24 @@ pub(super) fn check(binding: Node<'_>, tool: Node<'_>, at: &Path, findings: &mut
     }
     check_known(binding, &["tool", "tool_id"], at, findings);
     let mut own = Findings::default();
-    if let Some(entry) = PlatformCatalog::shared().entry("tool")
-        && tool.json().is_some()
-    {
-        check_bag(entry, tool, Completeness::Whole, &mut own);
+    if tool.json().is_some() {
+        check_bag(tool_type, tool, Completeness::Whole, &mut own);
     }
-    Tool.check(tool, &mut own);
+    tool_type.kind().check(tool, &mut own);
     findings.nest(&at.key("tool"), own);
 }
 
-pub(super) fn sensitive(agent: Node<'_>) -> Vec<Path> {
+pub(super) fn sensitive(tool_type: &TypeEntry, agent: Node<'_>) -> Vec<Path> {
     let places = |(at, tool): (Path, Node<'_>)| {
-        Tool.sensitive(tool).into_iter().map(move |place| at.key("tool").join(&place))
+        tool_type.kind().sensitive(tool).into_iter().map(move |place| at.key("tool").join(&place))
     };
     tools(agent).flat_map(places).collect()
 }
 
-pub(super) fn references(agent: &Json, found: &mut Vec<Reference>) {
+pub(super) fn references(tool_type: &TypeEntry, agent: &Json, found: &mut Vec<Reference>) {
     let mut own = Vec::new();
     for tool in tools(Node::Plain(agent)).filter_map(|(_, tool)| tool.json()) {
-        Tool.references(tool, &mut own);
+        tool_type.kind().references(tool, &mut own);
     }
     found.extend(
         own.into_iter().map(|reference| Reference { field: format!("{BINDINGS}.tool"), ..reference }),

@@ -1,9 +1,8 @@
 //! The settings of an agent's loop: tool choice, stop conditions, rules for single steps.
 
-use crate::{
-    Findings, Node,
-    types::{check_known, check_texts},
-};
+use crate::findings::Findings;
+use crate::node::Node;
+use crate::types::{check_known, check_texts};
 use formwork_core_model::{DiagnosticCode, Path};
 
 pub(super) fn check(properties: Node<'_>, findings: &mut Findings) {

@@ -3,21 +3,26 @@
 mod boundary;
 mod inline;
 mod loop_rules;
-pub(super) mod needs;
+pub(crate) mod needs;
 
 use super::model_choice;
 use super::{check_known, check_least, check_texts};
-use crate::{
-    Definition, DependentRule, Dependents, Extra, Findings, Node, PlatformType, ProjectSettings, RefKind,
-    Reference, Refusal, RestRoute, TraceContentMode, UpdateMode, references,
-    versions::{self, Versions},
-};
+use crate::definition::{Definition, DependentRule, Dependents, Extra, PlatformType, TypeEntry, Versions};
+use crate::findings::{Findings, Refusal};
+use crate::node::Node;
+use crate::project::{ProjectSettings, TraceContentMode};
+use crate::references::{self, RefKind, Reference};
+use crate::route::{RestRoute, UpdateMode};
+use crate::types::version;
 use formwork_core_model::{
     DiagnosticCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode,
 };
 use formwork_store_core::{DomainError, DomainTx};
 
-pub(super) struct Agent;
+pub(crate) struct Agent {
+    /// Looks up the type `tool`, whose rules hold for an agent's inline tools too.
+    pub(crate) tool: fn() -> &'static TypeEntry,
+}
 
 const KNOWLEDGE: &[&str] = &[
     "memory_ids",
@@ -104,7 +109,7 @@ impl PlatformType for Agent {
 
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         check_binding(properties, findings);
-        check_tool_bindings(properties, findings);
+        check_tool_bindings((self.tool)(), properties, findings);
         loop_rules::check(properties, findings);
         boundary::check(properties, findings);
         check_knowledge(properties, findings);
@@ -120,7 +125,7 @@ impl PlatformType for Agent {
     }
 
     fn sensitive(&self, properties: Node<'_>) -> Vec<Path> {
-        inline::sensitive(properties)
+        inline::sensitive((self.tool)(), properties)
     }
 
     fn wire_code(&self, property: &str) -> WireCode {
@@ -139,7 +144,7 @@ impl PlatformType for Agent {
         for (path, kind) in nested {
             references::at(properties, path, kind, found);
         }
-        inline::references(properties, found);
+        inline::references((self.tool)(), properties, found);
     }
 
     fn admit(
@@ -157,7 +162,7 @@ impl PlatformType for Agent {
     }
 
     fn versioned(&self) -> Option<&'static Versions> {
-        Some(&versions::AGENT)
+        Some(&version::AGENT)
     }
 
     fn extras(&self) -> &'static [Extra] {
@@ -259,7 +264,7 @@ fn check_binding(properties: Node<'_>, findings: &mut Findings) {
     }
 }
 
-fn check_tool_bindings(properties: Node<'_>, findings: &mut Findings) {
+fn check_tool_bindings(tool_type: &TypeEntry, properties: Node<'_>, findings: &mut Findings) {
     let bindings = properties.member("tool_bindings").map(Node::items).unwrap_or_default();
     for (index, binding) in bindings.into_iter().enumerate() {
         let path = Path::of(["tool_bindings"]).index(index);
@@ -267,7 +272,7 @@ fn check_tool_bindings(properties: Node<'_>, findings: &mut Findings) {
             continue;
         }
         if let Some(tool) = binding.member("tool") {
-            inline::check(binding, tool, &path, findings);
+            inline::check(tool_type, binding, tool, &path, findings);
         } else if !binding.member("tool_id").is_some_and(Node::may_be_text) {
             let message = format!("`{path}.tool_id` is required and must be a string");
             findings.error(DiagnosticCode::MissingProperty, path, message);

@@ -1,7 +1,9 @@
 //! The objects that an agent needs, beyond the ids in its current properties: a tool that its `tool_choice` demands,
 //! and the models and guardrails of the versions in its release.
 
-use crate::{Node, PlatformCatalog, Refusal};
+use crate::definition::PlatformCatalog;
+use crate::findings::Refusal;
+use crate::node::Node;
 use formwork_core_model::{Json, WireCode};
 use formwork_store_core::{DomainError, DomainTx, ListQuery, StoredObject, UniqueKey};
 use std::collections::BTreeSet;
@@ -12,6 +14,7 @@ use std::collections::BTreeSet;
 /// A fault of the store.
 pub(crate) fn needed_by_agent(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     object: &StoredObject,
     leaving: &BTreeSet<&str>,
 ) -> Result<Option<Refusal>, DomainError> {
@@ -42,7 +45,8 @@ pub(crate) fn needed_by_agent(
             let Some(version) = agent.doc["system"]["active_release"][side].as_u64() else { continue };
             let key = UniqueKey { key: "version".to_owned(), value: format!("{}:{version}", agent.id) };
             let version = tx.find(agent.project.as_ref(), "agent_version", &key)?;
-            if version.is_some_and(|version| needs(&version.doc["properties"]["properties"], object)) {
+            if version.is_some_and(|version| needs(catalog, &version.doc["properties"]["properties"], object))
+            {
                 return refusal(agent, "is used by the release of", "Promote or abort the release");
             }
         }
@@ -50,11 +54,11 @@ pub(crate) fn needed_by_agent(
     Ok(None)
 }
 
-fn needs(agent: &Json, object: &StoredObject) -> bool {
+fn needs(catalog: &PlatformCatalog, agent: &Json, object: &StoredObject) -> bool {
     if object.type_name == "tool" {
         return demands(agent, object);
     }
-    let references = PlatformCatalog::shared().entry("agent").map(|entry| entry.references(agent));
+    let references = catalog.entry("agent").map(|entry| entry.references(agent));
     references.into_iter().flatten().any(|reference| reference.to == object.id)
 }
 

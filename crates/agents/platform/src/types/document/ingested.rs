@@ -2,15 +2,15 @@
 //! document, its file, its chunks and its queue entry in step.
 
 use super::{CONTENT, FILE_ID, chunks, config_of, file, text_of, write_chunks};
-use crate::work::queue::{self, Kind};
-use crate::{
-    Completeness, Findings, Node, Refusal, check_bag,
-    document::Document,
-    draft::CHANGED_BY,
-    ids::new_id,
-    records::entry,
-    rewrite::{clear, rewrite},
-};
+use crate::automation::queue::{self, Kind};
+use crate::bag::{Completeness, check_bag};
+use crate::definition::PlatformCatalog;
+use crate::document::{Document, FILE_DOCUMENT};
+use crate::draft::CHANGED_BY;
+use crate::findings::{Findings, Refusal};
+use crate::ids::new_id;
+use crate::node::Node;
+use crate::rewrite::{clear, rewrite};
 use formwork_core_model::{ActorId, InstanceKey, Json, WireCode};
 use formwork_store_core::{DomainError, DomainTx, NewObject, StoredObject, UnreadableRecord, encode_over};
 use serde::{Deserialize, Serialize};
@@ -108,21 +108,22 @@ impl Ingestion {
     }
 
     /// Makes this the state of a document.
-    pub fn save(
+    pub(crate) fn store(
         &self,
         tx: &mut dyn DomainTx,
+        catalog: &PlatformCatalog,
         key: &InstanceKey,
         document: &StoredObject,
     ) -> Result<StoredObject, DomainError> {
         let mut system = Document::of(document)?.system;
         self.put(tx, &document.id, &mut system)?;
-        rewrite(tx, key, document, |stored| stored.system = system)
+        rewrite(tx, catalog, key, document, |stored| stored.system = system)
     }
 }
 
 /// Checks some properties of a document.
-pub fn check(properties: &Json) -> Result<(), DomainError> {
-    let entry = entry("document")?;
+pub(crate) fn check(catalog: &PlatformCatalog, properties: &Json) -> Result<(), DomainError> {
+    let entry = catalog.require("document")?;
     let mut findings = Findings::default();
     check_bag(entry, Node::Plain(properties), Completeness::Partial, &mut findings);
     entry.kind().check(Node::Plain(properties), &mut findings);
@@ -130,15 +131,16 @@ pub fn check(properties: &Json) -> Result<(), DomainError> {
 }
 
 /// Creates a document without text over a file that has none yet, and moves the file to the document's path.
-pub fn create(
+pub(crate) fn create(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     key: &InstanceKey,
     source: &StoredObject,
     mut properties: Json,
     state: &Ingestion,
     actor: &ActorId,
 ) -> Result<StoredObject, DomainError> {
-    let entry = entry("document")?;
+    let entry = catalog.require("document")?;
     if let Some(members) = properties.as_object_mut() {
         members.retain(|_, value| !value.is_null());
         for (name, property) in &entry.stored_schema().properties {
@@ -147,11 +149,11 @@ pub fn create(
             }
         }
     }
-    check(&properties)?;
+    check(catalog, &properties)?;
     properties[CONTENT] = json!("");
     let id = new_id(entry.definition().id_prefix);
-    let source = rewrite(tx, key, source, |stored| {
-        stored.system.insert(file::DOCUMENT.to_owned(), json!(id));
+    let source = rewrite(tx, catalog, key, source, |stored| {
+        stored.system.insert(FILE_DOCUMENT.to_owned(), json!(id));
         place(stored, text_of(&properties, "path"));
     })?;
     let mut system = Map::new();
@@ -186,15 +188,16 @@ pub(super) fn place(stored: &mut Document, path: Option<&str>) {
 
 /// Gives a document its text, in which a form feed ends a page, and cuts it by `changes`, which are its other new
 /// properties. A refusal has written nothing.
-pub fn finish(
+pub(crate) fn finish(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     key: &InstanceKey,
     document: &StoredObject,
     text: String,
     changes: &Json,
     state: &Ingestion,
 ) -> Result<StoredObject, DomainError> {
-    check(changes)?;
+    check(catalog, changes)?;
     let mut stored = Document::of(document)?;
     let changes = changes.as_object().cloned().unwrap_or_default();
     for (name, value) in changes.into_iter().chain([(CONTENT.to_owned(), Json::String(text))]) {
@@ -213,5 +216,5 @@ pub fn finish(
         document.project.as_ref().ok_or_else(|| DomainError::NotFound { id: document.id.clone() })?;
     write_chunks(tx, key, project, &document.id, &stored.properties, false)?;
     state.put(tx, &document.id, &mut stored.system)?;
-    rewrite(tx, key, document, |old| *old = stored)
+    rewrite(tx, catalog, key, document, |old| *old = stored)
 }

@@ -1,14 +1,19 @@
 //! `document`: text with a backing file, split into chunks for search.
 
 mod chunks;
-pub mod ingested;
+pub(crate) mod ingested;
 
 use super::{check_least, file};
-use crate::{
-    Act, Definition, DependentRule, Dependents, Extra, Findings, Node, PlatformType, Refusal, RestRoute,
-    UpdateMode, document::Document as StoredForm, ids::new_id, rest::Filter, rewrite::rewrite,
-    scene::WriteContext, tags,
+use crate::definition::{
+    Act, Definition, DependentRule, Dependents, Extra, Filter, PlatformType, WriteContext,
 };
+use crate::document::{Document as StoredForm, FILE_DOCUMENT};
+use crate::findings::{Findings, Refusal};
+use crate::ids::new_id;
+use crate::node::Node;
+use crate::rewrite::rewrite;
+use crate::route::{RestRoute, UpdateMode};
+use crate::tags;
 use chunks::{ChunkConfig, Strategy};
 use formwork_core_model::{
     DiagnosticCode, ImmutableRule, InstanceKey, Json, Kind, Path, ProjectId, PropertySchema,
@@ -19,7 +24,7 @@ use ingested::Ingestion;
 use serde_json::{Map, json};
 use std::collections::BTreeSet;
 
-pub(super) struct Document;
+pub(crate) struct Document;
 
 const CHUNK: &str = "document_chunk";
 const CONTENT: &str = "content";
@@ -217,7 +222,8 @@ fn follow_edit(
     }
     let id = if scene.changes("path") { scene.system.get(FILE_ID).and_then(Json::as_str) } else { None };
     let Some(stored) = id.map(|id| tx.get(id)).transpose()?.flatten() else { return Ok(()) };
-    rewrite(tx, scene.key, &stored, |file| ingested::place(file, text_of(scene.after, "path"))).map(drop)
+    rewrite(tx, scene.catalog, scene.key, &stored, |file| ingested::place(file, text_of(scene.after, "path")))
+        .map(drop)
 }
 
 /// The backing file, under the document's path. It holds no text of its own.
@@ -233,7 +239,7 @@ fn write_file(tx: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(),
     let id = scene.system.get(FILE_ID).and_then(Json::as_str);
     let stored = id.map(|id| tx.get(id)).transpose()?.flatten();
     if let Some(stored) = stored {
-        rewrite(tx, scene.key, &stored, |document| describe(document, &about)).map(drop)
+        rewrite(tx, scene.catalog, scene.key, &stored, |document| describe(document, &about)).map(drop)
     } else {
         let id = new_id(FILE);
         scene.system.insert(FILE_ID.to_owned(), json!(id));
@@ -248,7 +254,7 @@ fn insert_file(
     about: &Json,
 ) -> Result<(), DomainError> {
     let mut document = StoredForm { properties: json!({}), ..StoredForm::default() };
-    document.system.insert(file::DOCUMENT.to_owned(), json!(scene.id));
+    document.system.insert(FILE_DOCUMENT.to_owned(), json!(scene.id));
     let keys = file::path_of(about).map(file::path_key).into_iter().collect();
     describe(&mut document, about);
     tx.insert(NewObject {

@@ -4,17 +4,18 @@ mod result;
 mod run;
 mod scorers;
 
-use crate::{
-    Definition, DependentRule, Dependents, Findings, Node, PlatformType, RefKind, Reference, Refusal,
-    RestRoute, UpdateMode, references,
-};
+use crate::definition::{Definition, DependentRule, Dependents, PlatformType};
+use crate::findings::{Findings, Refusal};
+use crate::node::Node;
+use crate::references::{self, RefKind, Reference};
+use crate::route::{RestRoute, UpdateMode};
 use formwork_core_model::{ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode};
 use formwork_store_core::{DomainError, DomainTx, UniqueKey};
 
-pub(super) use result::EvalResult;
-pub(super) use run::EvalRun;
+pub(crate) use result::EvalResult;
+pub(crate) use run::EvalRun;
 
-pub(super) struct Eval;
+pub(crate) struct Eval;
 
 static ROUTE: RestRoute = RestRoute {
     type_name: "eval",

@@ -1,6 +1,7 @@
 //! `eval_result`: how one item of a dataset did in one run. Only eval runs create it.
 
-use crate::{Definition, PlatformType, RestRoute};
+use crate::definition::{Definition, PlatformType};
+use crate::route::RestRoute;
 use formwork_core_model::{ImmutableRule, Kind, PropertySchema};
 
 pub(crate) struct EvalResult;

@@ -1,15 +1,14 @@
 //! `eval_run`: one run of an eval. Templates cannot declare it.
 
 use super::super::queued::{self, Cancelling, shown};
-use crate::{
-    Act, Definition, DependentRule, Dependents, Extra, Listed, PlatformType, Refusal, RestAction, RestParent,
-    RestRoute,
-    document::Document,
-    rest::Filter,
-    scene::WriteContext,
-    versions::{VERSION, find_version},
-    work,
+use crate::automation::queue;
+use crate::definition::{
+    Act, Definition, DependentRule, Dependents, Extra, Filter, PlatformCatalog, PlatformType, WriteContext,
 };
+use crate::document::{Document, VERSION};
+use crate::findings::Refusal;
+use crate::route::{Listed, RestAction, RestParent, RestRoute};
+use crate::versions::find_version;
 use formwork_core_model::{ImmutableRule, Json, Kind, ProjectId, PropertySchema, WireCode};
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
 use serde_json::json;
@@ -134,14 +133,14 @@ impl PlatformType for EvalRun {
         // The eval may name another agent later; a promotion gate must know which one was tested.
         scene.system.insert("agent_id".to_owned(), json!(named("agent_id")));
         if let Some(agent) = tx.get(named("agent_id"))? {
-            let version = pinned_version(tx, &agent, &scene.after[PINNED])?;
+            let version = pinned_version(tx, scene.catalog, &agent, &scene.after[PINNED])?;
             scene.system.insert(PINNED.to_owned(), version);
         }
         Ok(())
     }
 
     fn depart(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
-        work::queue::remove(tx, &object.id)
+        queue::remove(tx, &object.id)
     }
 
     fn filter(&self, name: &str, value: &str) -> Result<Filter, Refusal> {
@@ -158,13 +157,18 @@ fn invalid(message: String) -> DomainError {
 }
 
 /// The version that was asked for, else the stable one of a release, else the current one.
-fn pinned_version(tx: &mut dyn DomainTx, agent: &StoredObject, asked: &Json) -> Result<Json, DomainError> {
+fn pinned_version(
+    tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
+    agent: &StoredObject,
+    asked: &Json,
+) -> Result<Json, DomainError> {
     if asked.is_null() {
         let system = &agent.doc["system"];
         return Ok(system["active_release"].get("stable_version").unwrap_or(&system[VERSION]).clone());
     }
     match asked.as_u64() {
-        Some(number) if find_version(tx, agent, number)?.is_some() => Ok(json!(number)),
+        Some(number) if find_version(tx, catalog, agent, number)?.is_some() => Ok(json!(number)),
         _ => Err(invalid(format!("Agent '{}' has no version {asked}.", agent.id))),
     }
 }

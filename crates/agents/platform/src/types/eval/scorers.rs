@@ -1,6 +1,9 @@
 //! `scorers`: what scores an answer, and what each kind takes.
 
-use crate::{Findings, Node, Refusal, json_logic, types::check_known};
+use crate::findings::{Findings, Refusal};
+use crate::json_logic;
+use crate::node::Node;
+use crate::types::check_known;
 use formwork_core_model::{DiagnosticCode, Json, Path, ProjectId, WireCode};
 use formwork_store_core::{DomainError, DomainTx};
 use std::collections::BTreeSet;

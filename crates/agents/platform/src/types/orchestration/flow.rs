@@ -2,7 +2,9 @@
 //! state that nodes write.
 
 use super::{INVALID, graph::Graph};
-use crate::{Findings, Node, json_logic::variables};
+use crate::findings::Findings;
+use crate::json_logic::variables;
+use crate::node::Node;
 use formwork_core_model::{DiagnosticCode, Path};
 use std::collections::BTreeSet;
 

@@ -2,7 +2,9 @@
 //! loop node may close a cycle.
 
 use super::INVALID;
-use crate::{Findings, Node, types::check_known_as};
+use crate::findings::Findings;
+use crate::node::Node;
+use crate::types::check_known_as;
 use formwork_core_model::{DiagnosticCode, Path};
 use std::collections::BTreeMap;
 

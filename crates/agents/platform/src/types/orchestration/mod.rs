@@ -5,19 +5,19 @@ mod graph;
 mod nodes;
 mod run;
 
-use crate::{
-    Definition, DependentRule, Dependents, Findings, Node, PlatformType, RefKind, Reference, RestRoute,
-    UpdateMode, references,
-    scene::WriteContext,
-    versions::{self, Versions},
-};
+use crate::definition::{Definition, DependentRule, Dependents, PlatformType, Versions, WriteContext};
+use crate::findings::Findings;
+use crate::node::Node;
+use crate::references::{self, RefKind, Reference};
+use crate::route::{RestRoute, UpdateMode};
+use crate::types::version;
 use formwork_core_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
 use formwork_json_schema::JsonSchema;
 use formwork_store_core::{DomainError, DomainTx};
 
-pub(super) use run::OrchestrationRun;
+pub(crate) use run::OrchestrationRun;
 
-pub(super) struct Orchestration;
+pub(crate) struct Orchestration;
 
 const INVALID: WireCode = WireCode::OrchestrationValidationFailed;
 
@@ -80,7 +80,7 @@ impl PlatformType for Orchestration {
     }
 
     fn versioned(&self) -> Option<&'static Versions> {
-        Some(&versions::ORCHESTRATION)
+        Some(&version::ORCHESTRATION)
     }
 
     fn not_found(&self) -> WireCode {

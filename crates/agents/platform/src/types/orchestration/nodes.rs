@@ -1,7 +1,10 @@
 //! Checks each node of an orchestration on its own.
 
 use super::INVALID;
-use crate::{Findings, Node, json_logic, types::check_known_as};
+use crate::findings::Findings;
+use crate::json_logic;
+use crate::node::Node;
+use crate::types::check_known_as;
 use formwork_core_model::{DiagnosticCode, Path};
 
 /// Each type of node with the fields that it requires.

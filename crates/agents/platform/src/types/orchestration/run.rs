@@ -2,11 +2,12 @@
 
 use super::super::queued::{self, Cancelling, PARENT, shown};
 use super::CHECKS_STATE;
-use crate::in_use::UNFINISHED;
-use crate::{
-    Act, Definition, Extra, PlatformType, Refusal, RestAction, RestRoute, document::Document, rest::Filter,
-    scene::WriteContext, versions::VERSION, work,
-};
+use crate::automation::queue;
+use crate::definition::{Act, Definition, Extra, Filter, PlatformType, WriteContext};
+use crate::document::{Document, VERSION};
+use crate::findings::Refusal;
+use crate::marks::UNFINISHED_RUN;
+use crate::route::{RestAction, RestRoute};
 use formwork_core_model::{ImmutableRule, Json, Kind, PropertySchema, WireCode};
 use formwork_store_core::{DomainError, DomainTx, Link, StoredObject};
 use serde_json::Map;
@@ -87,10 +88,10 @@ impl PlatformType for OrchestrationRun {
             // No route changes the properties of a run, so the rule never applies.
             on_immutable: ImmutableRule::Replace,
             srn_type: "orchestration",
-            dependents: &[crate::Dependents {
+            dependents: &[crate::definition::Dependents {
                 type_name: "tool_call_count",
                 fields: &["orchestration_run_id"],
-                rule: crate::DependentRule::Cascade,
+                rule: crate::definition::DependentRule::Cascade,
             }],
             route: &ROUTE,
         }
@@ -121,14 +122,14 @@ impl PlatformType for OrchestrationRun {
     }
 
     fn depart(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
-        work::queue::remove(tx, &object.id)
+        queue::remove(tx, &object.id)
     }
 
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
         let parent = system.get(PARENT).and_then(Json::as_str);
         let links = [
             parent.map(|to| (PARENT, to)),
-            queued::has_open_status(system).then_some((UNFINISHED, UNFINISHED)),
+            queued::has_open_status(system).then_some((UNFINISHED_RUN, UNFINISHED_RUN)),
         ];
         links
             .into_iter()

@@ -2,15 +2,17 @@
 //! shared; messages are copied under new ids.
 
 use super::CONVERSATION_ID;
-use crate::{
-    Act, ActionField, Completeness, Listed, Node, PlatformCatalog, Refusal,
-    document::Document,
-    draft::{self, WriteInput},
-    ids::new_id,
-    rewrite::rewrite,
-    types::message,
-    view::representation,
-};
+use crate::bag::Completeness;
+use crate::definition::Act;
+use crate::document::Document;
+use crate::draft::{self, WriteInput};
+use crate::findings::Refusal;
+use crate::ids::new_id;
+use crate::node::Node;
+use crate::rewrite::rewrite;
+use crate::route::{ActionField, Listed};
+use crate::types::message;
+use crate::view::representation;
 use formwork_core_model::{Json, Kind, Path, WireCode};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
@@ -87,9 +89,9 @@ pub(super) fn fork(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainE
         // A key counts within its session, and this one was used there.
         properties.shift_remove("idempotency_key");
         content.properties = Secret::new(Json::Object(properties));
-        message::insert(tx, act.key, conversation, &content, stored.system)?;
+        message::insert(tx, act.catalog, act.key, conversation, &content, stored.system)?;
     }
-    let forked = rewrite(tx, act.key, &made, |document| {
+    let forked = rewrite(tx, act.catalog, act.key, &made, |document| {
         document.system.insert(FROM.to_owned(), json!(act.object.id));
         document.system.insert(POSITION.to_owned(), json!(position));
     })?;
@@ -123,7 +125,7 @@ fn made(
     properties: Map<String, Json>,
     secret_paths: Vec<Path>,
 ) -> Result<StoredObject, DomainError> {
-    let Some(entry) = PlatformCatalog::shared().entry("session") else {
+    let Some(entry) = act.catalog.entry("session") else {
         return Err(DomainError::NotFound { id: act.object.id.clone() });
     };
     let given = WriteInput {
@@ -134,7 +136,7 @@ fn made(
         actor: act.actor.clone(),
     };
     let id = new_id(entry.definition().id_prefix);
-    Ok(draft::create(tx, entry, act.key, &id, act.object.project.as_ref(), &given)?.object)
+    Ok(draft::create(tx, act.catalog, entry, act.key, &id, act.object.project.as_ref(), &given)?.object)
 }
 
 /// The session's messages, in order, as far as a fork may copy them; and their number.

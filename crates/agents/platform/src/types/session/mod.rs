@@ -3,17 +3,17 @@
 mod fork;
 
 use super::{check_text_members, tool::is_header_name};
-use crate::{
-    Act, ActionBody, Completeness, Definition, Extra, Findings, Node, PlatformCatalog, PlatformType, Refusal,
-    RestAction, RestRoute, UpdateMode,
-    document::Document,
-    draft::{self, WriteInput},
-    ids::new_id,
-    rewrite::rewrite,
-    scene::WriteContext,
-    tags,
-    view::iso,
-};
+use crate::bag::Completeness;
+use crate::definition::{Act, Definition, Extra, PlatformCatalog, PlatformType, WriteContext};
+use crate::document::Document;
+use crate::draft::{self, WriteInput};
+use crate::findings::{Findings, Refusal};
+use crate::ids::new_id;
+use crate::node::Node;
+use crate::rewrite::rewrite;
+use crate::route::{ActionBody, RestAction, RestRoute, UpdateMode};
+use crate::tags;
+use crate::view::iso;
 use formwork_core_model::{
     DiagnosticCode, ImmutableRule, InstanceKey, Json, Kind, Path, PropertySchema, Timestamp, WireCode,
 };
@@ -21,7 +21,7 @@ use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
 use serde_json::{Map, json};
 
-pub(super) struct Session;
+pub(crate) struct Session;
 
 /// Where the system part names the session's conversation.
 pub(super) const CONVERSATION_ID: &str = "conversation_id";
@@ -232,6 +232,7 @@ pub(super) fn check_tool_context(properties: Node<'_>, findings: &mut Findings) 
 /// Clears `generating_at` of the session that waits for this generation, which has ended or paused.
 pub(crate) fn end_reply(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     key: &InstanceKey,
     generation: &StoredObject,
 ) -> Result<(), DomainError> {
@@ -240,7 +241,7 @@ pub(crate) fn end_reply(
     else {
         return Ok(());
     };
-    rewrite(tx, key, &session, |session| drop(session.system.shift_remove(GENERATING_AT))).map(drop)
+    rewrite(tx, catalog, key, &session, |session| drop(session.system.shift_remove(GENERATING_AT))).map(drop)
 }
 
 /// When the session expires through inactivity; `None` is never.
@@ -294,8 +295,7 @@ fn is_open_with(session: &StoredObject, agent_id: &str, now: Timestamp) -> Resul
 }
 
 fn start_conversation(tx: &mut dyn DomainTx, scene: &WriteContext<'_>) -> Result<String, DomainError> {
-    let catalog = PlatformCatalog::shared();
-    let Some(entry) = catalog.entry("conversation") else { return Ok(String::new()) };
+    let Some(entry) = scene.catalog.entry("conversation") else { return Ok(String::new()) };
     let properties = json!({ "actor_id": scene.after.get("actor_id") });
     let given = WriteInput {
         properties: Secret::new(properties),
@@ -305,5 +305,5 @@ fn start_conversation(tx: &mut dyn DomainTx, scene: &WriteContext<'_>) -> Result
         actor: scene.actor.clone(),
     };
     let id = new_id(entry.definition().id_prefix);
-    Ok(draft::create(tx, entry, scene.key, &id, Some(scene.project), &given)?.object.id)
+    Ok(draft::create(tx, scene.catalog, entry, scene.key, &id, Some(scene.project), &given)?.object.id)
 }

@@ -6,40 +6,51 @@ use super::standing::{
     ActiveDispatch, Attempt, Automation, Placement, Principal, Status, TaskState, announce, sealed,
 };
 use super::{AWAITS, transition::Mover};
+use crate::automation::{
+    events::{Event, emit},
+    queue::{self, Kind},
+};
+use crate::bag::Completeness;
+use crate::body;
+use crate::caller::CallerKind;
+use crate::definition::{Act, PlatformCatalog};
 use crate::draft::{self, CHANGED_BY, WriteInput};
-use crate::records::{self, PAUSED};
-use crate::work::queue::{self, Kind};
-use crate::work::{Event, emit};
-use crate::{Act, CallerKind, Completeness, ids::new_id, rest, rewrite::rewrite, view::iso};
+use crate::ids::new_id;
+use crate::marks::{PAUSED, marked};
+use crate::rewrite::rewrite;
+use crate::view::{self, iso};
 use formwork_core_model::{ActorId, InstanceKey, Json, ProjectId, Timestamp, WireCode};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
 use serde_json::{Map, json};
 
 /// Creates a task from the body of a request, in a state of its workflow or else in the initial one.
-pub fn create(
+pub(crate) fn create(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     key: &InstanceKey,
     project: &ProjectId,
     body: Json,
     state: Option<&str>,
     by: &Mover,
 ) -> Result<StoredObject, DomainError> {
-    let entry = records::entry("task")?;
+    let entry = catalog.require("task")?;
     let given = WriteInput {
-        properties: Secret::new(rest::of_create(entry, Some(project), body)?),
+        properties: Secret::new(body::of_create(entry, Some(project), body)?),
         secret_paths: Vec::new(),
         kept_paths: Vec::new(),
         completeness: Completeness::Whole,
         actor: by.actor.clone(),
     };
-    let task = draft::insert(tx, entry, key, &new_id(entry.definition().id_prefix), Some(project), &given)?;
-    place(tx, key, &task.object, state, by)
+    let task =
+        draft::insert(tx, catalog, entry, key, &new_id(entry.definition().id_prefix), Some(project), &given)?;
+    place(tx, catalog, key, &task.object, state, by)
 }
 
 /// Puts a new task into its first state.
 pub(crate) fn place(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     key: &InstanceKey,
     task: &StoredObject,
     state: Option<&str>,
@@ -52,22 +63,27 @@ pub(crate) fn place(
             "A task reaches the state '{state}' only through a guard or an approval. Create it without `state`, and then run \
              `formwork transition-task`."
         );
-        return Err(crate::Refusal::new(WireCode::TaskTransitionConflict, message).into());
+        return Err(crate::findings::Refusal::new(WireCode::TaskTransitionConflict, message).into());
     }
     let state = state.map_or_else(|| machine.initial(), Ok)?;
     standing.placement =
         Some(Placement { state: state.to_owned(), principal_kind: by.kind, principal_id: by.id().cloned() });
-    let task = enter(tx, key, task, standing, &machine, state, by)?;
-    announce(tx, key, &task, "created", json!({}))?;
+    let task = enter(tx, catalog, key, task, standing, &machine, state, by)?;
+    announce(tx, catalog, key, &task, "created", json!({}))?;
     if machine.is_terminal(state) {
-        announce(tx, key, &task, "closed", json!({}))?;
+        announce(tx, catalog, key, &task, "closed", json!({}))?;
     }
     Ok(task)
 }
 
 /// Puts a task into a state. The work of the state that it leaves ends, and that of the new one is queued.
+#[expect(
+    clippy::too_many_arguments,
+    reason = "the transaction, the catalogue and the key come with every write"
+)]
 pub(super) fn enter(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     key: &InstanceKey,
     task: &StoredObject,
     left: TaskState,
@@ -112,15 +128,17 @@ pub(super) fn enter(
         );
         standing.automation_error = json!({ "code": "AUTOMATION_PAUSED", "message": message });
     }
-    let entered = rewrite(tx, key, task, |document| {
+    let entered = rewrite(tx, catalog, key, task, |document| {
         standing.write_into(&mut document.system);
         document.system.insert(CHANGED_BY.to_owned(), json!(by.actor));
     })?;
     // The pause of a restore was for the work of the state that it leaves.
     queue::remove(tx, &task.id)?;
     standing.schedule(tx, &task.id)?;
-    run.map_or(Ok(()), |run| cancel_run(tx, key, &run, &by.actor))?;
-    left.approvals.iter().try_for_each(|id| withdraw(tx, key, id, "Its task has left the state."))?;
+    run.map_or(Ok(()), |run| cancel_run(tx, catalog, key, &run, &by.actor))?;
+    left.approvals
+        .iter()
+        .try_for_each(|id| withdraw(tx, catalog, key, id, "Its task has left the state."))?;
     Ok(entered)
 }
 
@@ -152,8 +170,9 @@ pub fn is_held(task: &StoredObject) -> bool {
 }
 
 /// Starts the action of a task that [`is_held`], as this caller.
-pub fn start_held(
+pub(crate) fn start_held(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     key: &InstanceKey,
     task: &StoredObject,
     caller: Json,
@@ -162,7 +181,7 @@ pub fn start_held(
     let mut standing = TaskState { caller, ..TaskState::of(task)? };
     begin(&mut standing, &machine, tx.now()?);
     standing.schedule(tx, &task.id)?;
-    standing.save(tx, key, task)
+    standing.store(tx, catalog, key, task)
 }
 
 /// Whether an orchestration run has ended.
@@ -171,17 +190,26 @@ pub fn has_ended(run: &StoredObject) -> bool {
 }
 
 /// Cancels a run that a task no longer waits for.
-pub fn cancel_run(
+pub(crate) fn cancel_run(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     key: &InstanceKey,
     id: &str,
     actor: &ActorId,
 ) -> Result<(), DomainError> {
     let Some(object) = tx.get(id)?.filter(|run| !has_ended(run)) else { return Ok(()) };
-    let entry = records::entry(&object.type_name)?;
+    let entry = catalog.require(&object.type_name)?;
     let body = &Map::new();
-    let cancel =
-        Act { operation: "CancelRun", entry, key, object, actor, actor_kind: CallerKind::User, body };
+    let cancel = Act {
+        operation: "CancelRun",
+        catalog,
+        entry,
+        key,
+        object,
+        actor,
+        actor_kind: CallerKind::User,
+        body,
+    };
     entry.kind().act(tx, cancel).map(drop)
 }
 
@@ -189,7 +217,7 @@ pub fn cancel_run(
 pub fn awaiting(tx: &mut dyn DomainTx, id: &str) -> Result<Vec<StoredObject>, DomainError> {
     let query = ListQuery {
         linked: Some(Link { field: AWAITS.to_owned(), to: id.to_owned() }),
-        ..records::marked("task", AWAITS, 1)
+        ..marked("task", AWAITS, 1)
     };
     Ok(tx.list(&query)?.items)
 }
@@ -207,36 +235,47 @@ pub(crate) fn wake_those_awaiting(tx: &mut dyn DomainTx, run: &str) -> Result<()
 /// Ends the work of a task that was deleted: its entry in the queue, its run and its approvals.
 pub(crate) fn abandon(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     key: &InstanceKey,
     task: &StoredObject,
 ) -> Result<(), DomainError> {
     let standing = TaskState::of(task)?;
     queue::remove(tx, &task.id)?;
-    standing.awaited_run().map_or(Ok(()), |run| cancel_run(tx, key, run, &ActorId::from(&*task.id)))?;
+    standing
+        .awaited_run()
+        .map_or(Ok(()), |run| cancel_run(tx, catalog, key, run, &ActorId::from(&*task.id)))?;
     let mut approvals = standing.approvals.into_iter().chain(standing.gate.map(|gate| gate.approval_id));
-    approvals.try_for_each(|id| withdraw(tx, key, &id, "Its task was deleted."))
+    approvals.try_for_each(|id| withdraw(tx, catalog, key, &id, "Its task was deleted."))
 }
 
 /// Expires an approval, if it is pending.
-fn withdraw(tx: &mut dyn DomainTx, key: &InstanceKey, id: &str, why: &str) -> Result<(), DomainError> {
+fn withdraw(
+    tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
+    key: &InstanceKey,
+    id: &str,
+    why: &str,
+) -> Result<(), DomainError> {
     let Some(pending) = tx.get(id)?.filter(|approval| approval.doc["properties"]["status"] == "pending")
     else {
         return Ok(());
     };
-    let approval = rewrite(tx, key, &pending, |document| {
+    let approval = rewrite(tx, catalog, key, &pending, |document| {
         document.properties["status"] = json!("expired");
         document.properties["resolution_reason"] = json!(why);
         document.system.shift_remove(PAUSED);
     })?;
     let Some(project) = &approval.project else { return Ok(()) };
     let name = "approvals.expired";
-    let data = &json!({ "approval": records::shown(&approval)? });
-    emit(tx, key, &Event { project, name, resource_type: "approval", resource_id: id, data }).map(drop)
+    let data = &json!({ "approval": view::shown(catalog, &approval)? });
+    emit(tx, catalog, key, &Event { project, name, resource_type: "approval", resource_id: id, data })
+        .map(drop)
 }
 
 /// Ends the queued work of a task without running it and without an event. The task stays in its state.
 pub(crate) fn discard(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     key: &InstanceKey,
     task: &StoredObject,
     error: Json,
@@ -251,9 +290,9 @@ pub(crate) fn discard(
             dispatch.status = Automation::Failed;
         }
     }
-    standing.save(tx, key, task)?;
+    standing.store(tx, catalog, key, task)?;
     queue::remove(tx, &task.id)?;
-    run.map_or(Ok(()), |run| cancel_run(tx, key, &run, actor))
+    run.map_or(Ok(()), |run| cancel_run(tx, catalog, key, &run, actor))
 }
 
 impl From<CallerKind> for Principal {

@@ -2,7 +2,8 @@
 
 use super::standing::TaskState;
 use super::transition::Move;
-use crate::{Node, json_logic};
+use crate::json_logic;
+use crate::node::Node;
 use formwork_core_model::Json;
 use serde_json::json;
 

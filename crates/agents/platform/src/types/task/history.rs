@@ -1,7 +1,12 @@
 //! The history of a task.
 
 use super::transition::Mover;
-use crate::{Definition, Findings, PlatformType, Refusal, RestParent, RestRoute, records};
+use crate::bag::Completeness;
+use crate::definition::{Definition, PlatformCatalog, PlatformType};
+use crate::draft::{self, WriteInput};
+use crate::findings::{Findings, Refusal};
+use crate::ids::new_id;
+use crate::route::{RestParent, RestRoute};
 use formwork_core_model::{DiagnosticCode, ImmutableRule, InstanceKey, Json, Kind, Path, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde::Serialize;
@@ -31,9 +36,14 @@ pub(super) struct Entry<'a> {
 }
 
 impl Entry<'_> {
+    #[expect(
+        clippy::too_many_arguments,
+        reason = "the transaction, the catalogue and the key come with every write"
+    )]
     pub(super) fn write(
         &self,
         tx: &mut dyn DomainTx,
+        catalog: &PlatformCatalog,
         key: &InstanceKey,
         task: &StoredObject,
         comment: Option<&str>,
@@ -47,7 +57,10 @@ impl Entry<'_> {
         });
         let parts = [json!(self), own, json!(cause)];
         let properties: Map<_, _> = parts.iter().filter_map(Json::as_object).flat_map(Map::clone).collect();
-        records::create(tx, key, NAME, None, project, properties.into(), &by.actor).map(drop)
+        let entry = catalog.require(NAME)?;
+        let given = WriteInput::plain(properties.into(), Completeness::Whole, &by.actor);
+        draft::create(tx, catalog, entry, key, &new_id(entry.definition().id_prefix), Some(project), &given)
+            .map(drop)
     }
 }
 

@@ -1,12 +1,10 @@
 //! The workflow that a task goes by, at one version.
 
 use super::action::Action;
-use crate::{
-    Refusal,
-    document::Document,
-    versions::{PROPERTIES, VERSION},
-    work,
-};
+use crate::document::{Document, VERSION};
+use crate::findings::Refusal;
+use crate::pause;
+use crate::versions::PROPERTIES;
 use formwork_core_model::{InstanceKey, Json, Path, ProjectId, WireCode};
 use formwork_json_schema::{Faults, JsonSchema, Verdict};
 use formwork_secret::Secret;
@@ -98,7 +96,7 @@ impl WorkflowVersion {
         let opened = Document::of(&record)?.open_whole(key, &record.id)?;
         let properties = opened.properties.expose().get(PROPERTIES).cloned().unwrap_or_default();
         let system = tx.get(workflow)?.as_ref().map(Document::of).transpose()?.unwrap_or_default().system;
-        let acts = work::acts_at(&system, version);
+        let acts = pause::acts_at(&system, version);
         Ok(Self { version, properties: Secret::new(properties), secrets: opened.secrets, acts })
     }
 

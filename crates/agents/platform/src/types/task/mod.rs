@@ -10,23 +10,28 @@ mod standing;
 mod transition;
 
 pub use action::{Action, Dispatch, Retry, Route, Target};
-pub use entering::{awaiting, cancel_run, create, has_ended, is_held, start_held};
+pub use entering::{awaiting, has_ended, is_held};
 pub use guard_context::task_data;
 pub use history::Cause;
 pub use machine::{ActionSecrets, WorkflowVersion};
 pub use standing::{
-    ActiveDispatch, Attempt, Automation, Gate, Placement, Principal, Status, TaskState, Work, announce,
+    ActiveDispatch, Attempt, Automation, Gate, Placement, Principal, Status, TaskState, Work,
 };
-pub use transition::{Move, Moved, Mover, approve, hold, release, transition, write_payload};
+pub use transition::{Move, Moved, Mover};
 
-pub(crate) use entering::{abandon, discard, place, wake_those_awaiting};
+pub(crate) use entering::{abandon, cancel_run, create, discard, place, start_held, wake_those_awaiting};
 pub(super) use guard_context::unknown_reads;
 pub(crate) use history::TaskTransition;
+pub(crate) use standing::announce;
+pub(crate) use transition::{approve, hold, release, transition, write_payload};
 
-use crate::{
-    Act, ActionBody, Definition, DependentRule, Dependents, Extra, Findings, Node, PlatformType, Refusal,
-    RestAction, RestRoute, UpdateMode, rest::Filter, scene::WriteContext, types::queued,
+use crate::definition::{
+    Act, Definition, DependentRule, Dependents, Extra, Filter, PlatformType, WriteContext,
 };
+use crate::findings::{Findings, Refusal};
+use crate::node::Node;
+use crate::route::{ActionBody, RestAction, RestRoute, UpdateMode};
+use crate::types::queued;
 use formwork_core_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
 use formwork_store_core::{DomainError, DomainTx, Link};
 use serde_json::{Map, json};

@@ -1,8 +1,13 @@
 //! The part of a task that only the server writes: its workflow state, and the progress of that state's action.
 
-use crate::work::queue::{self, Kind};
-use crate::work::{Event, emit};
-use crate::{document::Document, records, rewrite::rewrite};
+use crate::automation::{
+    events::{Event, emit},
+    queue::{self, Kind},
+};
+use crate::definition::PlatformCatalog;
+use crate::document::Document;
+use crate::rewrite::rewrite;
+use crate::view;
 use formwork_core_model::{ActorId, InstanceKey, Json, Timestamp};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
@@ -172,13 +177,14 @@ impl TaskState {
     }
 
     /// Writes it to its task. The task's entry in the queue, and any claim on that, stay as they are.
-    pub fn save(
+    pub(crate) fn store(
         &self,
         tx: &mut dyn DomainTx,
+        catalog: &PlatformCatalog,
         key: &InstanceKey,
         task: &StoredObject,
     ) -> Result<StoredObject, DomainError> {
-        rewrite(tx, key, task, |document| self.write_into(&mut document.system))
+        rewrite(tx, catalog, key, task, |document| self.write_into(&mut document.system))
     }
 
     pub(super) fn write_into(&self, system: &mut Map<String, Json>) {
@@ -202,16 +208,22 @@ pub(super) fn sealed(key: &InstanceKey, id: &str, context: &Secret<Json>) -> Jso
 }
 
 /// Emits `tasks.<what>`. Its data is `task` and the members of the object `more`.
-pub fn announce(
+pub(crate) fn announce(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     key: &InstanceKey,
     task: &StoredObject,
     what: &str,
     mut more: Json,
 ) -> Result<(), DomainError> {
     let Some(project) = &task.project else { return Ok(()) };
-    more["task"] = records::shown(task)?;
+    more["task"] = view::shown(catalog, task)?;
     let name = &format!("tasks.{what}");
-    emit(tx, key, &Event { project, name, resource_type: "task", resource_id: &task.id, data: &more })
-        .map(drop)
+    emit(
+        tx,
+        catalog,
+        key,
+        &Event { project, name, resource_type: "task", resource_id: &task.id, data: &more },
+    )
+    .map(drop)
 }

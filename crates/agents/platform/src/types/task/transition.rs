@@ -4,7 +4,14 @@ use super::entering::enter;
 use super::machine::WorkflowVersion;
 use super::standing::{Gate, Principal, Status, TaskState, announce, sealed};
 use super::{guard_context, history, resolve_alias};
-use crate::{Act, ActionField, Refusal, json_logic, records, view::representation};
+use crate::bag::Completeness;
+use crate::definition::{Act, PlatformCatalog};
+use crate::document::Document;
+use crate::draft::{self, WriteInput};
+use crate::findings::Refusal;
+use crate::json_logic;
+use crate::route::ActionField;
+use crate::view::representation;
 use formwork_core_model::{ActorId, InstanceKey, Json, Kind, WireCode};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
@@ -90,7 +97,7 @@ pub(super) fn act(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainEr
         by: Mover::plain(Some(act.actor_kind.into()), act.actor, &act.object),
         cause: history::Cause::default(),
     };
-    if let Moved::Done(task) = transition(tx, act.key, &act.object, &request)? {
+    if let Moved::Done(task) = transition(tx, act.catalog, act.key, &act.object, &request)? {
         return representation(act.entry, &task);
     }
     let message = format!(
@@ -108,8 +115,9 @@ fn conflict(machine: &WorkflowVersion, standing: &TaskState, message: String) ->
 }
 
 /// Takes a transition. A refusal comes before any write, so a caller may go on with its transaction.
-pub fn transition(
+pub(crate) fn transition(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     key: &InstanceKey,
     task: &StoredObject,
     request: &Move,
@@ -144,7 +152,7 @@ pub fn transition(
         return Err(conflict(&machine, &standing, message));
     }
     history::check_comment(request.comment.as_deref())?;
-    let mut properties = records::opened(key, task)?.expose().clone();
+    let mut properties = Document::of(task)?.open_whole(key, &task.id)?.properties.expose().clone();
     if let Some(changes) = &request.payload {
         properties["payload"] = merged(&properties, changes);
         machine.admit(&properties["payload"])?;
@@ -165,15 +173,15 @@ pub fn transition(
         return Err(Refusal::new(WireCode::TaskGuardRejected, message).into());
     }
     let task = match &request.payload {
-        Some(changes) => &write_payload(tx, key, task, changes, &request.by.actor)?,
+        Some(changes) => &write_payload(tx, catalog, key, task, changes, &request.by.actor)?,
         None => task,
     };
-    let task = enter(tx, key, task, standing, &machine, way.to, &request.by)?;
+    let task = enter(tx, catalog, key, task, standing, &machine, way.to, &request.by)?;
     let entry = history::Entry { transition: Some(name), from_state: &from, to_state: way.to };
-    entry.write(tx, key, &task, request.comment.as_deref(), &request.by, &request.cause)?;
-    announce(tx, key, &task, "transitioned", json!({ "transition": name, "fromState": from }))?;
+    entry.write(tx, catalog, key, &task, request.comment.as_deref(), &request.by, &request.cause)?;
+    announce(tx, catalog, key, &task, "transitioned", json!({ "transition": name, "fromState": from }))?;
     if machine.is_terminal(way.to) {
-        announce(tx, key, &task, "closed", json!({}))?;
+        announce(tx, catalog, key, &task, "closed", json!({}))?;
     }
     Ok(Moved::Done(task))
 }
@@ -185,20 +193,23 @@ fn merged(properties: &Json, changes: &Map<String, Json>) -> Json {
 }
 
 /// Writes members of a task's payload, by the same rules as any change of it.
-pub fn write_payload(
+pub(crate) fn write_payload(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     key: &InstanceKey,
     task: &StoredObject,
     changes: &Map<String, Json>,
     actor: &ActorId,
 ) -> Result<StoredObject, DomainError> {
-    let payload = merged(records::opened(key, task)?.expose(), changes);
-    records::update(tx, key, task.clone(), json!({ "payload": payload }), actor)
+    let payload = merged(Document::of(task)?.open_whole(key, &task.id)?.properties.expose(), changes);
+    let given = WriteInput::plain(json!({ "payload": payload }), Completeness::Partial, actor);
+    draft::update(tx, catalog, catalog.require(&task.type_name)?, key, task.clone(), &given)
 }
 
 /// Makes a task wait for an approval. Nothing that the request brings takes effect before it is approved.
-pub fn hold(
+pub(crate) fn hold(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     key: &InstanceKey,
     task: &StoredObject,
     request: Move,
@@ -214,7 +225,7 @@ pub fn hold(
         caller: by.caller.unwrap_or_else(|| standing.caller.clone()),
         tool_context: context.unwrap_or_else(|| standing.tool_context.clone()),
     };
-    TaskState { gate: Some(gate), ..standing }.save(tx, key, task)
+    TaskState { gate: Some(gate), ..standing }.store(tx, catalog, key, task)
 }
 
 fn decider(actor: &ActorId) -> Mover {
@@ -224,15 +235,16 @@ fn decider(actor: &ActorId) -> Mover {
 
 /// Takes the transition that a task waits with. Later actions run as whoever asked for it, not as the approver. If the
 /// transition is refused by now, the task stays, and its history and an event say why.
-pub fn approve(
+pub(crate) fn approve(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     key: &InstanceKey,
     task: &StoredObject,
     approver: &ActorId,
 ) -> Result<(), DomainError> {
     let mut standing = TaskState::of(task)?;
     let Some(gate) = standing.gate.take() else { return Ok(()) };
-    let task = standing.save(tx, key, task)?;
+    let task = standing.store(tx, catalog, key, task)?;
     let context = TaskState { tool_context: gate.tool_context, ..standing }.open_tool_context(key, &task.id);
     let request = Move {
         transition: gate.transition,
@@ -241,10 +253,11 @@ pub fn approve(
         by: Mover { caller: Some(gate.caller), tool_context: context, ..decider(approver) },
         cause: history::Cause::default(),
     };
-    let Err(error) = transition(tx, key, &task, &request) else { return Ok(()) };
+    let Err(error) = transition(tx, catalog, key, &task, &request) else { return Ok(()) };
     let DomainError::Refused { code, message, .. } = error else { return Err(error) };
     release(
         tx,
+        catalog,
         key,
         &task,
         &format!("Approved with {}, but not taken: {message}", gate.approval_id),
@@ -252,6 +265,7 @@ pub fn approve(
     )?;
     announce(
         tx,
+        catalog,
         key,
         &task,
         "approval_failed",
@@ -260,16 +274,17 @@ pub fn approve(
 }
 
 /// Ends a task's wait for an approval without moving it, and notes why in its history.
-pub fn release(
+pub(crate) fn release(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     key: &InstanceKey,
     task: &StoredObject,
     why: &str,
     actor: &ActorId,
 ) -> Result<(), DomainError> {
     let standing = TaskState { gate: None, ..TaskState::of(task)? };
-    let task = standing.save(tx, key, task)?;
+    let task = standing.store(tx, catalog, key, task)?;
     let why: String = why.chars().take(history::LONGEST_COMMENT).collect();
     let entry = history::Entry { transition: None, from_state: &standing.state, to_state: &standing.state };
-    entry.write(tx, key, &task, Some(&why), &decider(actor), &history::Cause::default())
+    entry.write(tx, catalog, key, &task, Some(&why), &decider(actor), &history::Cause::default())
 }

@@ -1,8 +1,7 @@
 //! The names that a `builtin` tool may list: operations of the API, spelled as their commands are.
 
-use crate::{RestRoute, rest_routes};
+use crate::definition::PlatformCatalog;
 use std::collections::BTreeSet;
-use std::sync::LazyLock;
 
 /// Operations that are not in the table of the types' routes, and SOAT's names of those that are.
 const OTHERS: &str = "abort-agent-release acknowledge-exception add-conversation-message \
@@ -22,30 +21,10 @@ const OTHERS: &str = "abort-agent-release acknowledge-exception add-conversation
     submit-session-tool-outputs update-ai-provider-prices update-formation update-project \
     update-project-prices upload-file-base64 upsert-price-book validate-formation validate-orchestration";
 
-/// Operations of SOAT that no tool can call here. They are accepted, so that a template written for SOAT deploys.
-const ABSENT: &str = "bootstrap-user complete-ingestion-callback create-presigned-url \
-    export-audit-entries get-audit-entry get-queue-stats list-activity list-ai-provider-models \
-    list-approval-recurrences login-user remove-conversation-message upload-file \
-    upload-file-with-token";
-
-static ALL: LazyLock<BTreeSet<String>> = LazyLock::new(|| {
-    let of_types = rest_routes().iter().flat_map(RestRoute::operations).map(kebab);
+/// The names of the operations that a `builtin` tool can call (`create-agent`).
+pub(crate) fn callable(catalog: &PlatformCatalog) -> BTreeSet<String> {
+    let of_types = catalog.entries().flat_map(|entry| entry.definition().route.operations()).map(kebab);
     of_types.chain(OTHERS.split(' ').map(str::to_owned)).collect()
-});
-
-/// Whether this is the name of an operation (`create-agent`).
-pub(super) fn is_known(name: &str) -> bool {
-    ALL.contains(name) || is_absent(name)
-}
-
-/// Whether this is the name of an operation that no tool can call.
-pub(crate) fn is_absent(name: &str) -> bool {
-    ABSENT.split(' ').any(|absent| absent == name)
-}
-
-/// The names of all operations that a `builtin` tool can call.
-pub fn builtin_actions() -> impl Iterator<Item = &'static str> {
-    ALL.iter().map(String::as_str)
 }
 
 fn kebab(operation: &str) -> String {

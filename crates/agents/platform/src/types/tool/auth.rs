@@ -1,6 +1,8 @@
 //! `execute.auth`: how a tool's request is signed.
 
-use crate::{Findings, Node, types::check_known};
+use crate::findings::Findings;
+use crate::node::Node;
+use crate::types::check_known;
 use formwork_core_model::{DiagnosticCode, Path};
 
 /// Members that name no credential: everything else in `auth` is kept sealed.

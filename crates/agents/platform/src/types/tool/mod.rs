@@ -1,16 +1,19 @@
 //! `tool`: something that an agent can call.
 
-pub(super) mod actions;
+pub(crate) mod actions;
 mod auth;
 mod pipeline;
 mod sensitive;
 mod tokens;
 
 use super::{check_known, check_texts};
-use crate::{
-    Definition, DependentRule, Dependents, Findings, Node, PlatformType, RefKind, Reference, Refusal,
-    RestRoute, UpdateMode, json_logic, references,
-};
+use crate::definition::{Definition, DependentRule, Dependents, PlatformType};
+use crate::findings::{Findings, Refusal};
+use crate::json_logic;
+use crate::node::Node;
+use crate::not_running::is_absent_action;
+use crate::references::{self, RefKind, Reference};
+use crate::route::{RestRoute, UpdateMode};
 use formwork_core_model::{
     DiagnosticCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode,
 };
@@ -19,7 +22,10 @@ use formwork_store_core::{DomainError, DomainTx};
 pub(crate) use pipeline::for_each_tool;
 pub(super) use tokens::is_header_name;
 
-pub(super) struct Tool;
+pub(crate) struct Tool {
+    /// Whether a `builtin` tool can call an operation. That depends on the routes of all types.
+    pub(crate) is_callable: fn(&str) -> bool,
+}
 
 const TYPES: &[&str] = &["http", "client", "mcp", "builtin", "pipeline"];
 
@@ -107,7 +113,7 @@ impl PlatformType for Tool {
         check_type(properties, findings);
         check_request(properties, "execute", &Path::root(), findings);
         check_request(properties, "mcp", &Path::root(), findings);
-        check_actions(properties, findings);
+        check_actions(properties, self.is_callable, findings);
         check_context_keys(properties, findings);
         check_texts(properties.member("denied_actions"), &Path::of(["denied_actions"]), findings);
         check_texts(properties.member("guardrail_ids"), &Path::of(["guardrail_ids"]), findings);
@@ -196,7 +202,7 @@ fn check_request(tool: Node<'_>, part: &str, at: &Path, findings: &mut Findings)
     tokens::check(request, &property, findings);
 }
 
-fn check_actions(properties: Node<'_>, findings: &mut Findings) {
+fn check_actions(properties: Node<'_>, is_callable: fn(&str) -> bool, findings: &mut Findings) {
     let at = Path::of(["actions"]);
     check_texts(properties.member("actions"), &at, findings);
     if properties.member("type").and_then(Node::text) != Some("builtin") {
@@ -204,7 +210,7 @@ fn check_actions(properties: Node<'_>, findings: &mut Findings) {
     }
     let listed = properties.member("actions").map(Node::items).unwrap_or_default();
     let named = listed.into_iter().filter_map(Node::text);
-    let unknown: Vec<&str> = named.filter(|name| !actions::is_known(name)).collect();
+    let unknown: Vec<&str> = named.filter(|name| !is_callable(name) && !is_absent_action(name)).collect();
     if !unknown.is_empty() {
         let message = format!("Unknown SOAT action(s): {}", unknown.join(", "));
         findings.error(DiagnosticCode::InvalidValue, at, message);

@@ -2,7 +2,10 @@
 //! before.
 
 use super::check_request;
-use crate::{Findings, Node, json_logic::variables, types::check_known_as};
+use crate::findings::Findings;
+use crate::json_logic::variables;
+use crate::node::Node;
+use crate::types::check_known_as;
 use formwork_core_model::{DiagnosticCode, Json, Path, WireCode};
 use std::collections::BTreeSet;
 

@@ -2,7 +2,7 @@
 //! scheme name is not a credential, so `Bearer {{secret:sec_…}}` is shown unmasked.
 
 use super::{auth, pipeline, tokens};
-use crate::Node;
+use crate::node::Node;
 use formwork_core_model::Path;
 
 /// Words that may stand before a token in an authorization header.

@@ -1,7 +1,8 @@
 //! `{{…}}` tokens in a tool's requests: `{{secret:sec_…}}` anywhere, `{{context:<key>}}` in headers. They are resolved
 //! for each call, and their values are never returned.
 
-use crate::{Findings, Node, node::GAP};
+use crate::findings::Findings;
+use crate::node::{GAP, Node};
 use formwork_core_model::{DiagnosticCode, Path, WireCode};
 
 /// One token of a text, braces left off.

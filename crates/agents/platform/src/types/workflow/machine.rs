@@ -1,10 +1,10 @@
 //! Checks a workflow's state machine: the names of states and transitions, and where they lead.
 
 use super::{INVALID, states};
-use crate::{
-    Findings, Node, json_logic,
-    types::{check_known_as, task::unknown_reads},
-};
+use crate::findings::Findings;
+use crate::json_logic;
+use crate::node::Node;
+use crate::types::{check_known_as, task::unknown_reads};
 use formwork_core_model::{DiagnosticCode, Path};
 use std::collections::BTreeSet;
 

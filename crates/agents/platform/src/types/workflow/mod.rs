@@ -5,15 +5,16 @@ mod payload;
 mod states;
 
 use super::name_key;
-use crate::{
-    Definition, DependentRule, Dependents, Extra, Findings, Node, PlatformType, RefKind, Reference, Refusal,
-    RestRoute, UpdateMode, references,
-    versions::{self, Versions},
-};
+use crate::definition::{Definition, DependentRule, Dependents, Extra, PlatformType, Versions};
+use crate::findings::{Findings, Refusal};
+use crate::node::Node;
+use crate::references::{self, RefKind, Reference};
+use crate::route::{RestRoute, UpdateMode};
+use crate::types::version;
 use formwork_core_model::{ImmutableRule, Json, Kind, PropertySchema, WireCode};
 use formwork_store_core::UniqueKey;
 
-pub(super) struct Workflow;
+pub(crate) struct Workflow;
 
 const INVALID: WireCode = WireCode::WorkflowValidationFailed;
 
@@ -95,7 +96,7 @@ impl PlatformType for Workflow {
     }
 
     fn versioned(&self) -> Option<&'static Versions> {
-        Some(&versions::WORKFLOW)
+        Some(&version::WORKFLOW)
     }
 
     fn was_inert(&self) -> Option<fn(&Json) -> bool> {

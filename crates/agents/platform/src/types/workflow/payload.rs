@@ -1,7 +1,8 @@
 //! Checks a workflow's JSON Schema for task payloads, as far as it is known before the deploy.
 
 use super::machine::report;
-use crate::{Findings, Node};
+use crate::findings::Findings;
+use crate::node::Node;
 use formwork_core_model::{DiagnosticCode, Path};
 use formwork_json_schema::{JsonSchema, SchemaError};
 

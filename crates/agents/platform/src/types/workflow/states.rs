@@ -1,7 +1,9 @@
 //! Checks one state of a workflow, including the action that runs when a task enters it.
 
 use super::machine::{Names, known, report};
-use crate::{Findings, Node, json_logic};
+use crate::findings::Findings;
+use crate::json_logic;
+use crate::node::Node;
 use formwork_core_model::{DiagnosticCode, Json, Path};
 
 /// Each kind of dispatch with the property that names its target.

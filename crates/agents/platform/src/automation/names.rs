@@ -4,8 +4,8 @@ use formwork_core_model::Json;
 use formwork_rules::Wildcards;
 
 /// The event about an audit entry. A pattern must spell out its start.
-pub(super) const AUDIT_ENTRY: &str = "audit.entry_created";
-pub(super) const AUDIT: &str = "audit.";
+pub(crate) const AUDIT_ENTRY: &str = "audit.entry_created";
+pub(crate) const AUDIT: &str = "audit.";
 
 /// The events that earlier versions accepted in a webhook and did not send.
 const ONCE_UNSENT: &str = "agents.created agents.updated agents.deleted audit.entry_created \
@@ -19,16 +19,16 @@ const ONCE_UNSENT: &str = "agents.created agents.updated agents.deleted audit.en
     traces.content_purged usage.threshold_crossed";
 
 /// Whether a pattern (`*`, `prefix.*` or a name) covers an event's name.
-pub(super) fn matches(pattern: &str, name: &str) -> bool {
+pub(crate) fn matches(pattern: &str, name: &str) -> bool {
     Wildcards::TrailingStar.matches(pattern, name)
 }
 
-pub(super) fn was_unsent(name: &str) -> bool {
+pub(crate) fn was_unsent(name: &str) -> bool {
     ONCE_UNSENT.split(' ').any(|unsent| unsent == name)
 }
 
 /// Whether a webhook's properties ask for an event, with a pattern that begins with `start`.
-pub(super) fn asks_for(webhook: &Json, name: &str, start: &str) -> bool {
+pub(crate) fn asks_for(webhook: &Json, name: &str, start: &str) -> bool {
     let mut patterns = webhook["events"].as_array().into_iter().flatten().filter_map(Json::as_str);
     patterns.any(|pattern| pattern.starts_with(start) && matches(pattern, name))
 }

@@ -1,24 +1,37 @@
 //! The trait that each built-in platform type (agent, tool, webhook…) implements, and its entry in the catalogue.
 //! An object has properties, which users set, and a system part, which only the server writes.
 
-use crate::{
-    CallerKind, Findings, Node, PlatformCatalog, Reference, Refusal, RestRoute, project, references,
-    rest::Filter,
-    scene::WriteContext,
-    signing,
-    versions::{LABEL, Versions},
-};
+mod catalog;
+mod context;
+
+pub use catalog::PlatformCatalog;
+pub(crate) use catalog::WriteObserver;
+pub(crate) use context::{Revealed, WriteContext};
+
+use crate::caller::CallerKind;
+use crate::document::{Document, effective};
+use crate::findings::{Findings, Refusal};
+use crate::node::Node;
+use crate::pause::{self, InertTest};
+use crate::project;
+use crate::references::{self, Reference};
+use crate::route::RestRoute;
 use formwork_core_model::{
     ActorId, CheckContext, Concurrency, Expr, IamActions, ImmutableRule, InstanceKey, Json, Kind, LookupRule,
     Path, ProjectId, PropertySchema, Replacement, RetryRule, Schema, SecretKeeping, Timestamp,
     TypeCapabilities, TypeRules, WireCode, WriteOnlyRule,
 };
+use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, Link, StoredObject, UniqueKey};
 use indexmap::IndexMap;
 use std::{collections::BTreeSet, sync::Arc};
 
 /// How long one call may take. In-process calls are one transaction each.
 const TIMEOUT_MILLIS: u64 = 30_000;
+/// The name of a signing secret in responses, and the credential that no formation may output.
+pub(crate) const SIGNING_SECRET: &str = "secret";
+/// The property of a versioned type that names the version which a write makes.
+pub(crate) const LABEL: &str = "version_label";
 
 /// The static description of a type.
 pub(crate) struct Definition {
@@ -61,6 +74,35 @@ pub(crate) enum DependentRule {
     },
 }
 
+/// The versions of one type: a type of records that only the routes show.
+pub(crate) struct Versions {
+    pub(crate) name: &'static str,
+    pub(crate) title: &'static str,
+    pub(crate) noun: &'static str,
+    pub(crate) id_prefix: &'static str,
+    pub(crate) srn_type: &'static str,
+    /// The one property by which a record names what it is a version of.
+    pub(crate) of: &'static [&'static str; 1],
+    /// The properties whose change makes a version; none is all.
+    pub(crate) watched: &'static [&'static str],
+    pub(crate) route: &'static RestRoute,
+}
+
+impl Versions {
+    /// The versions as what goes when the object goes.
+    fn dependents(&'static self) -> Dependents {
+        Dependents { type_name: self.name, fields: self.of, rule: DependentRule::Cascade }
+    }
+}
+
+/// A parsed filter of a type's list.
+pub(crate) enum Filter {
+    /// Objects that link to this id.
+    Linked(Link),
+    /// Objects that pass a test.
+    Test(Box<dyn Fn(&Document) -> bool + Send + Sync>),
+}
+
 /// Where a type's objects live.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Scope {
@@ -101,13 +143,13 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
 
     /// For a type with settings that earlier versions stored and did not run: whether properties have any. Such an object
     /// is paused after an upgrade. The properties may have encrypted values.
-    fn was_inert(&self) -> Option<fn(&Json) -> bool> {
+    fn was_inert(&self) -> Option<InertTest> {
         None
     }
 
     /// The fields that are returned only once, in the response that creates an object over REST.
     fn revealed(&self) -> &'static [&'static str] {
-        if self.signing().is_some() { &[signing::SECRET] } else { &[] }
+        if self.signing().is_some() { &[SIGNING_SECRET] } else { &[] }
     }
 
     /// Properties that the routes take and show but templates cannot declare.
@@ -314,7 +356,7 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
     /// Adds what REST shows of a pause after an upgrade. Each member is one of the extras too.
     fn show_pause(&self, object: &StoredObject, members: &mut serde_json::Map<String, Json>) {
         if self.was_inert().is_some() {
-            members.insert("paused".to_owned(), crate::work::is_paused(object).into());
+            members.insert("paused".to_owned(), pause::is_paused(object, self.was_inert()).into());
         }
     }
 
@@ -329,6 +371,7 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
 pub(crate) struct Act<'a> {
     /// Which of the route's actions.
     pub(crate) operation: &'static str,
+    pub(crate) catalog: &'a PlatformCatalog,
     pub(crate) entry: &'a TypeEntry,
     pub(crate) key: &'a InstanceKey,
     /// The object to act on.
@@ -397,11 +440,6 @@ impl TypeEntry {
         self.kind.srn_parent()
     }
 
-    /// Whether a template may declare it; otherwise it is a record that only the routes make.
-    pub(crate) fn is_declarable(&self) -> bool {
-        PlatformCatalog::shared().declarable(self.name()).is_some()
-    }
-
     pub(crate) fn is_global(&self) -> bool {
         self.kind.scope() == Scope::Global
     }
@@ -440,6 +478,27 @@ impl TypeEntry {
             .collect();
         paths.extend(self.kind.sensitive(properties));
         paths
+    }
+
+    /// The credentials that an earlier release stored in the clear. The object's next write seals them, or
+    /// [`seal_unsealed`](Self::seal_unsealed).
+    pub(crate) fn unsealed(&self, document: &Document) -> Vec<Path> {
+        let mut places = self.kind.sensitive(Node::Plain(&document.properties));
+        places.retain(|place| !document.sealed.iter().any(|sealed| sealed.contains(place)));
+        places
+    }
+
+    /// Seals the credentials that an earlier release stored in the clear.
+    pub(crate) fn seal_unsealed(&self, document: &mut Document, key: &InstanceKey, id: &str) {
+        let places = effective(&document.properties, self.unsealed(document).into_iter().collect());
+        if places.is_empty() {
+            return;
+        }
+        let plain = Secret::new(std::mem::take(&mut document.properties));
+        let Document { properties, sealed, .. } =
+            Document::seal(key, id, &plain, &places, serde_json::Map::new());
+        document.properties = properties;
+        document.sealed.extend(sealed);
     }
 
     /// The ids in these properties.
@@ -530,7 +589,7 @@ fn capabilities(kind: &dyn PlatformType, definition: &Definition) -> TypeCapabil
         secrets: SecretKeeping::Provider,
         concurrency: Concurrency::Serial,
         outputs: Vec::new(),
-        credential_outputs: kind.signing().map(|_| signing::SECRET.into()).into_iter().collect(),
+        credential_outputs: kind.signing().map(|_| SIGNING_SECRET.into()).into_iter().collect(),
         iam,
     }
 }

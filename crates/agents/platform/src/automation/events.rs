@@ -2,11 +2,15 @@
 
 use super::{
     firings, names,
-    notifications::{BODY, SUBSCRIBER},
     queue::{self, Kind},
-    upgraded,
+    subscriber::{BODY, SUBSCRIBER},
 };
-use crate::{credentials::policy_document, document::Document, ids::new_id, view::iso};
+use crate::credentials::policy_document;
+use crate::definition::PlatformCatalog;
+use crate::document::Document;
+use crate::ids::new_id;
+use crate::pause;
+use crate::view::iso;
 use formwork_core_model::{InstanceKey, Json, ProjectId, Timestamp};
 use formwork_iam::{Context, Layer, Policy, PolicyDocument, Srn, Subject, decide};
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, NewObject, StoredObject};
@@ -41,13 +45,19 @@ pub struct Event<'a> {
 
 /// Writes and queues a delivery for each webhook and a firing for each trigger that asks for an event. Call it in the
 /// transaction of the cause. Returns how many there are.
-pub fn emit(tx: &mut dyn DomainTx, key: &InstanceKey, event: &Event<'_>) -> Result<usize, DomainError> {
-    emit_lazily(tx, key, event, || Ok(event.data.clone()))
+pub(crate) fn emit(
+    tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
+    key: &InstanceKey,
+    event: &Event<'_>,
+) -> Result<usize, DomainError> {
+    emit_lazily(tx, catalog, key, event, || Ok(event.data.clone()))
 }
 
 /// The same for an event whose `data` is computed only if something asks for it.
-pub(super) fn emit_lazily(
+pub(crate) fn emit_lazily(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     key: &InstanceKey,
     event: &Event<'_>,
     data: impl FnOnce() -> Result<Json, DomainError>,
@@ -60,12 +70,12 @@ pub(super) fn emit_lazily(
     let mut webhooks = Vec::new();
     let mut triggers = Vec::new();
     for webhook in tx.list(&all("webhook"))?.items {
-        if subscribes(tx, key, &webhook, event)? {
+        if subscribes(tx, catalog, key, &webhook, event)? {
             webhooks.push(webhook.id);
         }
     }
     for trigger in tx.list(&all("trigger"))?.items {
-        if firings::listens(key, &trigger, event.name)? {
+        if firings::listens(catalog, key, &trigger, event.name)? {
             triggers.push(trigger);
         }
     }
@@ -80,29 +90,31 @@ pub(super) fn emit_lazily(
         enqueue(tx, delivery(event.project, webhook, &payload, now))?;
     }
     for trigger in &triggers {
-        firings::fire(tx, key, trigger, &payload)?;
+        firings::fire(tx, catalog, key, trigger, &payload)?;
     }
     Ok(webhooks.len() + triggers.len())
 }
 
 fn subscribes(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     key: &InstanceKey,
     webhook: &StoredObject,
     event: &Event<'_>,
 ) -> Result<bool, DomainError> {
-    let Some(listener) = listens(key, webhook, event.name, "")? else { return Ok(false) };
+    let Some(listener) = listens(catalog, key, webhook, event.name, "")? else { return Ok(false) };
     let Some(id) = listener.policy_id else { return Ok(true) };
     Ok(is_allowed(&id, tx.get(&id)?.as_ref(), event))
 }
 
 /// A webhook that asks for an event, unless its policy filters that out.
-pub(super) struct Listener {
-    pub(super) policy_id: Option<String>,
+pub(crate) struct Listener {
+    pub(crate) policy_id: Option<String>,
 }
 
 /// Whether a webhook is active and asks for an event, with a pattern that begins with `start`.
-pub(super) fn listens(
+pub(crate) fn listens(
+    catalog: &PlatformCatalog,
     key: &InstanceKey,
     webhook: &StoredObject,
     name: &str,
@@ -111,15 +123,15 @@ pub(super) fn listens(
     let opened = Document::of(webhook)?.open(key, &webhook.id);
     let properties = opened.properties.expose();
     let is_asked_for = names::asks_for(properties, name, start);
-    let is_paused =
-        upgraded::is_silent(webhook) || (names::was_unsent(name) && upgraded::is_dormant(webhook));
+    let is_paused = pause::is_silent(webhook)
+        || (names::was_unsent(name) && pause::is_dormant(webhook, catalog.was_inert(&webhook.type_name)));
     let is_active = !is_paused && properties["active"] != false;
     let policy_id = properties["policy_id"].as_str().map(str::to_owned);
     Ok((is_active && is_asked_for).then_some(Listener { policy_id }))
 }
 
 /// Whether a webhook's policy lets an event through. One that is gone or unreadable lets nothing through.
-pub(super) fn is_allowed(id: &str, policy: Option<&StoredObject>, event: &Event<'_>) -> bool {
+pub(crate) fn is_allowed(id: &str, policy: Option<&StoredObject>, event: &Event<'_>) -> bool {
     // An error would fail every write of the project that causes an event.
     let document = policy.map_or(Ok(None), policy_document).unwrap_or_else(|error| {
         tracing::warn!("{error}");
@@ -132,7 +144,7 @@ pub(super) fn is_allowed(id: &str, policy: Option<&StoredObject>, event: &Event<
 }
 
 /// The body of an event's deliveries.
-pub(super) fn payload(event: &Event<'_>, now: Timestamp) -> Json {
+pub(crate) fn payload(event: &Event<'_>, now: Timestamp) -> Json {
     json!({
         "event": event.name,
         "project_id": event.project,
@@ -144,7 +156,7 @@ pub(super) fn payload(event: &Event<'_>, now: Timestamp) -> Json {
 }
 
 /// A new delivery.
-pub(super) fn delivery(project: &ProjectId, webhook: &str, payload: &Json, now: Timestamp) -> NewObject {
+pub(crate) fn delivery(project: &ProjectId, webhook: &str, payload: &Json, now: Timestamp) -> NewObject {
     let mut system = Map::new();
     system.insert("status".to_owned(), json!("pending"));
     system.insert("attempts".to_owned(), json!(0));

@@ -1,5 +1,6 @@
 //! The context that a type's `accompany` hook gets just before one of its objects is written.
 
+use super::PlatformCatalog;
 use formwork_core_model::{ActorId, InstanceKey, Json, Path, ProjectId};
 use formwork_secret::Secret;
 use serde_json::Map;
@@ -7,6 +8,7 @@ use std::collections::BTreeSet;
 
 /// An object that is about to be written, with its secrets in the clear.
 pub(crate) struct WriteContext<'a> {
+    pub(crate) catalog: &'a PlatformCatalog,
     pub(crate) key: &'a InstanceKey,
     pub(crate) id: &'a str,
     pub(crate) project: &'a ProjectId,

@@ -2,9 +2,11 @@
 //! runtime or a cascade makes it.
 
 use super::events::{Event, emit, emit_lazily};
-use crate::records::{self, PURGED};
-use crate::types::{FILE_DOCUMENT, task};
-use formwork_core_model::{ActorId, InstanceKey, Json};
+use crate::definition::PlatformCatalog;
+use crate::document::FILE_DOCUMENT;
+use crate::marks::PURGED;
+use crate::view;
+use formwork_core_model::{InstanceKey, Json};
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde_json::json;
 
@@ -26,8 +28,8 @@ fn family(object: &StoredObject) -> Option<&'static str> {
 }
 
 /// An object as the routes show it, without a tool context, which may hold credentials, and without a document's text.
-fn data(object: &StoredObject) -> Result<Json, DomainError> {
-    let mut shown = records::shown(object)?;
+fn data(catalog: &PlatformCatalog, object: &StoredObject) -> Result<Json, DomainError> {
+    let mut shown = view::shown(catalog, object)?;
     if let Some(members) = shown.as_object_mut() {
         members.shift_remove("tool_context");
         if object.type_name == "document" {
@@ -39,6 +41,7 @@ fn data(object: &StoredObject) -> Result<Json, DomainError> {
 
 fn announce(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     key: &InstanceKey,
     object: &StoredObject,
     name: &str,
@@ -47,36 +50,34 @@ fn announce(
     let Some(project) = &object.project else { return Ok(()) };
     let resource_type = if object.type_name == "message" { MESSAGE } else { &object.type_name };
     let event = Event { project, name, resource_type, resource_id: &object.id, data: &Json::Null };
-    emit_lazily(tx, key, &event, data).map(drop)
+    emit_lazily(tx, catalog, key, &event, data).map(drop)
 }
 
-/// Returns the new object as it is afterwards.
+/// Emits the events of a new object.
 pub(crate) fn created(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     key: &InstanceKey,
-    object: StoredObject,
-    actor: &ActorId,
-) -> Result<StoredObject, DomainError> {
-    if object.type_name == "task" {
-        return task::place(tx, key, &object, None, &task::Mover::plain(None, actor, &object));
-    }
+    object: &StoredObject,
+) -> Result<(), DomainError> {
     if object.type_name == "message" {
-        message_created(tx, key, &object)?;
-    } else if let Some(family) = family(&object) {
-        announce(tx, key, &object, &format!("{family}.created"), || data(&object))?;
+        message_created(tx, catalog, key, object)?;
+    } else if let Some(family) = family(object) {
+        announce(tx, catalog, key, object, &format!("{family}.created"), || data(catalog, object))?;
     }
-    Ok(object)
+    Ok(())
 }
 
 /// A new message. The copies that a fork makes are not announced.
 pub(crate) fn message_created(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     key: &InstanceKey,
     message: &StoredObject,
 ) -> Result<(), DomainError> {
     let system = &message.doc["system"];
-    announce(tx, key, message, "conversations.message.created", || {
-        let mut data = data(message)?;
+    announce(tx, catalog, key, message, "conversations.message.created", || {
+        let mut data = data(catalog, message)?;
         data["conversationId"] = system["conversation_id"].clone();
         Ok(data)
     })?;
@@ -84,7 +85,7 @@ pub(crate) fn message_created(
         return Ok(());
     };
     let trace = tx.get(id)?.map(|generation| generation.doc["properties"]["trace_id"].clone());
-    announce(tx, key, message, "conversations.message.generated", || {
+    announce(tx, catalog, key, message, "conversations.message.generated", || {
         let conversation = &system["conversation_id"];
         let agent = &system["agent_id"];
         Ok(json!({ "conversationId": conversation, "agentId": agent, "generationId": id, "traceId": trace }))
@@ -92,21 +93,21 @@ pub(crate) fn message_created(
     let Some(session) = message.doc["properties"]["session_id"].as_str() else { return Ok(()) };
     let data = &json!({ "sessionId": session, "generationId": id, "traceId": trace });
     let name = "sessions.generation.completed";
-    emit(tx, key, &Event { project, name, resource_type: "session", resource_id: session, data }).map(drop)
+    emit(tx, catalog, key, &Event { project, name, resource_type: "session", resource_id: session, data })
+        .map(drop)
 }
 
+/// Emits the events of a change.
 pub(crate) fn changed(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     key: &InstanceKey,
     before: &StoredObject,
     after: &StoredObject,
 ) -> Result<(), DomainError> {
     let differs = |part: &str, name: &str| before.doc[part][name] != after.doc[part][name];
     match after.type_name.as_str() {
-        "orchestration_run" if differs("system", "status") && task::has_ended(after) => {
-            return task::wake_those_awaiting(tx, &after.id);
-        }
-        "generation" if differs("properties", "status") => waits_for_client(tx, key, after)?,
+        "generation" if differs("properties", "status") => waits_for_client(tx, catalog, key, after)?,
         // An ingestion that ends has events of its own.
         "document"
             if before.doc["system"]["ingestion"]["status"] == "processing"
@@ -119,29 +120,32 @@ pub(crate) fn changed(
                 before.doc["system"]["generating_at"].is_null() || differs("system", "generation_id");
             if is_next && !after.doc["system"]["generating_at"].is_null() {
                 let data = || Ok(json!({ "sessionId": after.id }));
-                announce(tx, key, after, "sessions.generation.started", data)?;
+                announce(tx, catalog, key, after, "sessions.generation.started", data)?;
             }
             if differs("properties", "tags") {
-                let tags = || Ok(json!({ "tags": data(after)?["tags"] }));
-                announce(tx, key, after, "sessions.tags.updated", tags)?;
+                let tags = || Ok(json!({ "tags": data(catalog, after)?["tags"] }));
+                announce(tx, catalog, key, after, "sessions.tags.updated", tags)?;
             }
         }
         _ => {}
     }
     if matches!(&*after.type_name, "generation" | "trace") && before.doc["system"][PURGED].is_null() {
         if !after.doc["system"][PURGED].is_null() {
-            announce(tx, key, after, &format!("{}s.content_purged", after.type_name), || data(after))?;
+            announce(tx, catalog, key, after, &format!("{}s.content_purged", after.type_name), || {
+                data(catalog, after)
+            })?;
         }
     } else if let Some(family) = family(after)
         && before.doc["properties"] != after.doc["properties"]
     {
-        announce(tx, key, after, &format!("{family}.updated"), || data(after))?;
+        announce(tx, catalog, key, after, &format!("{family}.updated"), || data(catalog, after))?;
     }
     Ok(())
 }
 
 fn waits_for_client(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     key: &InstanceKey,
     generation: &StoredObject,
 ) -> Result<(), DomainError> {
@@ -151,27 +155,27 @@ fn waits_for_client(
         return Ok(());
     }
     let Some(session) = session.map(|id| tx.get(id)).transpose()?.flatten() else { return Ok(()) };
-    announce(tx, key, &session, "sessions.generation.requires_action", || {
+    announce(tx, catalog, key, &session, "sessions.generation.requires_action", || {
         Ok(
             json!({ "sessionId": session.id, "generationId": generation.id, "traceId": properties["trace_id"] }),
         )
     })
 }
 
+/// Emits the event of a deleted object.
 pub(crate) fn deleted(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     key: &InstanceKey,
     object: &StoredObject,
 ) -> Result<(), DomainError> {
     match (object.type_name.as_str(), family(object)) {
-        ("task", _) => task::abandon(tx, key, object),
-        ("orchestration_run", _) => task::wake_those_awaiting(tx, &object.id),
-        ("message", _) => announce(tx, key, object, "conversations.message.deleted", || {
+        ("message", _) => announce(tx, catalog, key, object, "conversations.message.deleted", || {
             Ok(json!({ "id": object.id, "conversationId": object.doc["system"]["conversation_id"] }))
         }),
-        (_, Some(family)) => {
-            announce(tx, key, object, &format!("{family}.deleted"), || Ok(json!({ "id": object.id })))
-        }
+        (_, Some(family)) => announce(tx, catalog, key, object, &format!("{family}.deleted"), || {
+            Ok(json!({ "id": object.id }))
+        }),
         _ => Ok(()),
     }
 }

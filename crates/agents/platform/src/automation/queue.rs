@@ -141,7 +141,7 @@ pub fn write(tx: &mut dyn DomainTx, entry: &Entry) -> Result<(), DomainError> {
 }
 
 /// The object that stores an entry.
-pub(super) fn object_of(entry: &Entry) -> NewObject {
+pub(crate) fn object_of(entry: &Entry) -> NewObject {
     entry.new_object(&id_of(entry.due, &entry.record), None)
 }
 
@@ -152,12 +152,12 @@ pub fn put(tx: &mut dyn DomainTx, kind: Kind, record: &str, due: Timestamp) -> R
 }
 
 /// All entries, oldest first.
-pub(super) fn all(tx: &mut dyn DomainTx) -> Result<Vec<Entry>, DomainError> {
+pub(crate) fn all(tx: &mut dyn DomainTx) -> Result<Vec<Entry>, DomainError> {
     listed(tx, None)
 }
 
 /// The paused entries, oldest first.
-pub(super) fn paused(tx: &mut dyn DomainTx) -> Result<Vec<Entry>, DomainError> {
+pub(crate) fn paused(tx: &mut dyn DomainTx) -> Result<Vec<Entry>, DomainError> {
     listed(tx, Some(Link { field: "queue".to_owned(), to: PAUSED.to_owned() }))
 }
 

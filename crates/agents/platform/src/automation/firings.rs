@@ -1,11 +1,22 @@
 //! The firings of event triggers, and the limits that stop loops and floods.
 
-use super::queue::{self, Kind};
-use super::{NewFiring, causes, names, upgraded};
-use crate::{document::Document, rewrite::rewrite, view::iso};
-use formwork_core_model::{ActorId, InstanceKey, Json};
+use super::{
+    causes, names,
+    queue::{self, Kind},
+};
+use crate::bag::Completeness;
+use crate::definition::PlatformCatalog;
+use crate::document::Document;
+use crate::draft::{self, WriteInput};
+use crate::findings::Refusal;
+use crate::ids::new_id;
+use crate::pause;
+use crate::rewrite::rewrite;
+use crate::view::iso;
+use formwork_core_model::{ActorId, InstanceKey, Json, WireCode};
+use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
-use serde_json::json;
+use serde_json::{Map, json};
 
 /// How many event triggers may follow from one another.
 const LONGEST_CHAIN: usize = 5;
@@ -14,9 +25,77 @@ pub const EVENTS_PER_MINUTE: usize = 1000;
 /// Names, in a firing's system part and as a link, its trigger and minute.
 pub(crate) const MINUTE: &str = "minute";
 
+/// A firing that is to be recorded.
+#[derive(Clone, Copy, Debug)]
+pub struct NewFiring<'a> {
+    /// Its id; `None` for a random one.
+    pub id: Option<&'a str>,
+    /// `manual`, `schedule`, `webhook` or `event`.
+    pub source: &'a str,
+    /// An object that is merged over the trigger's input, or null.
+    pub input: &'a Json,
+    /// Who fired it.
+    pub fired_by: &'a ActorId,
+}
+
+impl NewFiring<'_> {
+    /// Records the firing as `pending`. It is not queued.
+    ///
+    /// # Errors
+    /// `TRIGGER_NOT_ACTIVE`, or a fault of the store.
+    pub(crate) fn insert(
+        &self,
+        tx: &mut dyn DomainTx,
+        catalog: &PlatformCatalog,
+        key: &InstanceKey,
+        object: &StoredObject,
+    ) -> Result<StoredObject, DomainError> {
+        let trigger = Document::of(object)?.open_whole(key, &object.id)?;
+        let properties = trigger.properties.expose();
+        if properties.get("active") == Some(&Json::Bool(false)) {
+            let message = format!("Trigger '{}' is not active.", object.id);
+            return Err(Refusal::new(WireCode::TriggerNotActive, message).into());
+        }
+        let entry = catalog.entry("trigger_firing");
+        let (Some(entry), Some(project)) = (entry, object.project.as_ref()) else {
+            return Err(DomainError::NotFound { id: object.id.clone() });
+        };
+        let members = |value: &Json| value.as_object().cloned().unwrap_or_default();
+        let mut input: Map<String, Json> = members(&properties["input"]);
+        input.extend(members(self.input));
+        let given = WriteInput {
+            properties: Secret::new(json!({
+                "trigger_id": object.id,
+                "source": self.source,
+                "input": input,
+                "fired_by": self.fired_by,
+            })),
+            // What is secret in the trigger is secret in its firing.
+            secret_paths: trigger
+                .secrets
+                .iter()
+                .filter(|path| path.get(&json!({ "input": input })).is_some())
+                .cloned()
+                .collect(),
+            kept_paths: Vec::new(),
+            completeness: Completeness::Whole,
+            actor: self.fired_by.clone(),
+        };
+        let id = self.id.map_or_else(|| new_id(entry.definition().id_prefix), str::to_owned);
+        Ok(draft::create(tx, catalog, entry, key, &id, Some(project), &given)?.object)
+    }
+}
+
 /// Whether a trigger fires for an event.
-pub(super) fn listens(key: &InstanceKey, trigger: &StoredObject, name: &str) -> Result<bool, DomainError> {
-    if trigger.doc["properties"]["type"] != "event" || upgraded::is_paused(trigger) {
+pub(super) fn listens(
+    catalog: &PlatformCatalog,
+    key: &InstanceKey,
+    trigger: &StoredObject,
+    name: &str,
+) -> Result<bool, DomainError> {
+    if trigger.doc["properties"]["type"] != "event"
+        || pause::is_paused(trigger, catalog.was_inert(&trigger.type_name))
+    {
         return Ok(false);
     }
     let opened = Document::of(trigger)?.open(key, &trigger.id);
@@ -30,6 +109,7 @@ pub(super) fn listens(key: &InstanceKey, trigger: &StoredObject, name: &str) -> 
 /// The event's `data` stays in the system part until the runtime has checked that the trigger's creator may read it.
 pub(super) fn fire(
     tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
     key: &InstanceKey,
     trigger: &StoredObject,
     payload: &Json,
@@ -45,13 +125,13 @@ pub(super) fn fire(
         let dropped = earlier.doc["system"]["error"]["meta"]["dropped"].as_u64().unwrap_or(0) + 1;
         let count =
             |document: &mut Document| drop(document.system.insert("error".to_owned(), flood(dropped)));
-        return rewrite(tx, key, &earlier, count).map(drop);
+        return rewrite(tx, catalog, key, &earlier, count).map(drop);
     }
     let mut input = payload.clone();
     let data = input["data"].take();
     let fired_by = &ActorId::from(&*trigger.id);
     let new = NewFiring { id: id.as_deref(), source: "event", input: &input, fired_by };
-    let firing = match new.record(tx, key, trigger) {
+    let firing = match new.insert(tx, catalog, key, trigger) {
         // A trigger whose secret cannot be decrypted must not fail the write that caused the event.
         Err(DomainError::Refused { .. }) => return Ok(()),
         other => other?,
@@ -61,13 +141,13 @@ pub(super) fn fire(
         let name = &payload["resource_type"];
         let id = &payload["resource_id"];
         let event = json!({ "resource_type": name, "resource_id": id, "data": data });
-        rewrite(tx, key, &firing, |document| {
+        rewrite(tx, catalog, key, &firing, |document| {
             let members = [(MINUTE, json!(minute)), ("causes", json!(chain)), ("event", event)];
             document.system.extend(members.map(|(name, value)| (name.to_owned(), value)));
         })?;
         return queue::push(tx, Kind::Firing, &firing.id);
     };
-    rewrite(tx, key, &firing, |document| {
+    rewrite(tx, catalog, key, &firing, |document| {
         document.properties["status"] = json!("failed");
         let members = [(MINUTE, json!(minute)), ("error", error), ("completed_at", json!(iso(now)))];
         document.system.extend(members.map(|(name, value)| (name.to_owned(), value)));

@@ -55,14 +55,14 @@ pub trait Companion: Send + Sync {
 }
 
 /// The hooks of a call, if it has any.
-pub(super) type Accompanied = Option<Arc<dyn Companion>>;
+pub(crate) type Accompanied = Option<Arc<dyn Companion>>;
 
 /// The job with its companion around it.
-pub(super) fn accompanied(job: DomainJob, companion: Accompanied) -> DomainJob {
+pub(crate) fn accompanied(job: DomainJob, companion: Accompanied) -> DomainJob {
     let Some(companion) = companion else { return job };
     Box::new(move |tx| {
         companion.before(tx)?;
-        let answer = crate::work::caused_by(companion.causes(), || job(tx))?;
+        let answer = crate::automation::causes::caused_by(companion.causes(), || job(tx))?;
         companion.after(tx, &answer)?;
         Ok(answer)
     })

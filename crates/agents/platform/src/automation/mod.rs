@@ -1,0 +1,13 @@
+//! The events that writes cause, and the queue of the work that follows from them. The types build on it, and `work`
+//! offers it to other crates.
+
+pub(crate) mod audit_cursor;
+pub(crate) mod causes;
+pub(crate) mod events;
+pub(crate) mod firings;
+pub(crate) mod lifecycle;
+pub(crate) mod names;
+pub mod queue;
+pub(crate) mod runs;
+pub(crate) mod schedule;
+pub(crate) mod subscriber;

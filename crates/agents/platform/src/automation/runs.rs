@@ -1,0 +1,72 @@
+//! Links an orchestration run to the records that it waits for: its approvals and its child runs.
+
+use super::events::{Event, emit};
+use super::queue::{self, Kind};
+use crate::definition::PlatformCatalog;
+use crate::marks::PAUSED;
+use crate::pause;
+use crate::rewrite::rewrite;
+use crate::view;
+use formwork_core_model::{InstanceKey, Json};
+use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
+use serde_json::json;
+
+/// The link from an approval to the run that it is part of.
+pub const RUN_OF_APPROVAL: &str = "orchestration_run_id";
+
+/// Queues a run that waits, because something that it may wait for has ended. A run that a process works on is left
+/// alone: that process looks again before it lets the run rest.
+pub(crate) fn wake(
+    tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
+    key: &InstanceKey,
+    id: &str,
+) -> Result<(), DomainError> {
+    let Some(run) = tx.get(id)?.filter(|run| run.doc["system"]["status"] == "awaiting_input") else {
+        return Ok(());
+    };
+    if queue::get(tx, id)?.is_some_and(|entry| entry.claim.is_some()) {
+        return Ok(());
+    }
+    queue::push(tx, Kind::Run, id)?;
+    let queued = [("status".to_owned(), json!("queued")), ("required_action".to_owned(), Json::Null)];
+    rewrite(tx, catalog, key, &run, |document| document.system.extend(queued)).map(drop)
+}
+
+/// Expires the pending approvals of a run that was cancelled or has failed, so that their calls can no longer run.
+pub(crate) fn withdraw_approvals(
+    tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
+    key: &InstanceKey,
+    run: &StoredObject,
+) -> Result<(), DomainError> {
+    let Some(project) = &run.project else { return Ok(()) };
+    let query = ListQuery {
+        type_name: "approval".to_owned(),
+        projects: vec![project.clone()],
+        linked: Some(Link { field: RUN_OF_APPROVAL.to_owned(), to: run.id.clone() }),
+        limit: usize::MAX,
+        offset: 0,
+    };
+    for approval in
+        tx.list(&query)?.items.iter().filter(|approval| approval.doc["properties"]["status"] == "pending")
+    {
+        let expired = rewrite(tx, catalog, key, approval, |document| {
+            document.properties["status"] = json!("expired");
+            document.properties["resolution_reason"] = json!(format!("Run '{}' has ended.", run.id));
+            document.system.retain(|name, _| name != PAUSED && name != pause::RESTORED);
+        })?;
+        // The original of a restored approval may have been decided otherwise.
+        if !pause::is_restored(approval) {
+            let name = "approvals.expired";
+            let data = &json!({ "approval": view::shown(catalog, &expired)? });
+            emit(
+                tx,
+                catalog,
+                key,
+                &Event { project, name, resource_type: "approval", resource_id: &expired.id, data },
+            )?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,36 @@
+//! Members of the system part that mark the state of a record, and the links by which marked records are listed.
+
+use formwork_core_model::Json;
+use formwork_store_core::{Link, ListQuery};
+use serde_json::Map;
+
+/// In the system part of a generation or trace: when its content was purged, or withheld from the start.
+pub const PURGED: &str = "content_purged_at";
+/// In the system part of a generation: it is there while a process runs it.
+pub const RUNNING: &str = "running";
+/// In the system part of a generation or approval that waits: the encrypted state to go on from.
+pub const PAUSED: &str = "paused";
+/// In the system part of a running generation: the encrypted tool calls that its session gets if the process dies.
+pub const UNFINISHED: &str = "unfinished_reply";
+/// The mark by which orchestration runs that have not ended are listed.
+pub(crate) const UNFINISHED_RUN: &str = "unfinished";
+
+/// The link by which objects with this member in their system part are listed.
+pub(crate) fn marks(system: &Map<String, Json>, member: &str) -> Option<Link> {
+    system.contains_key(member).then(|| mark(member))
+}
+
+fn mark(member: &str) -> Link {
+    Link { field: member.to_owned(), to: member.to_owned() }
+}
+
+/// The query for [`RUNNING`] generations or [`PAUSED`] approvals, in all projects.
+pub fn marked(type_name: &str, member: &str, limit: usize) -> ListQuery {
+    ListQuery {
+        type_name: type_name.to_owned(),
+        projects: Vec::new(),
+        linked: Some(mark(member)),
+        limit,
+        offset: 0,
+    }
+}

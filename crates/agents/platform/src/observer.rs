@@ -1,0 +1,57 @@
+//! The reactions to a write: a task starts, wakes or ends its work, and other objects emit their events.
+
+use crate::automation::lifecycle;
+use crate::definition::{PlatformCatalog, WriteObserver};
+use crate::types::task::{self, Mover};
+use formwork_core_model::{ActorId, InstanceKey};
+use formwork_store_core::{DomainError, DomainTx, StoredObject};
+
+pub(crate) struct Observer;
+
+impl WriteObserver for Observer {
+    fn created(
+        &self,
+        tx: &mut dyn DomainTx,
+        catalog: &PlatformCatalog,
+        key: &InstanceKey,
+        object: StoredObject,
+        actor: &ActorId,
+    ) -> Result<StoredObject, DomainError> {
+        if object.type_name == "task" {
+            return task::place(tx, catalog, key, &object, None, &Mover::plain(None, actor, &object));
+        }
+        lifecycle::created(tx, catalog, key, &object)?;
+        Ok(object)
+    }
+
+    fn changed(
+        &self,
+        tx: &mut dyn DomainTx,
+        catalog: &PlatformCatalog,
+        key: &InstanceKey,
+        before: &StoredObject,
+        after: &StoredObject,
+    ) -> Result<(), DomainError> {
+        if after.type_name == "orchestration_run"
+            && before.doc["system"]["status"] != after.doc["system"]["status"]
+            && task::has_ended(after)
+        {
+            return task::wake_those_awaiting(tx, &after.id);
+        }
+        lifecycle::changed(tx, catalog, key, before, after)
+    }
+}
+
+/// Follows the deletion of an object.
+pub(crate) fn deleted(
+    tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
+    key: &InstanceKey,
+    object: &StoredObject,
+) -> Result<(), DomainError> {
+    match object.type_name.as_str() {
+        "task" => task::abandon(tx, catalog, key, object),
+        "orchestration_run" => task::wake_those_awaiting(tx, &object.id),
+        _ => lifecycle::deleted(tx, catalog, key, object),
+    }
+}

@@ -1,0 +1,106 @@
+//! The platform over a store, and the questions about its types that need no store.
+
+use crate::bag::{self, Completeness, check_bag};
+use crate::companion::Companion;
+use crate::definition::{PlatformCatalog, TypeEntry};
+use crate::findings::Findings;
+use crate::node::Node;
+use crate::registry;
+use crate::types::api_key::{self, ApiKeyRecord};
+use formwork_core_model::{Diagnostics, InstanceKey, Json, TypeName};
+use formwork_secret::Secret;
+use formwork_store_core::{Store, StoreError};
+use std::sync::Arc;
+
+/// The platform's types over a store.
+pub struct Platform {
+    pub(crate) store: Arc<dyn Store>,
+    pub(crate) key: InstanceKey,
+    pub(crate) companion: Option<Arc<dyn Companion>>,
+}
+
+impl Platform {
+    /// The platform over this store; secrets are sealed and compared under this key.
+    pub fn new(store: Arc<dyn Store>, key: InstanceKey) -> Arc<Self> {
+        Arc::new(Self { store, key, companion: None })
+    }
+
+    /// The same platform for one call over REST, whose transaction has this companion.
+    #[must_use]
+    pub fn accompanied(&self, companion: Arc<dyn Companion>) -> Self {
+        Self { store: self.store.clone(), key: self.key.clone(), companion: Some(companion) }
+    }
+
+    /// The platform's types. It needs no store.
+    pub fn catalog() -> Arc<PlatformCatalog> {
+        Arc::clone(registry::catalog())
+    }
+
+    /// The type as resource names spell it, for a type that has routes.
+    pub fn srn_type(name: &TypeName) -> Option<&'static str> {
+        registry::catalog().entry(name.as_str()).map(|entry| entry.definition().srn_type)
+    }
+
+    /// For a type whose objects go by the name of what they are part of: the property that holds
+    /// its id.
+    pub fn srn_parent(name: &TypeName) -> Option<&'static str> {
+        registry::catalog().entry(name.as_str()).and_then(|entry| entry.srn_parent())
+    }
+
+    /// The object that a new one cannot exist without, and whose project it therefore shares: the first
+    /// required property that refers to one type.
+    pub fn owner(name: &TypeName) -> Option<(TypeName, String)> {
+        let schema = registry::catalog().entry(name.as_str())?.stored_schema();
+        schema.properties.iter().find_map(|(name, property)| match &property.refers_to[..] {
+            [to] if property.hint.required_on_create => Some((to.clone(), name.to_string())),
+            _ => None,
+        })
+    }
+
+    /// The properties of a type that say where its model comes from; if an object names none of them, it
+    /// takes its project's default route. None for types without a model.
+    pub fn model_bindings(name: &TypeName) -> &'static [&'static str] {
+        registry::catalog().entry(name.as_str()).map_or(&[], |entry| entry.kind().model_bindings())
+    }
+
+    /// Whether a property's value limits what an object may do or keep, as an API key's policies do.
+    pub fn is_restriction(name: &TypeName, property: &str, value: &Json) -> bool {
+        Self::declarable(name).is_some_and(|entry| entry.kind().restricts(property, value))
+    }
+
+    /// Whether a type's objects belong to no project, so that only the admin role reaches them.
+    pub fn is_global(name: &TypeName) -> bool {
+        registry::catalog().entry(name.as_str()).is_some_and(|entry| entry.is_global())
+    }
+
+    /// Checks properties against a type's static rules; references are not looked up. Missing required properties are
+    /// reported too, except those in `optional`.
+    pub fn check(type_name: &TypeName, properties: &Json, optional: &[&str]) -> Diagnostics {
+        let mut found = Diagnostics::default();
+        let Some(entry) = registry::catalog().entry(type_name.as_str()) else { return found };
+        let mut findings = Findings::default();
+        let node = Node::Plain(properties);
+        check_bag(entry, node, Completeness::Partial, &mut findings);
+        for name in bag::missing(entry, node).into_iter().filter(|name| !optional.contains(name)) {
+            findings.missing(name);
+        }
+        entry.kind().check(node, &mut findings);
+        found.extend(findings.into_diagnostics());
+        found
+    }
+
+    /// Finds an API key's record. It takes one lookup by the key's digest, however many keys there are, and
+    /// one read of the key's record. An attacker can't compute digests, so how long a lookup takes
+    /// tells nothing; the digests are compared in constant time.
+    ///
+    /// # Errors
+    /// Faults of the store.
+    pub async fn find_api_key(&self, plain: &Secret<String>) -> Result<Option<ApiKeyRecord>, StoreError> {
+        let reader = self.store.reader();
+        api_key::find(&*reader, &self.key, plain).await
+    }
+
+    pub(crate) fn declarable(name: &TypeName) -> Option<Arc<TypeEntry>> {
+        registry::catalog().declarable(name.as_str()).cloned()
+    }
+}

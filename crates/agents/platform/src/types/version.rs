@@ -1,0 +1,220 @@
+//! The records of versions, one type for each versioned type. Restoring one writes it again, as a version of its own.
+
+use super::guardrail::{Guardrail, IN_DOCUMENT};
+use crate::bag::Completeness;
+use crate::definition::{Act, Definition, Extra, LABEL, PlatformCatalog, PlatformType, Versions};
+use crate::document::{Document, VERSION};
+use crate::draft::{self, WriteInput};
+use crate::route::{RestAction, RestParent, RestRoute};
+use crate::versions::{CREATED_BY, PROPERTIES, entry_of};
+use crate::view::representation;
+use formwork_core_model::{ActorId, ImmutableRule, InstanceKey, Json, Kind, PropertySchema};
+use formwork_secret::Secret;
+use formwork_store_core::{DomainError, DomainTx, StoredObject};
+use serde_json::Map;
+
+const fn route(
+    type_name: &'static str,
+    path: &'static str,
+    module: &'static str,
+    [list, get]: [&'static str; 2],
+    parent: RestParent,
+    of: &'static [&'static str],
+    restore: &'static [RestAction],
+) -> RestRoute {
+    RestRoute {
+        type_name,
+        path,
+        id_param: "version_id",
+        parent: Some(parent),
+        module,
+        list,
+        get,
+        list_filters: of,
+        actions: restore,
+        ..RestRoute::USUAL
+    }
+}
+
+const fn restore(operation: &'static str) -> RestAction {
+    RestAction::post("restore", operation)
+}
+
+static AGENT_ROUTE: RestRoute = route(
+    "agent_version",
+    "/agents/{agent_id}/versions",
+    "agents",
+    ["ListAgentVersions", "GetAgentVersion"],
+    RestParent { type_name: "agent", property: "agent_id" },
+    &["agent_id"],
+    &[restore("RestoreAgentVersion")],
+);
+
+static GUARDRAIL_ROUTE: RestRoute = route(
+    "guardrail_version",
+    "/guardrails/{guardrail_id}/versions",
+    "guardrails",
+    ["ListGuardrailVersions", "GetGuardrailVersion"],
+    RestParent { type_name: "guardrail", property: "guardrail_id" },
+    &["guardrail_id"],
+    &[restore("RestoreGuardrailVersion")],
+);
+
+static ORCHESTRATION_ROUTE: RestRoute = route(
+    "orchestration_version",
+    "/orchestrations/{orchestration_id}/versions",
+    "orchestrations",
+    ["ListOrchestrationVersions", "GetOrchestrationVersion"],
+    RestParent { type_name: "orchestration", property: "orchestration_id" },
+    &["orchestration_id"],
+    &[restore("RestoreOrchestrationVersion")],
+);
+
+static WORKFLOW_ROUTE: RestRoute = route(
+    "workflow_version",
+    "/workflows/{workflow_id}/versions",
+    "workflows",
+    ["ListWorkflowVersions", "GetWorkflowVersion"],
+    RestParent { type_name: "workflow", property: "workflow_id" },
+    &["workflow_id"],
+    &[restore("RestoreWorkflowVersion")],
+);
+
+pub(crate) static AGENT: Versions = Versions {
+    name: "agent_version",
+    title: "agent version",
+    noun: "Agent version",
+    id_prefix: "agver",
+    srn_type: "agent",
+    of: &["agent_id"],
+    watched: &[],
+    route: &AGENT_ROUTE,
+};
+
+pub(crate) static GUARDRAIL: Versions = Versions {
+    name: "guardrail_version",
+    title: "guardrail version",
+    noun: "Guardrail version",
+    id_prefix: "guard_ver",
+    srn_type: "guardrail",
+    of: &["guardrail_id"],
+    // Another name decides nothing else.
+    watched: IN_DOCUMENT,
+    route: &GUARDRAIL_ROUTE,
+};
+
+pub(crate) static ORCHESTRATION: Versions = Versions {
+    name: "orchestration_version",
+    title: "orchestration version",
+    noun: "Orchestration version",
+    id_prefix: "orch_ver",
+    srn_type: "orchestration",
+    of: &["orchestration_id"],
+    watched: &[],
+    route: &ORCHESTRATION_ROUTE,
+};
+
+pub(crate) static WORKFLOW: Versions = Versions {
+    name: "workflow_version",
+    title: "workflow version",
+    noun: "Workflow version",
+    id_prefix: "wfl_ver",
+    srn_type: "workflow",
+    of: &["workflow_id"],
+    watched: &[],
+    route: &WORKFLOW_ROUTE,
+};
+
+/// SOAT's names of `properties` and `version_label`, and the eval run that let an agent's version be promoted.
+static EXTRAS: [Extra; 3] = [
+    Extra { name: "config", kind: "object", nullable: false, value: |_| Json::Null },
+    Extra { name: "label", kind: "string", nullable: true, value: |_| Json::Null },
+    Extra {
+        name: "eval_run_id",
+        kind: "string",
+        nullable: true,
+        value: |system| system.get("eval_run_id").cloned().unwrap_or_default(),
+    },
+];
+
+impl PlatformType for Versions {
+    fn define(&self) -> Definition {
+        let parent = self.route.parent.map_or("", |parent| parent.type_name);
+        Definition {
+            name: self.name,
+            title: self.title,
+            noun: self.noun,
+            id_prefix: self.id_prefix,
+            doc: "The content after a write that changed it, and its author.",
+            properties: vec![
+                (
+                    self.of[0],
+                    PropertySchema::new(Kind::String, "The object that it is a version of.")
+                        .refers_to(parent),
+                ),
+                (VERSION, PropertySchema::new(Kind::Integer, "Its number, from 1.")),
+                (LABEL, PropertySchema::new(Kind::String, "The label that its author gave it.").nullable()),
+                (CREATED_BY, PropertySchema::new(Kind::String, "Who wrote it.")),
+                (PROPERTIES, PropertySchema::new(Kind::Object, "The written content.")),
+            ],
+            // No route changes a version.
+            on_immutable: ImmutableRule::Replace,
+            srn_type: self.srn_type,
+            dependents: &[],
+            route: self.route,
+        }
+    }
+
+    fn srn_parent(&self) -> Option<&'static str> {
+        Some(self.of[0])
+    }
+
+    fn extras(&self) -> &'static [Extra] {
+        if self.name == AGENT.name { &EXTRAS } else { &EXTRAS[..2] }
+    }
+
+    fn derive(&self, properties: &Json, members: &mut Map<String, Json>) {
+        let mut config = properties[PROPERTIES].clone();
+        // SOAT's clients read a guardrail's version as `config.document`.
+        if self.name == GUARDRAIL.name
+            && let Some(config) = config.as_object_mut()
+        {
+            Guardrail.derive(&properties[PROPERTIES], config);
+        }
+        members.insert("config".to_owned(), config);
+        members.insert("label".to_owned(), properties[LABEL].clone());
+    }
+
+    fn act(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
+        let of = act.object.doc["properties"][self.of[0]].as_str().unwrap_or_default();
+        let object = tx.get(of)?.filter(|object| object.project == act.object.project);
+        let object = object.ok_or_else(|| DomainError::NotFound { id: of.to_owned() })?;
+        let entry = entry_of(act.catalog, &object)?;
+        representation(entry, &restore_version(tx, act.catalog, act.key, object, &act.object, act.actor)?)
+    }
+}
+
+/// Writes a version of an object again. All rules are asked anew: what it refers to may be gone.
+pub(crate) fn restore_version(
+    tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
+    key: &InstanceKey,
+    object: StoredObject,
+    version: &StoredObject,
+    actor: &ActorId,
+) -> Result<StoredObject, DomainError> {
+    let record = Document::of(version)?.open_whole(key, &version.id)?;
+    let properties = record.properties.expose().get(PROPERTIES).cloned().unwrap_or_default();
+    let given = WriteInput {
+        properties: Secret::new(properties),
+        secret_paths: record
+            .secrets
+            .iter()
+            .map(|path| path.segments()[1..].iter().cloned().collect())
+            .collect(),
+        kept_paths: Vec::new(),
+        completeness: Completeness::Whole,
+        actor: actor.clone(),
+    };
+    draft::update(tx, catalog, entry_of(catalog, &object)?, key, object, &given)
+}
