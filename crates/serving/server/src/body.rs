@@ -118,6 +118,7 @@ fn check_json_content_type(headers: &HeaderMap) -> Result<(), ApiFailure> {
     ))
 }
 
+/// The failure for a body that does not parse as JSON, with the position of the problem.
 fn malformed(error: &JsonError) -> ApiFailure {
     ApiFailure::rejected(StatusCode::BAD_REQUEST, format!("The body is not acceptable JSON: {error}")).meta(
         serde_json::json!({

@@ -86,6 +86,7 @@ pub(crate) fn warn_of_kept(response: Response, ids: &[String]) -> Response {
     warn(response, "These keys and tokens of the user still work", ids, advice)
 }
 
+/// Adds a warning that names some of these ids to a response. Without ids it adds nothing.
 fn warn(mut response: Response, fact: &str, ids: &[String], advice: &str) -> Response {
     if ids.is_empty() {
         return response;

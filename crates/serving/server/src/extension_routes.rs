@@ -40,6 +40,7 @@ pub(crate) fn same_path(one: &str, other: &str) -> bool {
     segments(one).eq(segments(other))
 }
 
+/// The endpoint of route `index` of the extension at `position`.
 fn endpoint(position: usize, index: usize, spec: &RouteSpec) -> Endpoint {
     let filter = MethodFilter::try_from(spec.method.clone()).unwrap_or(MethodFilter::POST);
     let handler =
@@ -64,6 +65,7 @@ fn endpoint(position: usize, index: usize, spec: &RouteSpec) -> Endpoint {
     }
 }
 
+/// The names of the members that a schema requires.
 fn required(schema: &Json) -> Vec<&str> {
     schema["required"].as_array().into_iter().flatten().filter_map(Json::as_str).collect()
 }
@@ -97,6 +99,7 @@ async fn answer(app: App, position: usize, index: usize, request: Request) -> Re
     }
 }
 
+/// Reads a request into the call that an extension receives.
 async fn read(app: &App, spec: &RouteSpec, request: Request) -> Result<Call, ApiFailure> {
     let (mut parts, sent) = request.into_parts();
     let path = match Path::<Vec<String>>::from_request_parts(&mut parts, app).await {

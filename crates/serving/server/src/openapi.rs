@@ -33,6 +33,7 @@ pub(crate) fn document_of(table: &[Endpoint], own: &[Endpoint]) -> Json {
     })
 }
 
+/// The OpenAPI operation object of a route.
 fn operation(endpoint: &Endpoint) -> Json {
     let mut operation = json!({
         "operationId": endpoint.operation_id,
@@ -125,10 +126,12 @@ fn responses(endpoint: &Endpoint) -> Json {
     Json::Object(responses)
 }
 
+/// The `content` object of a JSON body with this schema.
 fn content(schema: &Json) -> Json {
     json!({ "application/json": { "schema": schema } })
 }
 
+/// The reason phrase of an HTTP status.
 fn reason(status: u16) -> &'static str {
     let status = axum::http::StatusCode::from_u16(status).ok();
     status.and_then(|status| status.canonical_reason()).unwrap_or("Other")

@@ -29,6 +29,7 @@ pub(crate) fn saved(saved: &control::SavedPlanView) -> Json {
     plan
 }
 
+/// Plan details that hold only these refusals.
 fn refusing(refusals: &[Failure]) -> wire::PlanDetails {
     let mut further = wire::PlanDetails::default();
     further.refusals = refusals.iter().cloned().map(with_details).map(Into::into).collect();
@@ -137,6 +138,7 @@ fn hooks(plan: &Plan) -> Vec<wire::PlannedHook> {
     views
 }
 
+/// A plan as JSON, with the members that its published type lacks.
 fn detailed(plan: &wire::PlanResult, details: Vec<AddedMembers>) -> Json {
     let mut plan = serde_json::json!(plan);
     add_details(&mut plan, details);

@@ -26,9 +26,9 @@ const ANSWERED: u8 = 2;
 
 /// Tracks whether a handler is responding on a connection.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Turn(Arc<AtomicU8>);
+pub(crate) struct ResponseTurn(Arc<AtomicU8>);
 
-impl Turn {
+impl ResponseTurn {
     /// A request arrived whole, and is going to be answered.
     pub(crate) fn begin(&self) {
         self.0.store(ANSWERING, Ordering::Relaxed);
@@ -53,7 +53,7 @@ impl Turn {
 /// A response body that ends its turn when it is dropped.
 struct TrackedBody {
     body: Body,
-    turn: Turn,
+    turn: ResponseTurn,
 }
 
 impl Drop for TrackedBody {
@@ -85,7 +85,7 @@ impl hyper::body::Body for TrackedBody {
 /// A connection on which the library's own answers have a body.
 pub(crate) struct ErrorBodyStream<S> {
     stream: S,
-    turn: Turn,
+    turn: ResponseTurn,
     /// The unwritten rest of the response that replaces the library's.
     instead: Bytes,
     /// How many bytes of the library's answer it stands for.
@@ -93,7 +93,7 @@ pub(crate) struct ErrorBodyStream<S> {
 }
 
 impl<S> ErrorBodyStream<S> {
-    pub(crate) fn new(stream: S, turn: Turn) -> Self {
+    pub(crate) fn new(stream: S, turn: ResponseTurn) -> Self {
         Self { stream, turn, instead: Bytes::new(), taken: 0 }
     }
 }

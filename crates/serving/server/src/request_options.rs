@@ -103,6 +103,7 @@ fn emergency(query: &Query) -> Result<Option<EmergencyReason>, ApiFailure> {
     reason.map_err(|problem| ApiFailure::validation(format!("`{EMERGENCY}` is invalid: {problem}")))
 }
 
+/// Whether the query asks for `on_failure=restore`.
 fn restores(query: &Query) -> Result<bool, ApiFailure> {
     match query.text(ON_FAILURE.name) {
         None => Ok(false),
@@ -119,6 +120,7 @@ fn refresh(query: &Query) -> Result<Refresh, ApiFailure> {
         .ok_or_else(|| ApiFailure::validation("`refresh` must be one of `all`, `changed`, `none`"))
 }
 
+/// Parses the query's decisions about unknown outcomes.
 fn decisions(query: &Query) -> Result<Decisions, ApiFailure> {
     let Some(text) = query.text(UNKNOWN_OUTCOMES.name) else { return Ok(Decisions::new()) };
     serde_json::from_str::<BTreeMap<String, Option<String>>>(text).map(views::decisions).map_err(|_| {

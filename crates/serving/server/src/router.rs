@@ -45,6 +45,7 @@ pub fn router(control: Arc<Control>, options: ServerOptions) -> Router {
         let path = endpoint.full_path();
         let known: Vec<_> = endpoint.query.iter().map(|parameter| parameter.name).collect();
         let guarded_action = approval::guarded_action(&app.options.extensions, &endpoint);
+        // A layer wraps those added before it, so a request is admitted first and checked for approval last.
         let mut handler = endpoint.handler;
         if let Some(action) = guarded_action {
             handler = handler.layer(from_fn_with_state((app.clone(), action), approval::check));

@@ -3,7 +3,7 @@
 use crate::listening::Listening;
 use crate::options::ServerOptions;
 use crate::peer::Peer;
-use crate::protocol_errors::{ErrorBodyStream, Turn};
+use crate::protocol_errors::{ErrorBodyStream, ResponseTurn};
 use crate::router::router;
 use crate::shutdown::Shutdown;
 use crate::tls::Tls;
@@ -259,6 +259,8 @@ impl ConnectionServer {
         let mut connections = JoinSet::new();
         loop {
             let next = async {
+                // The permit comes first, so that connections beyond the limit wait in the listener's
+                // backlog.
                 let place = self.permits.clone().acquire_owned().await;
                 (accept().await, place)
             };
@@ -312,7 +314,7 @@ impl ConnectionServer {
         let mut builder = http1::Builder::new();
         builder.timer(TokioTimer::new()).header_read_timeout(HEAD_TIMEOUT).max_buf_size(MAX_HEAD);
         let asked = AtomicBool::new(false);
-        let turn = Turn::default();
+        let turn = ResponseTurn::default();
         let router = TowerToHyperService::new(self.router);
         let service = service_fn(|mut request: hyper::Request<hyper::body::Incoming>| {
             request.extensions_mut().insert(peer);

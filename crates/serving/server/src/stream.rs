@@ -147,6 +147,7 @@ impl EventStream {
     }
 }
 
+/// An event with its data as JSON. Data that cannot be serialised is logged, and gives `None`.
 fn encoded(event: Event, data: &impl Serialize) -> Option<Event> {
     let encoded = event.json_data(data);
     if encoded.is_err() {

@@ -35,6 +35,7 @@ fn on_failure(asked: Option<wire::OnFailure>) -> OnFailure {
     }
 }
 
+/// Converts the body of a validation to the request of its use case.
 pub(crate) fn validate(body: wire::ValidateFormation) -> control::ValidateFormation {
     control::ValidateFormation {
         template: template(body.template),
@@ -42,6 +43,7 @@ pub(crate) fn validate(body: wire::ValidateFormation) -> control::ValidateFormat
     }
 }
 
+/// Converts the body of a plan to the request of its use case.
 pub(crate) fn plan(body: wire::PlanFormation, options: control::RequestOptions) -> control::PlanFormation {
     control::PlanFormation {
         project_id: body.project_id.map(Into::into),
@@ -58,6 +60,7 @@ pub(crate) fn plan(body: wire::PlanFormation, options: control::RequestOptions) 
     }
 }
 
+/// Converts the body that creates a formation to the request of its use case.
 pub(crate) fn create(
     body: wire::CreateFormation,
     options: control::RequestOptions,
@@ -73,6 +76,7 @@ pub(crate) fn create(
     })
 }
 
+/// Converts the body that updates a formation to the request of its use case.
 pub(crate) fn update(
     body: wire::UpdateFormation,
     options: control::RequestOptions,

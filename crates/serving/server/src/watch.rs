@@ -20,9 +20,9 @@ const FRESH: Duration = Duration::from_millis(100);
 
 /// The credential of a request, and the caller that it was when the request began.
 #[derive(Clone)]
-pub(crate) struct Watch(Arc<Watched>);
+pub(crate) struct Watch(Arc<WatchedRequest>);
 
-struct Watched {
+struct WatchedRequest {
     app: App,
     method: Method,
     headers: HeaderMap,
@@ -31,7 +31,7 @@ struct Watched {
 
 impl Watch {
     pub(crate) fn new(app: App, method: Method, headers: HeaderMap, admitted: Principal) -> Self {
-        Self(Arc::new(Watched { app, method, headers, admitted }))
+        Self(Arc::new(WatchedRequest { app, method, headers, admitted }))
     }
 
     /// Waits for an answer as long as the credential holds. To the route, a cut is a client that has gone.
@@ -79,7 +79,7 @@ impl Watch {
 
     /// Fails if the credential has ended or has lost a permission. A fault of the store shows neither.
     async fn check(&self) -> Result<(), ApiFailure> {
-        let Watched { app, method, headers, admitted } = &*self.0;
+        let WatchedRequest { app, method, headers, admitted } = &*self.0;
         let (code, what) = match authentication::bearer_or_cookie(app, method, headers).await {
             Ok(now) if !now.0.retains_rights_of(admitted) => (WireCode::Forbidden, "lost a permission"),
             Err(failure) if failure.is_unauthorized() => (WireCode::Unauthorized, "expired or was revoked"),

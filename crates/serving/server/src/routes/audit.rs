@@ -154,6 +154,7 @@ async fn search(State(app): State<App>, Caller(principal): Caller, query: Query)
     let mut found = Vec::new();
     let mut total = 0;
     let mut truncated = false;
+    // The log takes no filter but the project, so a search scans it in pages, up to `SEARCHED` entries.
     if SEARCH.iter().any(|filter| query.text(filter.name).is_some()) {
         let matches_filter = search_filter(&query)?;
         for offset in (0..SEARCHED).step_by(AT_ONCE) {

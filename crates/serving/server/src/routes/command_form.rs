@@ -122,6 +122,7 @@ async fn fields(content_type: &str, bytes: Bytes) -> Result<Map<String, Json>, A
     Ok(fields)
 }
 
+/// Converts the content of a form's field to the JSON value of its kind.
 fn value(name: &str, kind: Kind, content: &[u8]) -> Result<Json, ApiFailure> {
     let must_be = |expected: &str| ApiFailure::validation(format!("`{name}` must be {expected}"));
     let text = || std::str::from_utf8(content).ok().filter(|text| !text.contains('\0'));

@@ -109,6 +109,7 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
     statuses(&app, &principal, &found.commands, found.more).await
 }
 
+/// Reads the filter of the history from a query.
 fn filter(query: &Query) -> Result<HistoryFilter, ApiFailure> {
     Ok(HistoryFilter {
         since: query.time(SINCE.name)?,

@@ -86,6 +86,7 @@ fn upload() -> Json {
     })
 }
 
+/// The schema of a string with this description.
 fn text(doc: &str) -> Json {
     json!({ "type": "string", "description": doc })
 }

@@ -308,6 +308,7 @@ async fn extract(State(app): State<App>, Caller(principal): Caller, query: Query
     extracted(detached(async move { control.extractor().extract(&principal, wanted).await }).await?)
 }
 
+/// The response to an extraction.
 pub(super) fn extracted(written: control::ExtractedForma) -> RouteResult {
     let control::ExtractedForma { forma, packages, published, provider_versions } = written;
     let file = |file: ExtractedFile| wire::ExtractedFile { path: file.path, text: file.text };
@@ -438,10 +439,12 @@ fn forma(json: Json, places: Option<Json>, project: &ProjectId) -> Result<Arc<Fo
     Ok(Arc::new(forma))
 }
 
+/// The response to an apply or a destroy that was planned and perhaps started.
 pub(super) fn applied(applied: control::AppliedForma) -> RouteResult {
     answer(applied.operation.map(|id| id.to_string()), applied.planned, None)
 }
 
+/// The response to a command: 202 if it has started an operation, and otherwise 200.
 fn answer(
     command_id: Option<String>,
     planned: control::PlannedForma,
@@ -456,6 +459,7 @@ pub fn shown(planned: control::PlannedForma) -> Json {
     document(None, planned, None)
 }
 
+/// The body of the response to a command.
 fn document(command_id: Option<String>, planned: control::PlannedForma, plan_file: Option<String>) -> Json {
     let changes_required = planned.changes_anything();
     let drift = planned.drift.clone().into_iter().map(routes::drift::resource).collect();
@@ -468,6 +472,7 @@ fn document(command_id: Option<String>, planned: control::PlannedForma, plan_fil
     })
 }
 
+/// Reads the project and the search text of an inventory query.
 pub(super) fn asked(query: &Query) -> control::InventoryQuery {
     control::InventoryQuery {
         project_id: query.text(PROJECT.name).map(ProjectId::from),

@@ -73,6 +73,7 @@ const TAKE_OVER: Parameter = Parameter {
 
 const ITEM: &str = "/formations/{formation_id}";
 
+/// An endpoint of formations, whose operation id is its action with a lower-case initial.
 fn route(
     method: Method,
     path: &str,
@@ -324,6 +325,7 @@ pub(super) async fn deployed(
     json(status, &views::formation(app.control.formation_views().deployed(principal, &deploy).await?))
 }
 
+/// The 202 response for a deploy that has started.
 fn accepted(deploy: &Deploy) -> RouteResult {
     let accepted = OperationAccepted::new(deploy.operation.to_string(), deploy.formation.to_string());
     json(StatusCode::ACCEPTED, &accepted)

@@ -134,6 +134,7 @@ async fn roll_back(
     applied(detached(async move { control.formae().roll_back(&principal, &request).await }).await?)
 }
 
+/// Converts the body and query of a rollback to the request of its use case.
 pub(super) fn rollback(body: wire::Rollback, query: &Query) -> Result<control::RollBack, ApiFailure> {
     Ok(control::RollBack {
         project_id: body.project_id.map(ProjectId::from),
@@ -164,6 +165,7 @@ async fn rotate(
     applied(detached(async move { control.formae().rotate(&principal, &request).await }).await?)
 }
 
+/// Converts the body and query of a rotation to the request of its use case.
 pub(super) fn rotation(body: wire::Rotation, query: &Query) -> Result<control::Rotate, ApiFailure> {
     Ok(control::Rotate {
         project_id: body.project_id.map(ProjectId::from),

@@ -11,7 +11,7 @@ use formwork_core_model::{Json, TypeName};
 
 /// The effect of a request on a resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Done {
+pub(super) enum RequestEffect {
     Shown,
     Changed,
     Deleted,
@@ -32,15 +32,15 @@ pub(super) async fn owner(
 
 /// An answer about a resource, marked with who owns it.
 pub(super) fn marked(
-    done: Done,
+    effect: RequestEffect,
     id: &str,
     owner: Option<&ManagedBy>,
     status: StatusCode,
     mut body: Json,
 ) -> RouteResult {
-    let warning = owner.and_then(|owner| warning(done, owner));
+    let warning = owner.and_then(|owner| warning(effect, owner));
     // A body that is not the resource itself, such as its tags, is marked only in the headers.
-    let is_resource = done == Done::Deleted || body["id"] == id;
+    let is_resource = effect == RequestEffect::Deleted || body["id"] == id;
     if is_resource
         && let Some(owner) = owner
         && let Some(members) = body.as_object_mut()
@@ -52,16 +52,17 @@ pub(super) fn marked(
 }
 
 /// An answer without a body, which says it in its headers alone.
-pub(super) fn marked_empty(done: Done, owner: Option<&ManagedBy>) -> Response {
-    let warning = owner.and_then(|owner| warning(done, owner));
+pub(super) fn marked_empty(effect: RequestEffect, owner: Option<&ManagedBy>) -> Response {
+    let warning = owner.and_then(|owner| warning(effect, owner));
     with_headers(StatusCode::NO_CONTENT.into_response(), owner, warning)
 }
 
-fn warning(done: Done, owner: &ManagedBy) -> Option<String> {
-    match done {
-        Done::Shown => None,
-        Done::Changed => Some(owner.changed()),
-        Done::Deleted => Some(owner.deleted()),
+/// The warning for a direct write to a resource that a formation owns.
+fn warning(effect: RequestEffect, owner: &ManagedBy) -> Option<String> {
+    match effect {
+        RequestEffect::Shown => None,
+        RequestEffect::Changed => Some(owner.changed()),
+        RequestEffect::Deleted => Some(owner.deleted()),
     }
 }
 

@@ -110,6 +110,7 @@ async fn events(
     json(StatusCode::OK, &EventPage { data, next_after, complete })
 }
 
+/// The sequence number after which events are wanted. `Last-Event-ID` overrides the query.
 fn cursor(headers: &HeaderMap, query: &Query) -> Result<u64, ApiFailure> {
     match headers.get(LAST_EVENT_ID) {
         Some(value) => {

@@ -1,7 +1,7 @@
 //! The routes of the platform's types, generated from the platform's route table. Each type checks request bodies by
 //! the same rules as templates.
 
-use super::marks::{Done, marked, marked_empty, owner};
+use super::marks::{RequestEffect, marked, marked_empty, owner};
 use super::{BodyReader, RouteResult, detached, json, page};
 use crate::app::App;
 use crate::caller::Caller;
@@ -44,10 +44,12 @@ fn of_type(route: &'static RestRoute) -> Vec<Endpoint> {
     all
 }
 
+/// The path of one item of a collection.
 fn item(route: &RestRoute) -> String {
     format!("{}/{{{}}}", route.path, route.id_param)
 }
 
+/// A reference to the schema of a type's representation.
 fn shown(route: &RestRoute) -> Json {
     reference(&type_schema(route.type_name, ""))
 }
@@ -111,6 +113,7 @@ fn update_endpoints(route: &'static RestRoute) -> Vec<Endpoint> {
     route.update_modes.iter().map(of_mode).collect()
 }
 
+/// The endpoint that deletes an item, if the type has one.
 fn deletion(route: &'static RestRoute) -> Option<Endpoint> {
     let handler = delete(move |State(app), Caller(principal), ids: PathIds, query: Query| {
         destroy(app, principal, route, ids, query)
@@ -206,6 +209,7 @@ fn body_schema(action: &RestAction) -> Option<(Json, bool)> {
     Some((schema, required.is_empty()))
 }
 
+/// An endpoint of a platform type, whose id, summary and permission follow from its operation.
 fn endpoint(
     route: &'static RestRoute,
     method: Method,
@@ -301,7 +305,7 @@ async fn show(app: App, principal: Principal, route: &RestRoute, ids: PathIds) -
     let type_name = TypeName::from(route.type_name);
     let mut shown = app.control.resources().get(&principal, &type_name, id).await?;
     complete(&app, route, &mut shown).await?;
-    marked(Done::Shown, id, owner(&app, &type_name, id).await?.as_ref(), StatusCode::OK, shown)
+    marked(RequestEffect::Shown, id, owner(&app, &type_name, id).await?.as_ref(), StatusCode::OK, shown)
 }
 
 async fn complete(app: &App, route: &RestRoute, shown: &mut Json) -> Result<(), ApiFailure> {
@@ -337,7 +341,7 @@ async fn update(
     let mut changed =
         detached(async move { control.resources().update(&principal, &type_name, &id, body).await }).await?;
     add_key_status(&app, route, &mut changed).await?;
-    marked(Done::Changed, &of, owner.as_ref(), StatusCode::OK, changed)
+    marked(RequestEffect::Changed, &of, owner.as_ref(), StatusCode::OK, changed)
 }
 
 async fn destroy(
@@ -354,10 +358,10 @@ async fn destroy(
     let control = app.control.clone();
     detached(async move { control.resources().delete(&principal, &type_name, &id, force).await }).await?;
     match route.delete_status {
-        DeleteStatus::NoContent => Ok(marked_empty(Done::Deleted, owner.as_ref())),
+        DeleteStatus::NoContent => Ok(marked_empty(RequestEffect::Deleted, owner.as_ref())),
         DeleteStatus::Ok => {
             let done = serde_json::json!(DeleteResult::done());
-            marked(Done::Deleted, "", owner.as_ref(), StatusCode::OK, done)
+            marked(RequestEffect::Deleted, "", owner.as_ref(), StatusCode::OK, done)
         }
     }
 }
@@ -389,7 +393,7 @@ async fn act(
         detached(async move { control.resources().act_on(&principal, &type_name, &id, action, body).await })
             .await?;
     let status = StatusCode::from_u16(action.status).unwrap_or(StatusCode::OK);
-    marked(Done::Changed, &of, owner.as_ref(), status, answer)
+    marked(RequestEffect::Changed, &of, owner.as_ref(), status, answer)
 }
 
 /// The ids in a path, by parameter. Those that are not even text are not among them.

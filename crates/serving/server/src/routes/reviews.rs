@@ -156,6 +156,7 @@ async fn submit(
     answer(&app, StatusCode::CREATED, review)
 }
 
+/// The change that a submission proposes. The body must name exactly one.
 fn proposal(
     app: &App,
     principal: &Principal,
@@ -342,6 +343,7 @@ fn in_ascii(text: &str) -> String {
     ascii
 }
 
+/// The response that shows a review with its plan.
 fn answer(app: &App, status: StatusCode, mut review: control::Review) -> RouteResult {
     // The plan may be large, and converting would copy it.
     let mut plan = review.plan.take().unwrap_or_default();

@@ -107,10 +107,12 @@ fn view(name: String, rule: StoredRule) -> wire::Rule {
     view
 }
 
+/// A diagnostic's message, followed by its hint.
 fn warning(found: &Diagnostic) -> String {
     found.hint.as_ref().map_or_else(|| found.message.clone(), |hint| format!("{}; {hint}", found.message))
 }
 
+/// The view of an operation that a rule was tested against.
 fn tested(operation: ReplayedOperation) -> wire::TestedOperation {
     let mut view = wire::TestedOperation::default();
     view.operation_id = operation.id.to_string();

@@ -68,6 +68,7 @@ fn public() -> Vec<Endpoint> {
     ]
 }
 
+/// The routes that manage users and service accounts.
 fn administration() -> Vec<Endpoint> {
     let route = |method, path: &str, id: &str, action: &str, summary: &str, handler| {
         Endpoint::new(method, path, id, summary, handler)

@@ -57,6 +57,7 @@ fn collection(
     ]
 }
 
+/// The routes of identity providers.
 pub(super) fn providers() -> Vec<Endpoint> {
     let handlers = [
         post(create_provider),
@@ -68,12 +69,14 @@ pub(super) fn providers() -> Vec<Endpoint> {
     collection("identity-providers", "provider_id", "IdentityProvider", "identity provider", handlers)
 }
 
+/// The routes of sign-on rules.
 pub(super) fn rules() -> Vec<Endpoint> {
     let handlers =
         [post(create_rule), get(list_rules), get(get_rule), patch(update_rule), delete(delete_rule)];
     collection("sign-on-rules", "rule_id", "SignOnRule", "sign-on rule", handlers)
 }
 
+/// A reader of bodies for an administrator's action.
 fn reader(app: &App, action: &'static str, srn_type: &'static str) -> BodyReader {
     BodyReader::new(Gate::Admin { action, srn_type }, app.options.body)
 }

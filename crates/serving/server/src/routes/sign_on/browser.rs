@@ -97,6 +97,7 @@ async fn start(State(app): State<App>, Source(source): Source, query: Query, hea
     or_page(&app, again, answer)
 }
 
+/// Finishes a sign-in when the identity provider sends the browser back.
 async fn callback(
     State(app): State<App>,
     Source(source): Source,

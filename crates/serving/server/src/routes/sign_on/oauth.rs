@@ -58,6 +58,7 @@ async fn device(State(app): State<App>, Source(source): Source) -> RouteResult {
     json(StatusCode::OK, &answer)
 }
 
+/// The OAuth token endpoint: polls a device code, or exchanges a token for a login.
 async fn token(State(app): State<App>, Source(source): Source, request: Request) -> RouteResult {
     let TokenRequest { grant_type, device_code, subject_token, subject_token_type } =
         read(&app, request).await?;
@@ -112,6 +113,7 @@ async fn read(app: &App, request: Request) -> Result<TokenRequest, ApiFailure> {
     })
 }
 
+/// An error response in the form that OAuth defines.
 fn refusal(code: &str, message: &str) -> RouteResult {
     json(
         StatusCode::BAD_REQUEST,
@@ -119,6 +121,7 @@ fn refusal(code: &str, message: &str) -> RouteResult {
     )
 }
 
+/// The OAuth token response for a new login.
 fn issued(SignedIn { login, name }: SignedIn) -> IssuedLogin {
     IssuedLogin {
         access_token: login.token.into_exposed(),

@@ -90,6 +90,7 @@ impl Pages<'_> {
     }
 }
 
+/// The page shown after a person confirms or declines a terminal's sign-in.
 pub(super) fn decided(confirmed: bool) -> Response {
     if confirmed {
         page("The terminal is signed in", "<p>You can close this page.</p>")
