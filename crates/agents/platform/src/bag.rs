@@ -55,6 +55,7 @@ pub(crate) fn missing<'e>(entry: &'e TypeEntry, properties: Node<'_>) -> Vec<&'e
     required.map(|(name, _)| &**name).filter(|name| properties.raw_member(name).is_none()).collect()
 }
 
+/// The names of a type's properties, as a list for a message.
 fn names(entry: &TypeEntry) -> String {
     entry.stored_schema().names().collect::<Vec<_>>().join(", ")
 }

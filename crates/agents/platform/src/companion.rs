@@ -55,10 +55,10 @@ pub trait Companion: Send + Sync {
 }
 
 /// The hooks of a call, if it has any.
-pub(crate) type Accompanied = Option<Arc<dyn Companion>>;
+pub(crate) type OptionalCompanion = Option<Arc<dyn Companion>>;
 
 /// The job with its companion around it.
-pub(crate) fn accompanied(job: DomainJob, companion: Accompanied) -> DomainJob {
+pub(crate) fn accompanied(job: DomainJob, companion: OptionalCompanion) -> DomainJob {
     let Some(companion) = companion else { return job };
     Box::new(move |tx| {
         companion.before(tx)?;

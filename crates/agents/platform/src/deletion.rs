@@ -55,6 +55,7 @@ pub(crate) fn delete(
     delete_owned(tx, key, entry, object, force)
 }
 
+/// Deletes the objects whose ids an object holds in the system members that its type calls `owned`.
 fn delete_owned(
     tx: &mut dyn DomainTx,
     key: &InstanceKey,
@@ -149,6 +150,7 @@ fn needs_own_permission(type_name: &str) -> bool {
     entry.is_some_and(|entry| entry.srn_parent().is_none() && entry.definition().route.delete.is_some())
 }
 
+/// All dependents of one kind that name an object.
 fn all_of(
     tx: &mut dyn DomainTx,
     dependents: &Dependents,
@@ -238,7 +240,7 @@ fn remaining_dependents(
     if leaving.is_empty() && dependents.fields.len() == 1 {
         return Ok(tx.list(&query(dependents, dependents.fields[0], object, 0, 1))?.total);
     }
-    let mut leave = Leaving { named: leaving, cache: BTreeMap::new() };
+    let mut leave = LeavingObjects { named: leaving, cache: BTreeMap::new() };
     let mut remaining = BTreeSet::new();
     for field in dependents.fields {
         let mut offset = 0;
@@ -260,13 +262,13 @@ fn remaining_dependents(
 }
 
 /// The objects that are being deleted: the named ones, and those that are deleted with them.
-struct Leaving<'a> {
+struct LeavingObjects<'a> {
     named: &'a BTreeSet<&'a str>,
     /// Cached results, by id.
     cache: BTreeMap<String, bool>,
 }
 
-impl Leaving<'_> {
+impl LeavingObjects<'_> {
     /// Whether the object leaves, by itself or with one that takes it along. The types that take
     /// each other along form a short chain, so this goes a few calls deep whatever is stored.
     fn takes(&mut self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<bool, DomainError> {
@@ -369,6 +371,7 @@ fn detach(
     rewrite(tx, registry::catalog(), key, dependent, |document| clear(document, field)).map(drop)
 }
 
+/// The query for a page of the dependents that name an object in one field.
 fn query(
     dependents: &Dependents,
     field: &str,

@@ -33,7 +33,7 @@ pub(crate) struct Document {
 }
 
 /// A document with its secrets in the clear.
-pub(crate) struct Opened {
+pub(crate) struct OpenedDocument {
     pub(crate) properties: Secret<Json>,
     /// Where the secrets stand.
     pub(crate) secrets: BTreeSet<Path>,
@@ -103,7 +103,7 @@ impl Document {
     }
 
     /// The properties in the clear.
-    pub(crate) fn open(&self, key: &InstanceKey, id: &str) -> Opened {
+    pub(crate) fn open(&self, key: &InstanceKey, id: &str) -> OpenedDocument {
         let mut properties = self.properties.clone();
         let mut secrets = BTreeSet::new();
         let mut shut = BTreeSet::new();
@@ -117,14 +117,14 @@ impl Document {
             }
             secrets.insert(path.clone());
         }
-        Opened { properties: Secret::new(properties), secrets, shut }
+        OpenedDocument { properties: Secret::new(properties), secrets, shut }
     }
 
     /// The properties in the clear, all of them.
     ///
     /// # Errors
     /// `SECRET_NOT_DECRYPTABLE` if a sealed value cannot be opened with this key.
-    pub(crate) fn open_whole(&self, key: &InstanceKey, id: &str) -> Result<Opened, Refusal> {
+    pub(crate) fn open_whole(&self, key: &InstanceKey, id: &str) -> Result<OpenedDocument, Refusal> {
         let opened = self.open(key, id);
         opened.shut.first().map_or(Ok(()), |path| Err(cannot_be_opened(path)))?;
         Ok(opened)
@@ -204,6 +204,7 @@ fn system_data(id: &str, name: &str) -> Vec<u8> {
     format!("platform-object:{id}:system:{name}").into_bytes()
 }
 
+/// Removes the value at a path.
 fn cut(properties: &mut Json, path: &Path) {
     let Some((last, parents)) = path.segments().split_last() else { return };
     let parent: Path = parents.iter().cloned().collect();

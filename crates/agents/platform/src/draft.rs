@@ -4,15 +4,15 @@
 //! refuses the other refuses.
 
 use crate::bag::{Completeness, check_bag};
-use crate::definition::{LABEL, PlatformCatalog, Revealed, TypeEntry, WriteContext};
-use crate::document::{Document, Opened, cannot_be_opened, effective};
+use crate::definition::{LABEL, PlatformCatalog, RevealedSecrets, TypeEntry, WriteContext};
+use crate::document::{Document, OpenedDocument, cannot_be_opened, effective};
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::pause;
 use crate::redaction::{redacted, without_secrets};
 use crate::references;
 use crate::signing;
-use crate::versions::{self, Written};
+use crate::versions::{self, VersionedWrite};
 use formwork_core_model::{
     ActorId, DiagnosticCode, ImmutableRule, InstanceKey, Json, Path, ProjectId, Segment, TypeRules, WireCode,
     as_text, mask, same,
@@ -66,9 +66,9 @@ struct Draft<'a> {
 }
 
 /// A new object, and what its maker is told once.
-pub(crate) struct Created {
+pub(crate) struct CreatedObject {
     pub(crate) object: StoredObject,
-    pub(crate) revealed: Revealed,
+    pub(crate) revealed: RevealedSecrets,
 }
 
 /// Makes an object with this id. A global type has no home, any other has one.
@@ -83,9 +83,12 @@ pub(crate) fn create(
     id: &str,
     home: Option<&ProjectId>,
     given: &WriteInput,
-) -> Result<Created, DomainError> {
-    let Created { object, revealed } = insert(tx, catalog, entry, key, id, home, given)?;
-    Ok(Created { object: catalog.observer().created(tx, catalog, key, object, &given.actor)?, revealed })
+) -> Result<CreatedObject, DomainError> {
+    let CreatedObject { object, revealed } = insert(tx, catalog, entry, key, id, home, given)?;
+    Ok(CreatedObject {
+        object: catalog.observer().created(tx, catalog, key, object, &given.actor)?,
+        revealed,
+    })
 }
 
 /// A [`create`] without its events.
@@ -97,16 +100,17 @@ pub(crate) fn insert(
     id: &str,
     home: Option<&ProjectId>,
     given: &WriteInput,
-) -> Result<Created, DomainError> {
+) -> Result<CreatedObject, DomainError> {
     check_given(entry, given, Completeness::Whole)?;
     let properties = completed(tx, entry, home, given.properties.expose().clone())?;
     let secrets = expanded(given.properties.expose(), &given.secret_paths);
     let draft = Draft::new(catalog, entry, key, id, home, properties, secrets)?;
     draft.validate(tx, given, None)?;
     let mut system = Map::new();
-    let mut revealed = Revealed::new();
+    let mut revealed = RevealedSecrets::new();
     draft.accompany(tx, &given.actor, None, &mut system, &mut revealed)?;
     system.insert(CHANGED_BY.to_owned(), given.actor.as_str().into());
+    // Taken before `into_parts` consumes the draft.
     let conflict = draft.conflicts();
     let (doc, keys, links) = draft.into_parts(system);
     let inserted = tx.insert(NewObject {
@@ -117,7 +121,7 @@ pub(crate) fn insert(
         keys,
         links,
     });
-    Ok(Created { object: inserted.map_err(conflict)?, revealed })
+    Ok(CreatedObject { object: inserted.map_err(conflict)?, revealed })
 }
 
 /// Changes an object. One that would stay as it is is not written, so that its version and time
@@ -158,11 +162,18 @@ pub(crate) fn update_without(
     let (properties, secrets) = merged(tx, entry, home.as_ref(), &stored, &before, given, removed)?;
     let draft = Draft::new(catalog, entry, key, &object.id, home.as_ref(), properties, secrets)?;
     draft.validate(tx, given, Some(&before))?;
+    // A secret that could not be decrypted cannot be compared, so the object counts as changed.
     if before.shut.is_empty() && draft.is_same_as(&before) {
         return Ok(object);
     }
     let mut system = stored.system;
-    draft.accompany(tx, &given.actor, Some(before.properties.expose()), &mut system, &mut Revealed::new())?;
+    draft.accompany(
+        tx,
+        &given.actor,
+        Some(before.properties.expose()),
+        &mut system,
+        &mut RevealedSecrets::new(),
+    )?;
     system.insert(CHANGED_BY.to_owned(), given.actor.as_str().into());
     let conflict = draft.conflicts();
     let (doc, keys, links) = draft.into_parts(system);
@@ -204,6 +215,7 @@ fn refuse_masks(entry: &TypeEntry, stored: &Document, given: &WriteInput) -> Res
     findings.refuse()
 }
 
+/// Whether a write names a property, even as null.
 fn names(given: &WriteInput, property: &str) -> bool {
     given.properties.expose().get(property).is_some()
 }
@@ -214,7 +226,7 @@ fn merged(
     entry: &TypeEntry,
     home: Option<&ProjectId>,
     stored: &Document,
-    before: &Opened,
+    before: &OpenedDocument,
     given: &WriteInput,
     removed: &[String],
 ) -> Result<(Secret<Json>, BTreeSet<Path>), DomainError> {
@@ -281,7 +293,7 @@ fn carried_over(entry: &TypeEntry, before: &Json, given: &WriteInput) -> Map<Str
 /// The path of a sealed value that is carried over and could not be opened.
 fn undecryptable_path<'s>(
     stored: &'s Document,
-    before: &Opened,
+    before: &OpenedDocument,
     secrets: &BTreeSet<Path>,
 ) -> Option<&'s Path> {
     let carried = |path: &&Path| secrets.iter().any(|secret| secret.contains(path) || path.contains(secret));
@@ -292,6 +304,7 @@ fn members_of(value: &Json) -> Map<String, Json> {
     value.as_object().cloned().unwrap_or_default()
 }
 
+/// The name of the property that a path begins with.
 fn top_level(path: &Path) -> Option<&str> {
     match path.segments().first()? {
         Segment::Key(key) => Some(key),
@@ -398,7 +411,7 @@ impl<'a> Draft<'a> {
         &self,
         tx: &mut dyn DomainTx,
         given: &WriteInput,
-        before: Option<&Opened>,
+        before: Option<&OpenedDocument>,
     ) -> Result<(), DomainError> {
         self.validate_unredacted(tx, given, before)
             .map_err(|error| redacted(error, self.properties.expose(), &self.secrets))
@@ -408,7 +421,7 @@ impl<'a> Draft<'a> {
         &self,
         tx: &mut dyn DomainTx,
         given: &WriteInput,
-        before: Option<&Opened>,
+        before: Option<&OpenedDocument>,
     ) -> Result<(), DomainError> {
         let mut findings = Findings::default();
         if let Some(before) = before {
@@ -424,7 +437,7 @@ impl<'a> Draft<'a> {
     }
 
     /// A changed property that cannot change is refused, never passed over.
-    fn check_immutable(&self, before: &Opened, findings: &mut Findings) {
+    fn check_immutable(&self, before: &OpenedDocument, findings: &mut Findings) {
         let fixed =
             self.entry.stored_schema().properties.iter().filter(|(_, property)| property.hint.create_only);
         for (name, _) in fixed {
@@ -469,7 +482,7 @@ impl<'a> Draft<'a> {
         self.entry.kind().admit(tx, project, self.properties.expose())
     }
 
-    fn is_same_as(&self, before: &Opened) -> bool {
+    fn is_same_as(&self, before: &OpenedDocument) -> bool {
         self.secrets == before.secrets && same(self.properties.expose(), before.properties.expose())
     }
 
@@ -479,11 +492,11 @@ impl<'a> Draft<'a> {
         actor: &ActorId,
         before: Option<&Json>,
         system: &mut Map<String, Json>,
-        revealed: &mut Revealed,
+        revealed: &mut RevealedSecrets,
     ) -> Result<(), DomainError> {
         let Some(project) = self.home else { return Ok(()) };
         if let Some(versions) = self.entry.kind().versioned() {
-            let written = Written {
+            let written = VersionedWrite {
                 key: self.key,
                 id: self.id,
                 project,
@@ -494,7 +507,7 @@ impl<'a> Draft<'a> {
             };
             versions::add(tx, versions, &written, system)?;
         }
-        let mut scene = WriteContext {
+        let mut context = WriteContext {
             catalog: self.catalog,
             key: self.key,
             id: self.id,
@@ -506,13 +519,13 @@ impl<'a> Draft<'a> {
             system,
             revealed,
         };
-        if self.entry.kind().signing().is_some_and(|signs| signing::lacks(&scene, signs)) {
-            signing::mint(&mut scene);
+        if self.entry.kind().signing().is_some_and(|signs| signing::lacks(&context, signs)) {
+            signing::mint(&mut context);
         }
         if let Some(was_inert) = self.entry.kind().was_inert() {
-            pause::mark_unless_inert(scene.before, scene.system, was_inert);
+            pause::mark_unless_inert(context.before, context.system, was_inert);
         }
-        self.entry.kind().accompany(tx, &mut scene)
+        self.entry.kind().accompany(tx, &mut context)
     }
 
     /// Words a taken key as the type does. Keys are never secret, so their values may be told.

@@ -8,7 +8,7 @@ use serde_json::json;
 
 /// How a job over objects failed.
 #[derive(Debug)]
-pub(crate) enum Failed {
+pub(crate) enum JobFailure {
     /// It was refused; nothing was changed.
     Refused(Refusal),
     /// There is no such object; nothing was changed.
@@ -19,7 +19,7 @@ pub(crate) enum Failed {
     Store(StoreError),
 }
 
-impl Failed {
+impl JobFailure {
     /// Reads a failure of a job on objects of a type, or of any.
     pub(crate) fn of(failure: DomainFailure, entry: Option<&TypeEntry>) -> Self {
         match failure {

@@ -105,6 +105,7 @@ impl Findings {
     }
 }
 
+/// A diagnostic as one of the `details` of a refusal.
 fn detail(found: &Diagnostic) -> Json {
     let mut detail = json!({ "path": found.path.to_string(), "code": found.code, "message": found.message });
     if let Some(hint) = &found.hint {

@@ -74,6 +74,8 @@ pub(crate) fn first_history(
                 type_name: kind.name().to_owned(),
                 projects: object.project.iter().cloned().collect(),
                 linked: Some(Link { field: (*field).to_owned(), to: object.id.clone() }),
+                // Records only need counting. A declarable object may be declared, or have history of its
+                // own.
                 limit: if is_declarable { usize::MAX } else { 1 },
                 offset: 0,
             })?;

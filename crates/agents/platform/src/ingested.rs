@@ -24,8 +24,8 @@ pub fn create(
     ingested::create(tx, registry::catalog(), key, source, properties, state, actor)
 }
 
-/// Gives a document its text, in which a form feed ends a page, and cuts it by `changes`, which are its other new
-/// properties. A refusal has written nothing.
+/// Gives a document its text, in which a form feed ends a page, and cuts it by `changes`, which are its other
+/// new properties. A refusal has written nothing.
 pub fn finish(
     tx: &mut dyn DomainTx,
     key: &InstanceKey,

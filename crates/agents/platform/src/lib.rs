@@ -4,9 +4,9 @@
 //! means and what REST shows of it. Adding a type is adding a file and one line to a list in `registry`.
 //!
 //! **Architecture invariant:** the platform opens no connection and contains no SQL. Each call is
-//! one closure for [`Store::domain`](formwork_store_core::Store::domain): one transaction that checks the fence,
-//! answers a repeated token with the stored outcome, changes objects and stores the outcome.
-//! Nothing here knows of templates, stacks or plans.
+//! one closure for [`Store::domain`](formwork_store_core::Store::domain): one transaction that checks the
+//! fence, answers a repeated token with the stored outcome, changes objects and stores the outcome. Nothing
+//! here knows of templates, stacks or plans.
 //!
 //! Each layer imports only from those before it:
 //!

@@ -1,4 +1,5 @@
-//! Members of the system part that mark the state of a record, and the links by which marked records are listed.
+//! Members of the system part that mark the state of a record, and the links by which marked records are
+//! listed.
 
 use formwork_core_model::Json;
 use formwork_store_core::{Link, ListQuery};
@@ -10,7 +11,8 @@ pub const PURGED: &str = "content_purged_at";
 pub const RUNNING: &str = "running";
 /// In the system part of a generation or approval that waits: the encrypted state to go on from.
 pub const PAUSED: &str = "paused";
-/// In the system part of a running generation: the encrypted tool calls that its session gets if the process dies.
+/// In the system part of a running generation: the encrypted tool calls that its session gets if the process
+/// dies.
 pub const UNFINISHED: &str = "unfinished_reply";
 /// The mark by which orchestration runs that have not ended are listed.
 pub(crate) const UNFINISHED_RUN: &str = "unfinished";
@@ -20,6 +22,7 @@ pub(crate) fn marks(system: &Map<String, Json>, member: &str) -> Option<Link> {
     system.contains_key(member).then(|| mark(member))
 }
 
+/// The link that lists an object under a mark.
 fn mark(member: &str) -> Link {
     Link { field: member.to_owned(), to: member.to_owned() }
 }

@@ -5,7 +5,8 @@ use crate::findings::Findings;
 use crate::node::Node;
 use formwork_core_model::{DiagnosticCode, Path};
 
-/// Operations of SOAT that no tool can call here. They are accepted, so that a template written for SOAT deploys.
+/// Operations of SOAT that no tool can call here. They are accepted, so that a template written for SOAT
+/// deploys.
 const ABSENT_ACTIONS: &str = "bootstrap-user complete-ingestion-callback create-presigned-url \
     export-audit-entries get-audit-entry get-queue-stats list-activity list-ai-provider-models \
     list-approval-recurrences login-user remove-conversation-message upload-file \

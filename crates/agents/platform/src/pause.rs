@@ -1,8 +1,9 @@
 //! The marks that keep an object from acting after an upgrade or a restore.
 //!
-//! A write marks an object in its system part, and objects without the mark wait for `resume-automation`. There are two
-//! marks, because webhooks and schedules began to run one version before the other settings. To pause a setting of
-//! another type, implement `PlatformType::was_inert`, and ask [`is_paused`] before acting on it.
+//! A write marks an object in its system part, and objects without the mark wait for `resume-automation`.
+//! There are two marks, because webhooks and schedules began to run one version before the other settings. To
+//! pause a setting of another type, implement `PlatformType::was_inert`, and ask [`is_paused`] before acting
+//! on it.
 
 use crate::document::VERSION;
 use formwork_core_model::Json;
@@ -54,7 +55,8 @@ pub(crate) fn is_silent(object: &StoredObject) -> bool {
     acts_alone && object.doc["system"].get(LIVE).is_none()
 }
 
-/// Whether an object has formerly inert settings that wait for an operator. `was_inert` is the test of its type.
+/// Whether an object has formerly inert settings that wait for an operator. `was_inert` is the test of its
+/// type.
 pub(crate) fn is_dormant(object: &StoredObject, was_inert: Option<InertTest>) -> bool {
     object.doc["system"].get(ACTS_FROM).is_none()
         && was_inert.is_some_and(|was_inert| was_inert(&object.doc["properties"]))

@@ -73,8 +73,8 @@ impl Platform {
         registry::catalog().entry(name.as_str()).is_some_and(|entry| entry.is_global())
     }
 
-    /// Checks properties against a type's static rules; references are not looked up. Missing required properties are
-    /// reported too, except those in `optional`.
+    /// Checks properties against a type's static rules; references are not looked up. Missing required
+    /// properties are reported too, except those in `optional`.
     pub fn check(type_name: &TypeName, properties: &Json, optional: &[&str]) -> Diagnostics {
         let mut found = Diagnostics::default();
         let Some(entry) = registry::catalog().entry(type_name.as_str()) else { return found };

@@ -4,7 +4,7 @@ use crate::bag::Completeness;
 use crate::definition::TypeEntry;
 use crate::deletion::{self, blocked};
 use crate::draft::{self, WriteInput};
-use crate::failure::Failed;
+use crate::failure::JobFailure;
 use crate::findings::Refusal;
 use crate::ids::new_id;
 use crate::platform::Platform;
@@ -195,7 +195,7 @@ impl ResourcePlugin for Platform {
             Ok(json!(blockers))
         });
         let answer = self.store.domain(None, None, job).await;
-        let answer = answer.map_err(|failure| unexpected(Failed::of(failure, None)))?;
+        let answer = answer.map_err(|failure| unexpected(JobFailure::of(failure, None)))?;
         Vec::deserialize(answer).map_err(|error| nonsense(&error))
     }
 }
@@ -221,28 +221,34 @@ impl Platform {
         }
     }
 
-    async fn run(&self, context: &CallContext, entry: &TypeEntry, job: DomainJob) -> Result<Json, Failed> {
+    async fn run(
+        &self,
+        context: &CallContext,
+        entry: &TypeEntry,
+        job: DomainJob,
+    ) -> Result<Json, JobFailure> {
         let fence = context.stack.clone().zip(context.fence);
         let answer = self.store.domain(fence, context.token, job).await;
-        answer.map_err(|failure| Failed::of(failure, Some(entry)))
+        answer.map_err(|failure| JobFailure::of(failure, Some(entry)))
     }
 }
 
 /// The result of a refused call. Any other failure is an error.
-fn failure(operation: Operation, failed: Failed) -> Result<ProgressResult, PluginError> {
+fn failure(operation: Operation, failed: JobFailure) -> Result<ProgressResult, PluginError> {
     let (code, refusal) = match failed {
-        Failed::NotFound(refusal) => (OperationErrorCode::NotFound, refusal),
-        Failed::Refused(refusal) if refusal.code == WireCode::SecretNotDecryptable => {
+        JobFailure::NotFound(refusal) => (OperationErrorCode::NotFound, refusal),
+        JobFailure::Refused(refusal) if refusal.code == WireCode::SecretNotDecryptable => {
             (OperationErrorCode::InternalFailure, refusal)
         }
         // A taken key is an invalid request too: the protocol's ALREADY_EXISTS would say that an
         // earlier attempt may have made the object, and here the token has ruled that out.
-        Failed::Refused(refusal) => (OperationErrorCode::InvalidRequest, refusal),
+        JobFailure::Refused(refusal) => (OperationErrorCode::InvalidRequest, refusal),
         other => return Err(unexpected(other)),
     };
     Ok(refused(operation, code, refusal))
 }
 
+/// A refusal as the failed result of an operation.
 fn refused(operation: Operation, code: OperationErrorCode, refusal: Refusal) -> ProgressResult {
     ProgressResult {
         operation_status: OperationStatus::Failure,
@@ -258,11 +264,12 @@ fn unknown_type(operation: Operation, type_name: &TypeName) -> ProgressResult {
     refused(operation, OperationErrorCode::InvalidRequest, refusal)
 }
 
-fn unexpected(failed: Failed) -> PluginError {
+/// The plugin's error for a failure that has no result of its own.
+fn unexpected(failed: JobFailure) -> PluginError {
     match failed {
-        Failed::Fenced => PluginError::Fenced,
-        Failed::Store(error) => lost(&error),
-        Failed::Refused(refusal) | Failed::NotFound(refusal) => {
+        JobFailure::Fenced => PluginError::Fenced,
+        JobFailure::Store(error) => lost(&error),
+        JobFailure::Refused(refusal) | JobFailure::NotFound(refusal) => {
             PluginError::Nonsense { namespace: NAMESPACE.to_owned(), reason: refusal.message }
         }
     }

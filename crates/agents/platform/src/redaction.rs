@@ -25,6 +25,7 @@ pub(crate) fn without_secrets(refusal: Refusal, properties: &Json, secrets: &BTr
     Refusal { code: refusal.code, message: redactor.redact(&refusal.message).into_owned(), meta }
 }
 
+/// A redactor of the values at the paths of secrets.
 fn redactor(properties: &Json, secrets: &BTreeSet<Path>) -> Redactor {
     let mut redactor = Redactor::new();
     for value in secrets.iter().filter_map(|path| path.get(properties)) {

@@ -164,6 +164,7 @@ pub(crate) fn at(properties: &Json, path: &[&str], kind: RefKind, found: &mut Ve
     found.extend(ids.map(|id| Reference { field: field.clone(), kind, to: id.to_owned() }));
 }
 
+/// The elements of an array, or any other value by itself.
 fn each(value: &Json) -> std::slice::Iter<'_, Json> {
     match value {
         Json::Array(items) => items.iter(),

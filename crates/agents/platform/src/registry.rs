@@ -1,5 +1,5 @@
-//! The list of the platform's types, and the catalogue that is built from it. It is static, so that a template is
-//! validated offline.
+//! The list of the platform's types, and the catalogue that is built from it. It is static, so that a
+//! template is validated offline.
 
 use crate::definition::{PlatformCatalog, PlatformType, TypeEntry};
 use crate::observer::Observer;

@@ -6,7 +6,7 @@ use crate::bag::Completeness;
 use crate::definition::{DependentRule, TypeEntry};
 use crate::deletion;
 use crate::draft::{self, WriteInput};
-use crate::failure::Failed;
+use crate::failure::JobFailure;
 use crate::ids::new_id;
 use crate::platform::Platform;
 use crate::registry;
@@ -263,9 +263,9 @@ fn objection(entry: &TypeEntry, error: DomainError) -> Result<Objection, Rehears
     if matches!(error, DomainError::Unreadable(_) | DomainError::Fault(_)) {
         return Err(error.into());
     }
-    let (code, message) = match Failed::of(DomainFailure::Job(error), Some(entry)) {
-        Failed::Refused(refusal) | Failed::NotFound(refusal) => (refusal.code, refusal.message),
-        Failed::Fenced | Failed::Store(_) => (WireCode::InternalError, "The store failed".to_owned()),
+    let (code, message) = match JobFailure::of(DomainFailure::Job(error), Some(entry)) {
+        JobFailure::Refused(refusal) | JobFailure::NotFound(refusal) => (refusal.code, refusal.message),
+        JobFailure::Fenced | JobFailure::Store(_) => (WireCode::InternalError, "The store failed".to_owned()),
     };
     Ok(Objection { code, message, key_holders: Vec::new(), referrers: Vec::new() })
 }

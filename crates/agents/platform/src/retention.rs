@@ -1,6 +1,6 @@
 //! Purging the content of what is older than its project keeps it.
 
-use crate::failure::Failed;
+use crate::failure::JobFailure;
 use crate::platform::Platform;
 use crate::project::{self, ProjectSettings};
 use crate::registry;
@@ -65,7 +65,7 @@ impl Platform {
                     )?))
                 });
                 let answer = self.store.domain(None, None, job).await;
-                let answer = answer.map_err(|failure| Failed::of(failure, None))?;
+                let answer = answer.map_err(|failure| JobFailure::of(failure, None))?;
                 let count = answer.as_u64().and_then(|count| usize::try_from(count).ok()).unwrap_or(0);
                 purged += count;
                 if count < PURGED_AT_ONCE {

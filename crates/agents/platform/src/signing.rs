@@ -15,10 +15,10 @@ use serde_json::json;
 pub(crate) const SEALED: &str = "signing_secret";
 
 /// Gives a new object its secret.
-pub(crate) fn mint(scene: &mut WriteContext<'_>) {
+pub(crate) fn mint(context: &mut WriteContext<'_>) {
     let secret = generate();
-    scene.system.insert(SEALED.to_owned(), Document::seal_text(scene.key, scene.id, SEALED, &secret));
-    scene.reveal(SIGNING_SECRET, secret);
+    context.system.insert(SEALED.to_owned(), Document::seal_text(context.key, context.id, SEALED, &secret));
+    context.reveal(SIGNING_SECRET, secret);
 }
 
 fn generate() -> Secret<String> {
@@ -49,11 +49,13 @@ pub(crate) fn rotate(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, Domai
     Ok(shown)
 }
 
+/// The refusal for an object that has no signing secret.
 fn none(act: &Act<'_>) -> Refusal {
     let noun = act.entry.definition().noun;
     Refusal::new(WireCode::ResourceNotFound, format!("{noun} '{}' has no signing secret", act.object.id))
 }
 
+/// The refusal for a signing secret that this instance's key cannot decrypt.
 fn shut(act: &Act<'_>) -> Refusal {
     let message =
         format!("The signing secret of '{}' cannot be opened with this instance's key", act.object.id);
@@ -61,6 +63,6 @@ fn shut(act: &Act<'_>) -> Refusal {
 }
 
 /// Whether an object with these properties is to have a secret that it does not have yet.
-pub(crate) fn lacks(scene: &WriteContext<'_>, signs: fn(&Json) -> bool) -> bool {
-    signs(scene.after) && !scene.system.contains_key(SEALED)
+pub(crate) fn lacks(context: &WriteContext<'_>, signs: fn(&Json) -> bool) -> bool {
+    signs(context.after) && !context.system.contains_key(SEALED)
 }

@@ -110,10 +110,12 @@ pub(crate) fn act(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainEr
     Ok(Json::Object(of(&Document::of(&object)?)))
 }
 
+/// An object's tags, with secret values masked.
 fn of(document: &Document) -> Map<String, Json> {
     document.masked().get(TAGS).and_then(Json::as_object).cloned().unwrap_or_default()
 }
 
+/// The HTTP method of the action that is being carried out.
 fn method(act: &Act<'_>) -> Option<ActionMethod> {
     let actions = act.entry.definition().route.actions.iter();
     actions.clone().find(|action| action.operation == act.operation).map(|action| action.method)

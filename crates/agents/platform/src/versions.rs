@@ -32,12 +32,13 @@ pub(crate) fn find_version(
     number: u64,
 ) -> Result<Option<StoredObject>, DomainError> {
     let Some(versions) = entry_of(catalog, object)?.kind().versioned() else { return Ok(None) };
+    // `add` gives each record this key.
     let key = UniqueKey { key: VERSION.to_owned(), value: format!("{}:{number}", object.id) };
     tx.find(object.project.as_ref(), versions.name, &key)
 }
 
 /// A write to an object, from which a version is recorded.
-pub(crate) struct Written<'a> {
+pub(crate) struct VersionedWrite<'a> {
     pub(crate) key: &'a InstanceKey,
     pub(crate) id: &'a str,
     pub(crate) project: &'a ProjectId,
@@ -56,7 +57,7 @@ pub(crate) struct Written<'a> {
 pub(crate) fn add(
     tx: &mut dyn DomainTx,
     versions: &Versions,
-    written: &Written<'_>,
+    written: &VersionedWrite<'_>,
     system: &mut Map<String, Json>,
 ) -> Result<(), DomainError> {
     if !is_due(versions, written) {
@@ -93,7 +94,7 @@ pub(crate) fn add(
 }
 
 /// Whether a write changes anything that the type keeps versions of.
-fn is_due(versions: &Versions, written: &Written<'_>) -> bool {
+fn is_due(versions: &Versions, written: &VersionedWrite<'_>) -> bool {
     let after = written.properties.expose();
     let changes = |name: &&str| written.before.is_none_or(|before| before.get(*name) != after.get(*name));
     versions.watched.is_empty() || versions.watched.iter().chain(&[LABEL]).any(changes)

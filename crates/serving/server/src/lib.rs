@@ -8,7 +8,8 @@
 //!
 //! `soat` serves the same routes below `/soat`. It only renames a path and reshapes an answer, outside all guards.
 //!
-//! Imports point downwards: `router`, `routes`, `openapi`, the middleware and `endpoint`, `app`, `options`, `failure`.
+//! Imports point downwards: `router`, `routes`, `openapi`, the middleware and `endpoint`, `app`, `options`,
+//! `failure`.
 
 mod app;
 mod approval;

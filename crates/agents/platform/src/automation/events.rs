@@ -43,8 +43,8 @@ pub struct Event<'a> {
     pub data: &'a Json,
 }
 
-/// Writes and queues a delivery for each webhook and a firing for each trigger that asks for an event. Call it in the
-/// transaction of the cause. Returns how many there are.
+/// Writes and queues a delivery for each webhook and a firing for each trigger that asks for an event. Call
+/// it in the transaction of the cause. Returns how many there are.
 pub(crate) fn emit(
     tx: &mut dyn DomainTx,
     catalog: &PlatformCatalog,
@@ -95,6 +95,7 @@ pub(crate) fn emit_lazily(
     Ok(webhooks.len() + triggers.len())
 }
 
+/// Whether a webhook asks for an event, and its policy lets the event through.
 fn subscribes(
     tx: &mut dyn DomainTx,
     catalog: &PlatformCatalog,
@@ -172,6 +173,7 @@ pub(crate) fn delivery(project: &ProjectId, webhook: &str, payload: &Json, now: 
     }
 }
 
+/// Stores a delivery and queues it.
 fn enqueue(tx: &mut dyn DomainTx, delivery: NewObject) -> Result<StoredObject, DomainError> {
     let delivery = tx.insert(delivery)?;
     queue::push(tx, Kind::Delivery, &delivery.id)?;

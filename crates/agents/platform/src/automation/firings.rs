@@ -155,6 +155,7 @@ pub(super) fn fire(
     .map(drop)
 }
 
+/// The error of the firing that stands for the events dropped in one minute.
 fn flood(dropped: u64) -> Json {
     let message = format!(
         "The trigger had {EVENTS_PER_MINUTE} events in this minute, so {dropped} more did not fire it. Narrow its \

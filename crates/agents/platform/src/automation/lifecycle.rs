@@ -39,6 +39,7 @@ fn data(catalog: &PlatformCatalog, object: &StoredObject) -> Result<Json, Domain
     Ok(shown)
 }
 
+/// Emits an event about an object. A global object has no project, and so no events.
 fn announce(
     tx: &mut dyn DomainTx,
     catalog: &PlatformCatalog,
@@ -143,6 +144,7 @@ pub(crate) fn changed(
     Ok(())
 }
 
+/// Emits a session's event for a generation that has come to require an action of the client.
 fn waits_for_client(
     tx: &mut dyn DomainTx,
     catalog: &PlatformCatalog,

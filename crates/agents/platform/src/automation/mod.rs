@@ -1,5 +1,5 @@
-//! The events that writes cause, and the queue of the work that follows from them. The types build on it, and `work`
-//! offers it to other crates.
+//! The events that writes cause, and the queue of the work that follows from them. The types build on it, and
+//! `work` offers it to other crates.
 
 pub(crate) mod audit_cursor;
 pub(crate) mod causes;

@@ -168,6 +168,7 @@ pub(crate) fn of_kind(tx: &mut dyn DomainTx, kind: Kind) -> Result<Vec<Entry>, D
     Ok(entries)
 }
 
+/// The entries that have this link, or all entries.
 fn listed(tx: &mut dyn DomainTx, linked: Option<Link>) -> Result<Vec<Entry>, DomainError> {
     Ok(Entry::list_in(tx, &Entry::query().linked(linked))?.map(|entry| entry.doc).items)
 }

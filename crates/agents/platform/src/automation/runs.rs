@@ -14,8 +14,8 @@ use serde_json::json;
 /// The link from an approval to the run that it is part of.
 pub const RUN_OF_APPROVAL: &str = "orchestration_run_id";
 
-/// Queues a run that waits, because something that it may wait for has ended. A run that a process works on is left
-/// alone: that process looks again before it lets the run rest.
+/// Queues a run that waits, because something that it may wait for has ended. A run that a process works on
+/// is left alone: that process looks again before it lets the run rest.
 pub(crate) fn wake(
     tx: &mut dyn DomainTx,
     catalog: &PlatformCatalog,
@@ -33,7 +33,8 @@ pub(crate) fn wake(
     rewrite(tx, catalog, key, &run, |document| document.system.extend(queued)).map(drop)
 }
 
-/// Expires the pending approvals of a run that was cancelled or has failed, so that their calls can no longer run.
+/// Expires the pending approvals of a run that was cancelled or has failed, so that their calls can no longer
+/// run.
 pub(crate) fn withdraw_approvals(
     tx: &mut dyn DomainTx,
     catalog: &PlatformCatalog,

@@ -7,7 +7,8 @@ use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use indexmap::IndexMap;
 use std::sync::Arc;
 
-/// Reacts to a write within its transaction. A reaction may write too, so the code that writes calls it through this trait.
+/// Reacts to a write within its transaction. A reaction may write too, so the code that writes calls it
+/// through this trait.
 pub(crate) trait WriteObserver: Send + Sync {
     /// Follows the creation of an object, and returns the object as it is afterwards.
     fn created(

@@ -22,11 +22,11 @@ pub(crate) struct WriteContext<'a> {
     /// The system part: the type's own bookkeeping, which it may change.
     pub(crate) system: &'a mut Map<String, Json>,
     /// The secrets that are returned once, to the creator.
-    pub(crate) revealed: &'a mut Revealed,
+    pub(crate) revealed: &'a mut RevealedSecrets,
 }
 
 /// Secrets that are returned once, when an object is created over REST. They are stored nowhere in the clear.
-pub(crate) type Revealed = Vec<(&'static str, Secret<String>)>;
+pub(crate) type RevealedSecrets = Vec<(&'static str, Secret<String>)>;
 
 impl WriteContext<'_> {
     /// Whether the property is, or holds, a secret.

@@ -6,7 +6,7 @@ mod context;
 
 pub use catalog::PlatformCatalog;
 pub(crate) use catalog::WriteObserver;
-pub(crate) use context::{Revealed, WriteContext};
+pub(crate) use context::{RevealedSecrets, WriteContext};
 
 use crate::caller::CallerKind;
 use crate::document::{Document, effective};
@@ -308,8 +308,8 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
     ///
     /// # Errors
     /// A refusal, or a fault of the store.
-    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
-        let _ = (tx, scene);
+    fn accompany(&self, tx: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
+        let _ = (tx, context);
         Ok(())
     }
 

@@ -57,6 +57,7 @@ fn needed_by(object: &StoredObject, work: &[&StoredObject]) -> InUse {
     }
 }
 
+/// Advice on how to end unfinished work of a type.
 fn remedy(type_name: &str) -> Option<&'static str> {
     Some(match type_name {
         "orchestration_run" => "end a run with `formwork cancel-run`",

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The ids in a record of work, in its properties or its system part. Each type has a few of them.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Named {
+struct WorkReferences {
     orchestration_id: Option<String>,
     orchestration_version: Option<u64>,
     agent_id: Option<String>,
@@ -22,12 +22,12 @@ struct Named {
     trigger_id: Option<String>,
     workflow_id: Option<String>,
     workflow_version: Option<u64>,
-    proposed_action: Option<Proposed>,
+    proposed_action: Option<ProposedAction>,
     open_nodes: Option<Vec<OpenNode>>,
 }
 
 #[derive(Deserialize)]
-struct Proposed {
+struct ProposedAction {
     tool_id: Option<String>,
 }
 
@@ -36,8 +36,9 @@ struct OpenNode {
     node: String,
 }
 
-fn named(part: &Json) -> Result<Named, DomainError> {
-    Named::deserialize(part).map_err(|error| DomainError::Fault(Box::new(error)))
+/// Reads the ids from the properties or the system part of a record of work.
+fn named(part: &Json) -> Result<WorkReferences, DomainError> {
+    WorkReferences::deserialize(part).map_err(|error| DomainError::Fault(Box::new(error)))
 }
 
 /// Follows references, and remembers them for the next record.

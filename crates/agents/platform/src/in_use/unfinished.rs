@@ -14,10 +14,10 @@ const INDEXED: &str = "unfinished_work_index";
 const PAGE: usize = 200;
 
 /// A type with its mark, and the test for the records that have it.
-type Marked = (&'static str, &'static str, fn(&StoredObject) -> bool);
+type MarkedType = (&'static str, &'static str, fn(&StoredObject) -> bool);
 
 /// The types whose records had no mark in earlier releases.
-const MARKED: [Marked; 2] = [
+const MARKED: [MarkedType; 2] = [
     ("orchestration_run", UNFINISHED_RUN, is_unfinished_run),
     ("generation", PAUSED, |generation| generation.doc["system"].get(PAUSED).is_some()),
 ];
@@ -27,6 +27,7 @@ fn query(type_name: &str, project: Option<&ProjectId>, linked: Option<Link>) -> 
     ListQuery { type_name: type_name.to_owned(), projects, linked, limit: PAGE, offset: 0 }
 }
 
+/// Reads all pages of a query, and returns the objects that pass a test.
 fn select(
     tx: &mut dyn DomainTx,
     mut query: ListQuery,
@@ -59,6 +60,7 @@ pub(crate) fn index(tx: &mut dyn DomainTx, key: &InstanceKey) -> Result<(), Doma
     }
     for (type_name, _, is_unfinished) in MARKED {
         for record in select(tx, query(type_name, None, None), is_unfinished)? {
+            // A rewrite derives the links again, and the mark is one of them.
             rewrite(tx, registry::catalog(), key, &record, |_| {})?;
         }
     }

@@ -31,6 +31,7 @@ pub(super) fn number(value: &Json) -> Option<f64> {
     }
 }
 
+/// Parses a string as JavaScript's `Number` does.
 fn parsed(text: &str) -> Option<f64> {
     let radix = match text.get(..2) {
         Some("0x" | "0X") => 16,
@@ -68,6 +69,7 @@ pub(crate) fn text(value: &Json) -> String {
     }
 }
 
+/// Formats a number as JavaScript does.
 fn written(number: f64) -> String {
     match number.abs() {
         0.0 => "0".to_owned(),

@@ -322,6 +322,7 @@ impl<'l> Evaluation<'l> {
     }
 }
 
+/// Those of the names that have no value in the scope.
 fn missing(names: &[&Json], scope: Scope<'_>) -> Vec<Json> {
     // An `if` without an else leaves a null in a list of names.
     let names = names.iter().copied().filter(|name| !name.is_null());

@@ -54,6 +54,7 @@ pub(crate) fn map(mapping: &Json, data: &Json, lists_have_result: bool) -> Resul
     within(MOST_COST, data, lists_have_result, |evaluation, scope| evaluation.mapping(mapping, scope))
 }
 
+/// Runs an evaluation over `data` within a budget.
 fn within<'l>(
     budget: usize,
     data: &Json,

@@ -97,6 +97,7 @@ fn is_operator(name: &str) -> bool {
     operator(name).is_some()
 }
 
+/// The message for an operator that does not exist.
 fn unknown(operator: &str) -> String {
     let known: Vec<_> = OPERATORS.iter().map(|operator| operator.name).collect();
     format!("Unknown JSON Logic operator '{operator}'. Known: {}", known.join(", "))

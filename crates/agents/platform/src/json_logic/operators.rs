@@ -13,6 +13,7 @@ pub(super) struct Operator {
     spread: bool,
 }
 
+/// An operator that takes from `least` to `most` arguments.
 const fn takes(name: &'static str, least: usize, most: usize) -> Operator {
     Operator { name, least, most, listed: false, spread: false }
 }

@@ -1,6 +1,6 @@
 //! Why a REST call was refused.
 
-use crate::failure::Failed;
+use crate::failure::JobFailure;
 use crate::findings::Refusal;
 use formwork_core_model::{Json, WireCode};
 use formwork_store_core::{DomainError, StoreError, UnreadableRecord};
@@ -30,12 +30,12 @@ impl From<Refusal> for PlatformError {
     }
 }
 
-impl From<Failed> for PlatformError {
-    fn from(failed: Failed) -> Self {
+impl From<JobFailure> for PlatformError {
+    fn from(failed: JobFailure) -> Self {
         match failed {
-            Failed::Refused(refusal) | Failed::NotFound(refusal) => refusal.into(),
-            Failed::Store(error) => Self::Store(error),
-            Failed::Fenced => {
+            JobFailure::Refused(refusal) | JobFailure::NotFound(refusal) => refusal.into(),
+            JobFailure::Store(error) => Self::Store(error),
+            JobFailure::Fenced => {
                 Refusal::new(WireCode::OperationInProgress, "Another operation holds the stack").into()
             }
         }
@@ -44,7 +44,7 @@ impl From<Failed> for PlatformError {
 
 impl From<DomainError> for PlatformError {
     fn from(error: DomainError) -> Self {
-        Failed::of(error.into(), None).into()
+        JobFailure::of(error.into(), None).into()
     }
 }
 

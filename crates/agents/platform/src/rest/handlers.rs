@@ -4,10 +4,10 @@ use crate::bag::Completeness;
 use crate::body;
 use crate::caller::Caller;
 use crate::companion::accompanied;
-use crate::definition::{Revealed, TypeEntry};
+use crate::definition::{RevealedSecrets, TypeEntry};
 use crate::deletion;
 use crate::draft::{self, WriteInput};
-use crate::failure::Failed;
+use crate::failure::JobFailure;
 use crate::findings::Refusal;
 use crate::ids::new_id;
 use crate::platform::Platform;
@@ -69,7 +69,7 @@ impl Platform {
             let key = self.key.clone();
             let job_entry = Arc::clone(&entry);
             // What is told once goes past the job's outcome, which is stored under the token.
-            let told = Arc::new(OnceLock::<Revealed>::new());
+            let told = Arc::new(OnceLock::<RevealedSecrets>::new());
             let tell = Arc::clone(&told);
             let job: DomainJob = Box::new(move |tx| {
                 let existing = match &home {
@@ -211,7 +211,7 @@ impl Platform {
     ) -> Result<Json, PlatformError> {
         let job = accompanied(job, self.companion.clone());
         let answer = self.store.domain(None, token, job).await;
-        answer.map_err(|failure| Failed::of(failure, Some(entry)).into())
+        answer.map_err(|failure| JobFailure::of(failure, Some(entry)).into())
     }
 
     /// A caller's token as one that no other route, project or formation step shares.

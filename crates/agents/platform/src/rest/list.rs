@@ -245,6 +245,7 @@ fn filter(entry: &TypeEntry, name: &str, value: &str) -> Result<Filter, Refusal>
     }
 }
 
+/// A test that a property is this string.
 fn equals(property: &str, value: &str) -> Test {
     let property = property.to_owned();
     let value = value.to_owned();
@@ -252,9 +253,11 @@ fn equals(property: &str, value: &str) -> Test {
 }
 
 type Test = Box<dyn Fn(&Document) -> bool + Send + Sync>;
-type Narrowed = (Option<Vec<ProjectId>>, Option<Link>, Vec<Test>);
+type ListFilters = (Option<Vec<ProjectId>>, Option<Link>, Vec<Test>);
 
-fn narrowed(entry: &TypeEntry, query: &RestList) -> Result<Narrowed, Refusal> {
+/// Splits a list's filters into the projects and the link that the store filters by, and the tests for a
+/// scan.
+fn narrowed(entry: &TypeEntry, query: &RestList) -> Result<ListFilters, Refusal> {
     let known = entry.definition().route.list_filters;
     let is_unknown = |name: &&str| !known.contains(name);
     let unknown: Vec<&str> = query.filters.iter().map(|(name, _)| name.as_str()).filter(is_unknown).collect();

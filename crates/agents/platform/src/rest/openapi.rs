@@ -114,6 +114,7 @@ fn one_of(mut forms: Vec<Json>, property: &PropertySchema) -> Json {
     Json::Object(schema)
 }
 
+/// The schema of an object as the routes show it.
 fn representation(entry: &TypeEntry) -> Json {
     let time = json!({ "type": "string", "format": "date-time" });
     let mut members = Map::new();

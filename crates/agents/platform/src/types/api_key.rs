@@ -153,11 +153,11 @@ impl PlatformType for ApiKey {
 
     /// A new key is minted under whoever asks for it: what they may do is the most it can. Nobody
     /// else may change what it may do: a limited key could lift its own limits.
-    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
-        let account = scene.after[ApiKeyRecord::SERVICE_ACCOUNT].as_str();
-        if scene.before.is_some() {
-            let is_maker = scene.system.get(USER_ID) == Some(&json!(scene.actor));
-            if scene.changes("policy_ids") && !is_maker {
+    fn accompany(&self, tx: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
+        let account = context.after[ApiKeyRecord::SERVICE_ACCOUNT].as_str();
+        if context.before.is_some() {
+            let is_maker = context.system.get(USER_ID) == Some(&json!(context.actor));
+            if context.changes("policy_ids") && !is_maker {
                 let message = match account {
                     Some(_) => {
                         "The policies of a service account's key cannot be changed. Change the account's \
@@ -170,18 +170,18 @@ impl PlatformType for ApiKey {
             return Ok(());
         }
         let key = Secret::new(format!("sk_{}", hex(&random_bytes::<32>())));
-        scene.system.insert(USER_ID.to_owned(), json!(account.unwrap_or(scene.actor.as_str())));
-        if let Some(Ok(millis)) = scene.after[EXPIRES_IN].as_str().map(credential_lifetime) {
-            scene.system.insert(EXPIRES_AT.to_owned(), json!(tx.now()?.plus(millis)));
+        context.system.insert(USER_ID.to_owned(), json!(account.unwrap_or(context.actor.as_str())));
+        if let Some(Ok(millis)) = context.after[EXPIRES_IN].as_str().map(credential_lifetime) {
+            context.system.insert(EXPIRES_AT.to_owned(), json!(tx.now()?.plus(millis)));
         }
-        scene.system.insert(KEY_PREFIX.to_owned(), json!(&key.expose()[..SHOWN]));
-        let digest = scene.key.digest(key.expose().as_bytes());
-        KeyDigest { api_key_id: scene.id.to_owned(), digest }.insert(
+        context.system.insert(KEY_PREFIX.to_owned(), json!(&key.expose()[..SHOWN]));
+        let digest = context.key.digest(key.expose().as_bytes());
+        KeyDigest { api_key_id: context.id.to_owned(), digest }.insert(
             tx,
-            &digest_record_id(scene.id),
+            &digest_record_id(context.id),
             None,
         )?;
-        scene.reveal(KEY, key);
+        context.reveal(KEY, key);
         Ok(())
     }
 

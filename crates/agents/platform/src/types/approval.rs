@@ -86,9 +86,9 @@ impl PlatformType for Approval {
         marks(system, PAUSED).into_iter().chain(run).collect()
     }
 
-    fn accompany(&self, _: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
-        if let Some(run) = scene.after.get(RUN_OF_APPROVAL).filter(|run| !run.is_null()) {
-            scene.system.insert(RUN_OF_APPROVAL.to_owned(), run.clone());
+    fn accompany(&self, _: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
+        if let Some(run) = context.after.get(RUN_OF_APPROVAL).filter(|run| !run.is_null()) {
+            context.system.insert(RUN_OF_APPROVAL.to_owned(), run.clone());
         }
         Ok(())
     }

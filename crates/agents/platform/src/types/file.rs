@@ -120,16 +120,16 @@ impl PlatformType for File {
         path_of(properties).map(path_key).into_iter().collect()
     }
 
-    fn accompany(&self, _tx: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
-        let document = scene.system.get(FILE_DOCUMENT).and_then(Json::as_str);
+    fn accompany(&self, _tx: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
+        let document = context.system.get(FILE_DOCUMENT).and_then(Json::as_str);
         if let Some(document) = document
-            && (scene.changes("prefix") || scene.changes("filename"))
+            && (context.changes("prefix") || context.changes("filename"))
         {
             let message =
                 format!("The file belongs to document '{document}': change the document's path instead");
             return Err(Refusal::new(WireCode::ValidationFailed, message).into());
         }
-        put_path(scene.system, path_of(scene.after).as_deref());
+        put_path(context.system, path_of(context.after).as_deref());
         Ok(())
     }
 

@@ -108,8 +108,8 @@ impl PlatformType for Generation {
         reported::withhold(tx, project, properties, CONTENT)
     }
 
-    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
-        reported::mark(tx, scene, CONTENT)
+    fn accompany(&self, tx: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
+        reported::mark(tx, context, CONTENT)
     }
 
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {

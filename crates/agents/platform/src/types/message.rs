@@ -2,7 +2,7 @@
 
 use super::session::{self, CONVERSATION_ID, LAST_ACTIVITY};
 use crate::definition::{Definition, Extra, PlatformCatalog, PlatformType, WriteContext};
-use crate::document::{Document, Opened};
+use crate::document::{Document, OpenedDocument};
 use crate::findings::{Findings, Refusal};
 use crate::ids::new_id;
 use crate::node::Node;
@@ -149,8 +149,8 @@ impl PlatformType for Message {
         [CONVERSATION_ID, ACTOR_ID].into_iter().filter_map(link).collect()
     }
 
-    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
-        let id = scene.after.get("session_id").and_then(Json::as_str).unwrap_or_default();
+    fn accompany(&self, tx: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
+        let id = context.after.get("session_id").and_then(Json::as_str).unwrap_or_default();
         let Some(stored) = tx.get(id)? else { return Err(DomainError::NotFound { id: id.to_owned() }) };
         let session = Document::of(&stored)?;
         let now = tx.now()?;
@@ -165,13 +165,13 @@ impl PlatformType for Message {
             )
             .into());
         }
-        let position = said(tx, scene.project, conversation_id)?;
-        scene.system.insert(POSITION.to_owned(), json!(position + 1));
-        scene.system.insert(CONVERSATION_ID.to_owned(), conversation);
+        let position = said(tx, context.project, conversation_id)?;
+        context.system.insert(POSITION.to_owned(), json!(position + 1));
+        context.system.insert(CONVERSATION_ID.to_owned(), conversation);
         if let Some(actor) = session.properties.get("actor_id") {
-            scene.system.insert(ACTOR_ID.to_owned(), actor.clone());
+            context.system.insert(ACTOR_ID.to_owned(), actor.clone());
         }
-        rewrite(tx, scene.catalog, scene.key, &stored, |session| {
+        rewrite(tx, context.catalog, context.key, &stored, |session| {
             session.system.insert(LAST_ACTIVITY.to_owned(), json!(iso(now)));
         })
         .map(drop)
@@ -227,8 +227,11 @@ pub(crate) fn append_message(
         properties["session_id"] = json!(session.id);
     }
     about.retain(|_, value| !value.is_null());
-    let content =
-        Opened { properties: Secret::new(properties), secrets: BTreeSet::new(), shut: BTreeSet::new() };
+    let content = OpenedDocument {
+        properties: Secret::new(properties),
+        secrets: BTreeSet::new(),
+        shut: BTreeSet::new(),
+    };
     let message = insert(tx, catalog, key, conversation_id, &content, about)?;
     crate::automation::lifecycle::message_created(tx, catalog, key, &message)?;
     Ok(message)
@@ -240,7 +243,7 @@ pub(super) fn insert(
     catalog: &PlatformCatalog,
     key: &InstanceKey,
     conversation_id: &str,
-    content: &Opened,
+    content: &OpenedDocument,
     mut system: Map<String, Json>,
 ) -> Result<StoredObject, DomainError> {
     let project = tx.get(conversation_id)?.and_then(|conversation| conversation.project);

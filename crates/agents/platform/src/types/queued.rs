@@ -70,7 +70,7 @@ pub(super) fn system_filter(known: &[&'static str], name: &str, value: &str) -> 
 }
 
 /// How a type of run spells a cancellation.
-pub(super) struct Cancelling {
+pub(super) struct CancelSpelling {
     pub(super) status: &'static str,
     /// The member that holds the time at which a run ended.
     pub(super) ended_at: &'static str,
@@ -92,7 +92,11 @@ pub(crate) fn is_unfinished_run(run: &StoredObject) -> bool {
 }
 
 /// `POST …/cancel`: ends a run and the runs that it started. A process that works on one loses its claim.
-pub(super) fn cancel(tx: &mut dyn DomainTx, act: &Act<'_>, how: &Cancelling) -> Result<Json, DomainError> {
+pub(super) fn cancel(
+    tx: &mut dyn DomainTx,
+    act: &Act<'_>,
+    how: &CancelSpelling,
+) -> Result<Json, DomainError> {
     if !is_open(&act.object) {
         let status = act.object.doc["system"][STATUS].as_str().unwrap_or_default();
         let message = format!("Run '{}' is {status} and cannot be cancelled.", act.object.id);
@@ -115,10 +119,11 @@ pub(super) fn cancel(tx: &mut dyn DomainTx, act: &Act<'_>, how: &Cancelling) -> 
     representation(act.entry, &cancelled)
 }
 
+/// Ends one run as cancelled, and withdraws its queue entry and its approvals.
 fn end(
     tx: &mut dyn DomainTx,
     act: &Act<'_>,
-    how: &Cancelling,
+    how: &CancelSpelling,
     run: &StoredObject,
 ) -> Result<StoredObject, DomainError> {
     queue::remove(tx, &run.id)?;

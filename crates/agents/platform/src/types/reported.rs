@@ -142,19 +142,19 @@ fn keeps_none(tx: &mut dyn DomainTx, project: &ProjectId, agent: Option<&Json>) 
 /// Marks a record whose content is not kept as one that was purged; one that has content again is not.
 pub(super) fn mark(
     tx: &mut dyn DomainTx,
-    scene: &mut WriteContext<'_>,
+    context: &mut WriteContext<'_>,
     content: &[&str],
 ) -> Result<(), DomainError> {
-    let has_content = content.iter().any(|name| scene.after.get(*name).is_some());
+    let has_content = content.iter().any(|name| context.after.get(*name).is_some());
     if has_content {
         for name in [PURGED, PURGER_TYPE, PURGER_ID] {
-            scene.system.shift_remove(name);
+            context.system.shift_remove(name);
         }
-    } else if !scene.system.contains_key(PURGED)
-        && keeps_none(tx, scene.project, scene.after.get("agent_id"))?
+    } else if !context.system.contains_key(PURGED)
+        && keeps_none(tx, context.project, context.after.get("agent_id"))?
     {
         let now = iso(tx.now()?);
-        Purge { at: &now, kind: "system", by: "zero_retention" }.note(scene.system);
+        Purge { at: &now, kind: "system", by: "zero_retention" }.note(context.system);
     }
     Ok(())
 }

@@ -187,14 +187,14 @@ impl PlatformType for Trigger {
 
     /// A trigger's firings run as the caller who last set what it does, so nobody can use a trigger to act as someone
     /// else.
-    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
-        if ACTION_PROPERTIES.iter().any(|property| scene.changes(property)) {
-            scene.system.insert(CREATED_BY.to_owned(), json!(scene.actor));
+    fn accompany(&self, tx: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
+        if ACTION_PROPERTIES.iter().any(|property| context.changes(property)) {
+            context.system.insert(CREATED_BY.to_owned(), json!(context.actor));
         }
-        pause::mark_new(scene.before, scene.system);
+        pause::mark_new(context.before, context.system);
         // Any other change leaves a firing that is due as it is.
-        if scene.changes("cron") || scene.changes("active") {
-            schedule::schedule(tx, scene.id, scene.after, scene.system)?;
+        if context.changes("cron") || context.changes("active") {
+            schedule::schedule(tx, context.id, context.after, context.system)?;
         }
         Ok(())
     }

@@ -1,4 +1,5 @@
-//! The records of versions, one type for each versioned type. Restoring one writes it again, as a version of its own.
+//! The records of versions, one type for each versioned type. Restoring one writes it again, as a version of
+//! its own.
 
 use super::guardrail::{Guardrail, IN_DOCUMENT};
 use crate::bag::Completeness;
@@ -13,6 +14,7 @@ use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde_json::Map;
 
+/// The routes of one type's versions, below the object that they are versions of.
 const fn route(
     type_name: &'static str,
     path: &'static str,
@@ -125,7 +127,8 @@ pub(crate) static WORKFLOW: Versions = Versions {
     route: &WORKFLOW_ROUTE,
 };
 
-/// SOAT's names of `properties` and `version_label`, and the eval run that let an agent's version be promoted.
+/// SOAT's names of `properties` and `version_label`, and the eval run that let an agent's version be
+/// promoted.
 static EXTRAS: [Extra; 3] = [
     Extra { name: "config", kind: "object", nullable: false, value: |_| Json::Null },
     Extra { name: "label", kind: "string", nullable: true, value: |_| Json::Null },

@@ -100,10 +100,10 @@ impl PlatformType for Webhook {
         }
     }
 
-    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
-        pause::mark_new(scene.before, scene.system);
-        subscriber::note_subscriber(scene);
-        audit_cursor::follow(tx, scene.id, scene.after, scene.system)
+    fn accompany(&self, tx: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
+        pause::mark_new(context.before, context.system);
+        subscriber::note_subscriber(context);
+        audit_cursor::follow(tx, context.id, context.after, context.system)
     }
 
     fn depart(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {

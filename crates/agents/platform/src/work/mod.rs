@@ -24,8 +24,8 @@ use crate::versions;
 use formwork_core_model::{ActorId, InstanceKey};
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 
-/// Writes and queues a delivery for each webhook and a firing for each trigger that asks for an event. Call it in the
-/// transaction of the cause. Returns how many there are.
+/// Writes and queues a delivery for each webhook and a firing for each trigger that asks for an event. Call
+/// it in the transaction of the cause. Returns how many there are.
 pub fn emit(tx: &mut dyn DomainTx, key: &InstanceKey, event: &Event<'_>) -> Result<usize, DomainError> {
     events::emit(tx, registry::catalog(), key, event)
 }

@@ -76,8 +76,8 @@ pub fn hold(
     task::hold(tx, registry::catalog(), key, task, request, approval_id)
 }
 
-/// Takes the transition that a task waits with. Later actions run as whoever asked for it, not as the approver. If the
-/// transition is refused by now, the task stays, and its history and an event say why.
+/// Takes the transition that a task waits with. Later actions run as whoever asked for it, not as the
+/// approver. If the transition is refused by now, the task stays, and its history and an event say why.
 pub fn approve(
     tx: &mut dyn DomainTx,
     key: &InstanceKey,

@@ -10,11 +10,13 @@ use formwork_core_model::{DiagnosticCode, Json, Path};
 
 const BINDINGS: &str = "tool_bindings";
 
+/// An agent's inline tools, each with the path of its binding.
 fn tools(agent: Node<'_>) -> impl Iterator<Item = (Path, Node<'_>)> {
     let bindings = agent.member(BINDINGS).map(Node::items).unwrap_or_default().into_iter().enumerate();
     bindings.filter_map(|(index, binding)| Some((Path::of([BINDINGS]).index(index), binding.member("tool")?)))
 }
 
+/// Reports every inline tool, for a template or a forma.
 pub(super) fn refuse(agent: Node<'_>, findings: &mut Findings) {
     for (at, _) in tools(agent) {
         let message = "inline `tool` bindings are not supported in formation templates; declare a tool \
@@ -55,6 +57,7 @@ pub(super) fn check(
     findings.nest(&at.key("tool"), own);
 }
 
+/// The paths of the credentials in an agent's inline tools.
 pub(super) fn sensitive(tool_type: &TypeEntry, agent: Node<'_>) -> Vec<Path> {
     let places = |(at, tool): (Path, Node<'_>)| {
         tool_type.kind().sensitive(tool).into_iter().map(move |place| at.key("tool").join(&place))
@@ -62,6 +65,7 @@ pub(super) fn sensitive(tool_type: &TypeEntry, agent: Node<'_>) -> Vec<Path> {
     tools(agent).flat_map(places).collect()
 }
 
+/// Adds the ids that an agent's inline tools refer to.
 pub(super) fn references(tool_type: &TypeEntry, agent: &Json, found: &mut Vec<Reference>) {
     let mut own = Vec::new();
     for tool in tools(Node::Plain(agent)).filter_map(|(_, tool)| tool.json()) {

@@ -54,6 +54,7 @@ pub(crate) fn needed_by_agent(
     Ok(None)
 }
 
+/// Whether an agent with these properties cannot run without an object.
 fn needs(catalog: &PlatformCatalog, agent: &Json, object: &StoredObject) -> bool {
     if object.type_name == "tool" {
         return demands(agent, object);

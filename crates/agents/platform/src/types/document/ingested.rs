@@ -186,8 +186,8 @@ pub(super) fn place(stored: &mut Document, path: Option<&str>) {
     file::put_path(&mut stored.system, path.as_deref());
 }
 
-/// Gives a document its text, in which a form feed ends a page, and cuts it by `changes`, which are its other new
-/// properties. A refusal has written nothing.
+/// Gives a document its text, in which a form feed ends a page, and cuts it by `changes`, which are its other
+/// new properties. A refusal has written nothing.
 pub(crate) fn finish(
     tx: &mut dyn DomainTx,
     catalog: &PlatformCatalog,

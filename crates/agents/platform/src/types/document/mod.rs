@@ -162,16 +162,25 @@ impl PlatformType for Document {
         &[FILE_ID]
     }
 
-    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
-        match Ingestion::within(scene.system) {
-            Some(state) => follow_edit(tx, scene, state)?,
+    fn accompany(&self, tx: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
+        match Ingestion::within(context.system) {
+            Some(state) => follow_edit(tx, context, state)?,
             // Such a document was not created from a text, so its file must not be overwritten with one.
-            None if Ingestion::is_within(scene.system) => return Err(Ingestion::damaged(scene.id).into()),
-            None => write_file(tx, scene)?,
+            None if Ingestion::is_within(context.system) => return Err(Ingestion::damaged(context.id).into()),
+            None => write_file(tx, context)?,
         }
-        if ["content", "chunk_strategy", "chunk_size", "chunk_overlap"].iter().any(|name| scene.changes(name))
+        if ["content", "chunk_strategy", "chunk_size", "chunk_overlap"]
+            .iter()
+            .any(|name| context.changes(name))
         {
-            write_chunks(tx, scene.key, scene.project, scene.id, scene.after, scene.is_secret(CONTENT))?;
+            write_chunks(
+                tx,
+                context.key,
+                context.project,
+                context.id,
+                context.after,
+                context.is_secret(CONTENT),
+            )?;
         }
         Ok(())
     }
@@ -214,53 +223,55 @@ fn text_of<'a>(properties: &'a Json, name: &str) -> Option<&'a str> {
 /// overwrite it.
 fn follow_edit(
     tx: &mut dyn DomainTx,
-    scene: &mut WriteContext<'_>,
+    context: &mut WriteContext<'_>,
     state: Ingestion,
 ) -> Result<(), DomainError> {
-    if scene.changes(CONTENT) {
-        state.ended(None).put(tx, scene.id, scene.system)?;
+    if context.changes(CONTENT) {
+        state.ended(None).put(tx, context.id, context.system)?;
     }
-    let id = if scene.changes("path") { scene.system.get(FILE_ID).and_then(Json::as_str) } else { None };
+    let id = if context.changes("path") { context.system.get(FILE_ID).and_then(Json::as_str) } else { None };
     let Some(stored) = id.map(|id| tx.get(id)).transpose()?.flatten() else { return Ok(()) };
-    rewrite(tx, scene.catalog, scene.key, &stored, |file| ingested::place(file, text_of(scene.after, "path")))
-        .map(drop)
+    rewrite(tx, context.catalog, context.key, &stored, |file| {
+        ingested::place(file, text_of(context.after, "path"));
+    })
+    .map(drop)
 }
 
 /// The backing file, under the document's path. It holds no text of its own.
-fn write_file(tx: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
-    let size = text_of(scene.after, "content").map_or(0, str::len);
-    scene.system.insert("size".to_owned(), json!(size));
+fn write_file(tx: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
+    let size = text_of(context.after, "content").map_or(0, str::len);
+    context.system.insert("size".to_owned(), json!(size));
     let mut about = json!({ "content_type": CONTENT_TYPE, "size": size });
-    if let Some(path) = text_of(scene.after, "path") {
+    if let Some(path) = text_of(context.after, "path") {
         let (prefix, filename) = file::parts_of(path);
         about["prefix"] = json!(prefix);
         about["filename"] = json!(filename);
     }
-    let id = scene.system.get(FILE_ID).and_then(Json::as_str);
+    let id = context.system.get(FILE_ID).and_then(Json::as_str);
     let stored = id.map(|id| tx.get(id)).transpose()?.flatten();
     if let Some(stored) = stored {
-        rewrite(tx, scene.catalog, scene.key, &stored, |document| describe(document, &about)).map(drop)
+        rewrite(tx, context.catalog, context.key, &stored, |document| describe(document, &about)).map(drop)
     } else {
         let id = new_id(FILE);
-        scene.system.insert(FILE_ID.to_owned(), json!(id));
-        insert_file(tx, scene, id, &about)
+        context.system.insert(FILE_ID.to_owned(), json!(id));
+        insert_file(tx, context, id, &about)
     }
 }
 
 fn insert_file(
     tx: &mut dyn DomainTx,
-    scene: &WriteContext<'_>,
+    context: &WriteContext<'_>,
     id: String,
     about: &Json,
 ) -> Result<(), DomainError> {
     let mut document = StoredForm { properties: json!({}), ..StoredForm::default() };
-    document.system.insert(FILE_DOCUMENT.to_owned(), json!(scene.id));
+    document.system.insert(FILE_DOCUMENT.to_owned(), json!(context.id));
     let keys = file::path_of(about).map(file::path_key).into_iter().collect();
     describe(&mut document, about);
     tx.insert(NewObject {
         id,
         type_name: FILE.to_owned(),
-        project: Some(scene.project.clone()),
+        project: Some(context.project.clone()),
         doc: document.to_json(),
         keys,
         links: Vec::new(),

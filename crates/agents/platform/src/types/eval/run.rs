@@ -1,6 +1,6 @@
 //! `eval_run`: one run of an eval. Templates cannot declare it.
 
-use super::super::queued::{self, Cancelling, shown};
+use super::super::queued::{self, CancelSpelling, shown};
 use crate::automation::queue;
 use crate::definition::{
     Act, Definition, DependentRule, Dependents, Extra, Filter, PlatformCatalog, PlatformType, WriteContext,
@@ -20,8 +20,8 @@ const ITEMS: &str = "item_count";
 /// The most items of a run that a request waits for.
 const MOST_AWAITED: usize = 25;
 const RESULTS: Listed = Listed { type_name: "eval_result", field: "eval_run_id", as_tree: false };
-const CANCELLING: Cancelling =
-    Cancelling { status: "canceled", ended_at: "finished_at", refusal: WireCode::ValidationFailed };
+const CANCELLING: CancelSpelling =
+    CancelSpelling { status: "canceled", ended_at: "finished_at", refusal: WireCode::ValidationFailed };
 
 static ROUTE: RestRoute = RestRoute {
     type_name: "eval_run",
@@ -112,29 +112,29 @@ impl PlatformType for EvalRun {
 
     /// A run is of the cases that the dataset has, and of the version that the agent has, when it is
     /// asked for. One of no cases would say nothing.
-    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
-        queued::queue(scene.system);
-        let id = scene.after.get("eval_id").and_then(Json::as_str).unwrap_or_default();
+    fn accompany(&self, tx: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
+        queued::queue(context.system);
+        let id = context.after.get("eval_id").and_then(Json::as_str).unwrap_or_default();
         let Some(eval) = tx.get(id)? else { return Err(DomainError::NotFound { id: id.to_owned() }) };
         let eval = Document::of(&eval)?;
         let named = |name: &str| eval.properties.get(name).and_then(Json::as_str).unwrap_or_default();
-        let items = count(tx, scene.project, named("dataset_id"))?;
+        let items = count(tx, context.project, named("dataset_id"))?;
         if items == 0 {
             let message = format!("Dataset '{}' has no items to run the eval on.", named("dataset_id"));
             return Err(Refusal::new(WireCode::ValidationFailed, message).into());
         }
-        if scene.after["wait"] == true && items > MOST_AWAITED {
+        if context.after["wait"] == true && items > MOST_AWAITED {
             return Err(invalid(format!(
                 "The dataset has {items} items, and `wait` allows {MOST_AWAITED}. Start the run without `wait`."
             )));
         }
-        check_baseline(tx, id, &scene.after["baseline_run_id"])?;
-        scene.system.insert(ITEMS.to_owned(), json!(items));
+        check_baseline(tx, id, &context.after["baseline_run_id"])?;
+        context.system.insert(ITEMS.to_owned(), json!(items));
         // The eval may name another agent later; a promotion gate must know which one was tested.
-        scene.system.insert("agent_id".to_owned(), json!(named("agent_id")));
+        context.system.insert("agent_id".to_owned(), json!(named("agent_id")));
         if let Some(agent) = tx.get(named("agent_id"))? {
-            let version = pinned_version(tx, scene.catalog, &agent, &scene.after[PINNED])?;
-            scene.system.insert(PINNED.to_owned(), version);
+            let version = pinned_version(tx, context.catalog, &agent, &context.after[PINNED])?;
+            context.system.insert(PINNED.to_owned(), version);
         }
         Ok(())
     }
@@ -186,6 +186,7 @@ fn check_baseline(tx: &mut dyn DomainTx, eval: &str, baseline: &Json) -> Result<
     Err(invalid(format!("`baseline_run_id` '{id}' is not a completed run of eval '{eval}'.")))
 }
 
+/// The number of items in a dataset.
 fn count(tx: &mut dyn DomainTx, project: &ProjectId, dataset: &str) -> Result<usize, DomainError> {
     let query = ListQuery {
         type_name: "dataset_item".to_owned(),

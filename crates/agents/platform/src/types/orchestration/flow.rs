@@ -59,6 +59,7 @@ fn unreachable(graph: &Graph<'_>, before: &[bool], source: &str) -> Option<Strin
     }
 }
 
+/// The variables that a node's expressions read, each with the path of its member.
 fn reads<'a>(node: Node<'a>, at: &Path) -> Vec<(Path, &'a str)> {
     let found = |name: &'static str| {
         let path = at.key(name);

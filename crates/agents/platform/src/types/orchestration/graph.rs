@@ -53,6 +53,7 @@ pub(super) fn check<'a>(nodes: Node<'a>, edges: Node<'a>, findings: &mut Finding
         }
         graph.nodes.push(GraphNode { id, node, at, from: Vec::new(), to: Vec::new() });
     }
+    // An edge to an id that is not listed is certainly wrong only if every id is known.
     let knows_all_ids = is_whole;
     for (index, edge) in edges.items().into_iter().enumerate() {
         is_whole &= graph.add(edge, &Path::of(["edges"]).index(index), knows_all_ids, findings);

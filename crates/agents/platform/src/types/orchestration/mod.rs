@@ -87,8 +87,8 @@ impl PlatformType for Orchestration {
         WireCode::OrchestrationNotFound
     }
 
-    fn accompany(&self, _: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
-        scene.system.insert(CHECKS_STATE.to_owned(), true.into());
+    fn accompany(&self, _: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
+        context.system.insert(CHECKS_STATE.to_owned(), true.into());
         Ok(())
     }
 

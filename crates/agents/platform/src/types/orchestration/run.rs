@@ -1,6 +1,6 @@
 //! `orchestration_run`: one run of an orchestration. Templates cannot declare it.
 
-use super::super::queued::{self, Cancelling, PARENT, shown};
+use super::super::queued::{self, CancelSpelling, PARENT, shown};
 use super::CHECKS_STATE;
 use crate::automation::queue;
 use crate::definition::{Act, Definition, Extra, Filter, PlatformType, WriteContext};
@@ -52,7 +52,7 @@ static EXTRAS: [Extra; 15] = [
     shown!("completed_at", "string"),
 ];
 
-const CANCELLING: Cancelling = Cancelling {
+const CANCELLING: CancelSpelling = CancelSpelling {
     status: "cancelled",
     ended_at: "completed_at",
     refusal: WireCode::OrchestrationRunNotCancellable,
@@ -110,13 +110,13 @@ impl PlatformType for OrchestrationRun {
     }
 
     /// A run is of the version that the orchestration has when it is asked for.
-    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
-        queued::queue(scene.system);
-        let id = scene.after.get("orchestration_id").and_then(Json::as_str).unwrap_or_default();
+    fn accompany(&self, tx: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
+        queued::queue(context.system);
+        let id = context.after.get("orchestration_id").and_then(Json::as_str).unwrap_or_default();
         if let Some(orchestration) = tx.get(id)? {
             let system = Document::of(&orchestration)?.system;
-            scene.system.insert(PINNED.to_owned(), queued::of(&system, VERSION));
-            scene.system.insert(CHECKS_STATE.to_owned(), system.contains_key(CHECKS_STATE).into());
+            context.system.insert(PINNED.to_owned(), queued::of(&system, VERSION));
+            context.system.insert(CHECKS_STATE.to_owned(), system.contains_key(CHECKS_STATE).into());
         }
         Ok(())
     }

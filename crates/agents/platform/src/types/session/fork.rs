@@ -119,6 +119,7 @@ fn whole(value: &Json) -> Option<usize> {
     Node::Plain(value).integer().and_then(|number| usize::try_from(number).ok())
 }
 
+/// Creates the session of a fork, without its messages.
 fn made(
     tx: &mut dyn DomainTx,
     act: &Act<'_>,
@@ -150,6 +151,7 @@ fn messages(
     Ok((page.items, page.total))
 }
 
+/// The query for objects in a session's project that link to an id.
 fn linked(session: &StoredObject, type_name: &str, field: &str, to: &str) -> ListQuery {
     ListQuery {
         type_name: type_name.to_owned(),

@@ -194,15 +194,15 @@ impl PlatformType for Session {
         &[CONVERSATION_ID]
     }
 
-    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
-        if scene.changes("status") && scene.after["status"] == "open" {
-            refuse_second(tx, scene)?;
+    fn accompany(&self, tx: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
+        if context.changes("status") && context.after["status"] == "open" {
+            refuse_second(tx, context)?;
         }
-        if scene.before.is_none() {
-            let conversation = start_conversation(tx, scene)?;
-            scene.system.insert(CONVERSATION_ID.to_owned(), json!(conversation));
+        if context.before.is_none() {
+            let conversation = start_conversation(tx, context)?;
+            context.system.insert(CONVERSATION_ID.to_owned(), json!(conversation));
             let now = iso(tx.now()?);
-            scene.system.insert(LAST_ACTIVITY.to_owned(), json!(now));
+            context.system.insert(LAST_ACTIVITY.to_owned(), json!(now));
         }
         Ok(())
     }
@@ -254,8 +254,8 @@ pub(super) fn expires(session: &Document) -> Option<Timestamp> {
 }
 
 /// Refuses a second open session of an actor with an agent that has one for each.
-fn refuse_second(tx: &mut dyn DomainTx, scene: &WriteContext<'_>) -> Result<(), DomainError> {
-    let text = |name: &str| scene.after.get(name).and_then(Json::as_str);
+fn refuse_second(tx: &mut dyn DomainTx, context: &WriteContext<'_>) -> Result<(), DomainError> {
+    let text = |name: &str| context.after.get(name).and_then(Json::as_str);
     let (Some(agent_id), Some(actor_id)) = (text("agent_id"), text("actor_id")) else { return Ok(()) };
     let agent = tx.get(agent_id)?;
     let single = agent.as_ref().and_then(|agent| agent.doc.pointer("/properties/single_session_per_actor"));
@@ -264,7 +264,7 @@ fn refuse_second(tx: &mut dyn DomainTx, scene: &WriteContext<'_>) -> Result<(), 
     }
     let mut query = ListQuery {
         type_name: "session".to_owned(),
-        projects: vec![scene.project.clone()],
+        projects: vec![context.project.clone()],
         linked: Some(Link { field: "actor_id".to_owned(), to: actor_id.to_owned() }),
         limit: PAGE,
         offset: 0,
@@ -274,7 +274,7 @@ fn refuse_second(tx: &mut dyn DomainTx, scene: &WriteContext<'_>) -> Result<(), 
         let page = tx.list(&query)?;
         query.offset += page.items.len();
         for other in &page.items {
-            if other.id != scene.id && is_open_with(other, agent_id, now)? {
+            if other.id != context.id && is_open_with(other, agent_id, now)? {
                 let message =
                     format!("Actor '{actor_id}' has an open session with agent '{agent_id}' already.");
                 let refusal = Refusal::new(WireCode::SingleSessionConflict, message);
@@ -294,16 +294,16 @@ fn is_open_with(session: &StoredObject, agent_id: &str, now: Timestamp) -> Resul
     Ok(of("agent_id") == Some(agent_id) && of("status") == Some("open") && !expired)
 }
 
-fn start_conversation(tx: &mut dyn DomainTx, scene: &WriteContext<'_>) -> Result<String, DomainError> {
-    let Some(entry) = scene.catalog.entry("conversation") else { return Ok(String::new()) };
-    let properties = json!({ "actor_id": scene.after.get("actor_id") });
+fn start_conversation(tx: &mut dyn DomainTx, context: &WriteContext<'_>) -> Result<String, DomainError> {
+    let Some(entry) = context.catalog.entry("conversation") else { return Ok(String::new()) };
+    let properties = json!({ "actor_id": context.after.get("actor_id") });
     let given = WriteInput {
         properties: Secret::new(properties),
         secret_paths: Vec::new(),
         kept_paths: Vec::new(),
         completeness: Completeness::Whole,
-        actor: scene.actor.clone(),
+        actor: context.actor.clone(),
     };
     let id = new_id(entry.definition().id_prefix);
-    Ok(draft::create(tx, scene.catalog, entry, scene.key, &id, Some(scene.project), &given)?.object.id)
+    Ok(draft::create(tx, context.catalog, entry, context.key, &id, Some(context.project), &given)?.object.id)
 }

@@ -252,6 +252,7 @@ impl WorkflowVersion {
     }
 }
 
+/// The refusal for a workflow that does not exist.
 fn missing(workflow: &str) -> Refusal {
     Refusal::new(WireCode::WorkflowNotFound, format!("Workflow not found: {workflow}"))
 }

@@ -145,26 +145,26 @@ impl PlatformType for Task {
     }
 
     /// A task goes by its workflow as that is now.
-    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
+    fn accompany(&self, tx: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
         // An approver decides on the payload that the task had when the approval was asked for.
-        if let Some(approval) = queued::of(scene.system, "gate")["approval_id"].as_str()
-            && scene.changes("payload")
+        if let Some(approval) = queued::of(context.system, "gate")["approval_id"].as_str()
+            && context.changes("payload")
         {
             let message = format!(
                 "Task '{}' waits for an approval, so its payload cannot change. Approve or reject '{approval}' first.",
-                scene.id
+                context.id
             );
             return Err(Refusal::new(WireCode::TaskTransitionConflict, message).into());
         }
-        let workflow = scene.after.get("workflow_id").and_then(Json::as_str).unwrap_or_default();
-        let machine = if let Some(version) = scene.system.get(PINNED).and_then(Json::as_u64) {
-            WorkflowVersion::pinned(tx, scene.key, scene.project, workflow, version)?
+        let workflow = context.after.get("workflow_id").and_then(Json::as_str).unwrap_or_default();
+        let machine = if let Some(version) = context.system.get(PINNED).and_then(Json::as_u64) {
+            WorkflowVersion::pinned(tx, context.key, context.project, workflow, version)?
         } else {
-            let machine = WorkflowVersion::current(tx, scene.key, scene.project, workflow)?;
-            scene.system.insert(PINNED.to_owned(), json!(machine.version()));
+            let machine = WorkflowVersion::current(tx, context.key, context.project, workflow)?;
+            context.system.insert(PINNED.to_owned(), json!(machine.version()));
             machine
         };
-        machine.admit(scene.after.get("payload").unwrap_or(&Json::Null))
+        machine.admit(context.after.get("payload").unwrap_or(&Json::Null))
     }
 
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {

@@ -107,6 +107,7 @@ pub(super) fn act(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainEr
     Err(conflict(&WorkflowVersion::of(tx, act.key, &act.object)?, &TaskState::of(&act.object)?, message))
 }
 
+/// The refusal of a transition, with the task's state and the transitions that are possible from it.
 fn conflict(machine: &WorkflowVersion, standing: &TaskState, message: String) -> DomainError {
     let can_move = standing.status == Status::Open && standing.gate.is_none();
     let possible = if can_move { machine.leading_from(&standing.state) } else { Vec::new() };
@@ -157,6 +158,7 @@ pub(crate) fn transition(
         properties["payload"] = merged(&properties, changes);
         machine.admit(&properties["payload"])?;
     }
+    // The guard is not evaluated yet: `approve` comes through here again, and it is evaluated then.
     if way.requires_approval && request.by.kind != Some(Principal::Approval) {
         return Ok(Moved::NeedsApproval(way.to.to_owned()));
     }
@@ -172,6 +174,7 @@ pub(crate) fn transition(
         let message = format!("The guard of transition '{name}' for task '{id}' {problem}.");
         return Err(Refusal::new(WireCode::TaskGuardRejected, message).into());
     }
+    // The writes begin here, after all checks.
     let task = match &request.payload {
         Some(changes) => &write_payload(tx, catalog, key, task, changes, &request.by.actor)?,
         None => task,
@@ -186,6 +189,7 @@ pub(crate) fn transition(
     Ok(Moved::Done(task))
 }
 
+/// A task's payload with these members written over it.
 fn merged(properties: &Json, changes: &Map<String, Json>) -> Json {
     let mut payload = properties["payload"].as_object().cloned().unwrap_or_default();
     payload.extend(changes.clone());
@@ -228,13 +232,14 @@ pub(crate) fn hold(
     TaskState { gate: Some(gate), ..standing }.store(tx, catalog, key, task)
 }
 
+/// The mover for a decision on an approval.
 fn decider(actor: &ActorId) -> Mover {
     let kind = Some(Principal::Approval);
     Mover { kind, actor: actor.clone(), caller: None, tool_context: None, is_machine: false }
 }
 
-/// Takes the transition that a task waits with. Later actions run as whoever asked for it, not as the approver. If the
-/// transition is refused by now, the task stays, and its history and an event say why.
+/// Takes the transition that a task waits with. Later actions run as whoever asked for it, not as the
+/// approver. If the transition is refused by now, the task stays, and its history and an event say why.
 pub(crate) fn approve(
     tx: &mut dyn DomainTx,
     catalog: &PlatformCatalog,

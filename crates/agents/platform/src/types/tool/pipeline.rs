@@ -60,6 +60,7 @@ fn report(message: impl Into<String>, findings: &mut Findings) {
     findings.coded(WireCode::PipelineInvalidStep, DiagnosticCode::InvalidValue, at(), message);
 }
 
+/// Reports unknown members of an object in a pipeline.
 fn known(bag: Node<'_>, fields: &[&str], at: &Path, findings: &mut Findings) {
     check_known_as(WireCode::PipelineInvalidStep, bag, fields, at, findings);
 }

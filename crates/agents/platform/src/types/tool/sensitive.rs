@@ -26,6 +26,7 @@ pub(super) fn places(tool: Node<'_>) -> Vec<Path> {
     paths
 }
 
+/// Adds the paths of an object's members that hold credentials, except those named in `public`.
 fn collect(bag: Node<'_>, at: &Path, public: &[&str], paths: &mut Vec<Path>) {
     let members = bag.members().into_iter().filter(|(name, _)| !public.contains(name));
     paths.extend(members.filter(|(_, value)| is_credential(*value)).map(|(name, _)| at.key(name)));
