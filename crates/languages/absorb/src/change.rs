@@ -21,6 +21,7 @@ pub struct Drifted {
 }
 
 impl Drifted {
+    /// Splits the drift into changes: one for each drifted property, or one deletion if the object is gone.
     pub(crate) fn changes(&self) -> Vec<Change<'_>> {
         match &self.drift {
             Unabsorbed::Gone => vec![Change { resource: self, property: None }],
@@ -50,6 +51,7 @@ impl<'d> Change<'d> {
     /// The new value for the one declared at `path`, with secrets masked; `None` if it is removed or not declared.
     pub fn wanted(self, path: &Path) -> Option<Json> {
         let mut value = path.get(&self.resource.declared)?.clone();
+        // An amendment at `path` itself decides the result. Those below it are rebased and applied to the value.
         let mut below = Vec::new();
         for amendment in self.amendments() {
             match (amendment.path.segments().strip_prefix(path.segments()), &amendment.op) {
@@ -134,11 +136,12 @@ pub fn steps<'d>(change: Change<'d>, path: &Path) -> Vec<(&'d Segment, Step<'d>)
         ([next, ..], _) => Some((next, Step::Enter)),
     };
     let mut steps: Vec<_> = change.amendments().iter().filter_map(step).collect();
+    // Consecutive amendments inside the same child need only one `Enter`.
     steps.dedup_by(|one, other| one.1 == Step::Enter && one == other);
     steps
 }
 
-/// The first place where a document is not as expected; a member that is null is as one that is absent.
+/// The first path at which a document is not as expected. A null member counts as an absent one.
 ///
 /// The expected document comes from two evaluations. Where those differ the value is random, so any value matches.
 pub fn difference([expected, again]: [&Json; 2], found: &Json) -> Option<Path> {

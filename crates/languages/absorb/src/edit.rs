@@ -92,14 +92,17 @@ pub fn indentation(text: &str, at: usize) -> &str {
     &text[start..after_blanks(text, start)]
 }
 
+/// The offset after the spaces and tabs that start at `at`.
 fn after_blanks(text: &str, at: usize) -> usize {
     text.len() - text[at..].trim_start_matches(BLANKS).len()
 }
 
+/// The offset before the spaces and tabs that end at `at`.
 fn before_blanks(text: &str, at: usize) -> usize {
     text[..at].trim_end_matches(BLANKS).len()
 }
 
+/// Whether only indentation precedes `at` on its line.
 fn begins_line(text: &str, at: usize) -> bool {
     text[..before_blanks(text, at)].chars().next_back().is_none_or(|before| before == '\n')
 }
@@ -125,7 +128,7 @@ struct ListChanges<'e> {
     removed: BTreeSet<usize>,
 }
 
-/// A text with edits made; `None` if they overlap or don't fit it.
+/// Applies edits to a text; `None` if they overlap or lie outside it.
 pub(crate) fn edited(original: &str, edits: &[&Edit]) -> Option<String> {
     let mut splices = splices(original, edits)?;
     // Apply them from the end, so that the remaining offsets stay valid. Of lists that end together, the outer one
@@ -149,6 +152,7 @@ pub(crate) fn edited(original: &str, edits: &[&Edit]) -> Option<String> {
     Some(text)
 }
 
+/// Converts edits to operations on byte ranges, combining the edits of each list. `None` if an index is out of range.
 fn splices<'e>(text: &str, edits: &[&'e Edit]) -> Option<Vec<(Range<usize>, Splice<'e>)>> {
     let mut lists: BTreeMap<usize, (&List, ListChanges<'_>)> = BTreeMap::new();
     let mut replaced = Vec::new();
@@ -167,9 +171,11 @@ fn splices<'e>(text: &str, edits: &[&'e Edit]) -> Option<Vec<(Range<usize>, Spli
     let mut all = Vec::new();
     for (list, ListChanges { added, mut removed }) in lists.into_values() {
         for (index, items) in added.iter().rev() {
+            // Insert before the next item that is not removed.
             let index = (*index..=list.items.len()).find(|index| !removed.contains(index))?;
             all.push(addition(text, list, index, items));
         }
+        // A list of lines cannot be empty, so its `empty` text takes the place of the removed items.
         if let Separator::Line { empty } = list.separator
             && added.is_empty()
             && removed.len() == list.items.len()
@@ -190,6 +196,7 @@ fn splices<'e>(text: &str, edits: &[&'e Edit]) -> Option<Vec<(Range<usize>, Spli
     Some(all)
 }
 
+/// The splice that inserts `items` at `index`, with the list's separator and indentation.
 fn addition<'e>(text: &str, list: &'e List, index: usize, items: &[&str]) -> (Range<usize>, Splice<'e>) {
     let Some(first) = list.items.first() else {
         return (list.open..list.open, Splice::Put(first_items(text, list, items)));
@@ -225,6 +232,7 @@ fn first_items(text: &str, list: &List, items: &[&str]) -> String {
     if text[list.open..].starts_with('}') { inside + &end } else { inside }
 }
 
+/// Inserts `new` at the end of the line of the item that ends at `end`, keeping the list's style of trailing comma.
 fn append(text: &mut String, list: &List, end: usize, mut new: String) {
     let has_commas = list.separator == Separator::Comma;
     let has_separator = after_separator(text, end).is_some();
@@ -237,6 +245,7 @@ fn append(text: &mut String, list: &List, end: usize, mut new: String) {
     }
 }
 
+/// Removes the item at `index` with its separator, and with its line if nothing else is on it.
 fn remove(text: &mut String, list: &List, index: usize) {
     let Range { start, end } = list.items[index];
     let separator = after_separator(text, end);
@@ -246,14 +255,14 @@ fn remove(text: &mut String, list: &List, index: usize) {
     let range = match (begins_line(text, start), list.separator) {
         (true, _) if ends_line => before..text[next..].find('\n').map_or(text.len(), |at| next + at + 1),
         (true, _) => start..next,
-        // It is on the line of a dash, where the next one takes its place.
+        // The item follows a YAML dash on the same line, so the next item moves up to that dash.
         (false, Separator::Line { .. }) => start..text.len() - text[end..].trim_start().len(),
         _ if ends_line || before == list.open && text[next..].starts_with(['}', ']']) => before..next,
         _ if separator.is_some() => start..next,
         _ => before..end,
     };
     text.replace_range(range, "");
-    // The one before it has become the last.
+    // If the item had no trailing separator, the previous item loses its own.
     if let (None, Some(previous)) = (separator, index.checked_sub(1))
         && let Some(after) = after_separator(text, list.items[previous].end)
     {

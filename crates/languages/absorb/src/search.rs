@@ -1,4 +1,5 @@
-//! Finds the changes whose edits pass verification: it tries all at once, and bisects if that fails.
+//! Absorbs drift, that is, writes changes made outside Formwork into the source. It finds the changes whose edits pass
+//! verification by trying all at once, and bisecting if that fails.
 
 use crate::edit::edited;
 use crate::{Change, Drifted, Edit, Obstacle};
@@ -14,10 +15,10 @@ pub trait Source {
     /// Its files, by their numbers.
     fn files(&self) -> &[SourceFile];
 
-    /// The same with secrets blanked, each byte in its place.
+    /// Its files with secrets masked, at unchanged byte offsets.
     fn concealed(&self, drifted: &[Drifted]) -> Vec<SourceFile>;
 
-    /// Where what a change concerns is declared.
+    /// The location of the property or resource that a change concerns.
     fn place(&self, change: Change<'_>) -> Option<Place>;
 
     /// The edits that should make a change.
@@ -32,7 +33,7 @@ pub trait Source {
     /// The way in which the edited source differs from the expected one.
     fn verify(&self, edited: &[SourceFile], changes: &[Change<'_>]) -> Result<(), Obstacle>;
 
-    /// The property as a person would write it; `None` if it goes.
+    /// The property as source text, for a person to paste; `None` if it is removed.
     fn fragment(&self, change: Change<'_>) -> Option<String>;
 }
 
@@ -79,7 +80,7 @@ pub struct Refusal {
 /// The caller's check of edited files, for effects that the source cannot see, such as those on other stacks.
 pub type Guard<'a> = &'a dyn Fn(&[SourceFile]) -> Result<(), Obstacle>;
 
-/// Edits a source so that it says what was changed out of band, as far as that is safe and `guard` allows it.
+/// Edits a source to match the drift, as far as the edits pass verification and `guard` allows them.
 pub fn absorb<'d>(source: &impl Source, drifted: &'d [Drifted], guard: Guard<'_>) -> Absorbed<'d> {
     let changes: Vec<Change<'d>> = drifted.iter().flat_map(Drifted::changes).collect();
     let (candidates, obstacles) = candidates(source, &changes);
@@ -93,6 +94,7 @@ pub fn absorb<'d>(source: &impl Source, drifted: &'d [Drifted], guard: Guard<'_>
         ChangeOutcome { change, place: source.place(change), refusal }
     };
     let outcomes = changes.iter().enumerate().map(outcome).collect();
+    // Masking keeps byte offsets, so the same edits apply to the masked text that is displayed.
     let concealed = source.concealed(drifted);
     let file = |(number, edits): (usize, Vec<&Edit>)| {
         let file = &source.files()[number];
@@ -107,12 +109,14 @@ pub fn absorb<'d>(source: &impl Source, drifted: &'d [Drifted], guard: Guard<'_>
     Absorbed { files: by_file(&search.accepted).into_iter().filter_map(file).collect(), outcomes }
 }
 
-/// Edits, and the changes that ask for just these: shared code may be edited if all that share it changed alike.
+/// A set of edits, with the indices of the changes that need exactly those edits. Shared code can thus be edited if
+/// all its users drifted in the same way.
 struct Candidate {
     edits: Vec<Edit>,
     changes: Vec<usize>,
 }
 
+/// Groups the changes by their edits. Also returns the obstacles of the changes that have no edits, by index.
 fn candidates(source: &impl Source, changes: &[Change<'_>]) -> (Vec<Candidate>, BTreeMap<usize, Obstacle>) {
     let mut alike: HashMap<Vec<Edit>, Vec<usize>> = HashMap::new();
     let mut obstacles = BTreeMap::new();
@@ -127,6 +131,7 @@ fn candidates(source: &impl Source, changes: &[Change<'_>]) -> (Vec<Candidate>, 
     (all, obstacles)
 }
 
+/// Groups the candidates' edits by file number.
 fn by_file<'c>(candidates: &[&'c Candidate]) -> BTreeMap<usize, Vec<&'c Edit>> {
     let mut files: BTreeMap<usize, Vec<&Edit>> = BTreeMap::new();
     for edit in candidates.iter().flat_map(|candidate| &candidate.edits) {
@@ -135,6 +140,7 @@ fn by_file<'c>(candidates: &[&'c Candidate]) -> BTreeMap<usize, Vec<&'c Edit>> {
     files
 }
 
+/// The state of the search for candidates that pass verification together.
 struct Search<'c, S> {
     source: &'c S,
     guard: Guard<'c>,
@@ -146,6 +152,7 @@ struct Search<'c, S> {
 }
 
 impl<'c, S: Source> Search<'c, S> {
+    /// Accepts as many of the `open` candidates as possible, and records an obstacle for each of the others.
     fn run(&mut self, mut open: Vec<&'c Candidate>) {
         loop {
             let before = self.accepted.len();
@@ -160,6 +167,7 @@ impl<'c, S: Source> Search<'c, S> {
         }
     }
 
+    /// Accepts a group if it passes verification, and otherwise tries each half. A single failure records its obstacle.
     fn bisect(&mut self, group: &[&'c Candidate]) {
         if group.is_empty() {
             return;
@@ -177,6 +185,7 @@ impl<'c, S: Source> Search<'c, S> {
         }
     }
 
+    /// Verifies the source with the edits of `group` added to those already accepted.
     fn trial(&mut self, group: &[&'c Candidate]) -> Result<(), Obstacle> {
         if self.trials == MAX_TRIALS {
             return Err(Obstacle::Unverified);

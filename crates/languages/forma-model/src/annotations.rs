@@ -1,5 +1,5 @@
 //! Details of a declaration that the values sent to the provider do not show. They are stored in the metadata of the
-//! resource's row in the state, so that `extract` can reproduce them.
+//! resource's row (its record in the state), so that `extract` can reproduce them.
 //!
 //! The metadata holds nothing that the row does not already hold in the clear. The literal parts of a secret string
 //! count as secret.
@@ -52,6 +52,7 @@ impl Annotations {
         Self::of(row.declared_metadata())
     }
 
+    /// Parses the annotations in some metadata; empty ones if there are none, or they have another shape.
     fn of(metadata: &Metadata) -> Self {
         metadata.annotations().and_then(|annotations| Self::deserialize(annotations).ok()).unwrap_or_default()
     }
@@ -76,7 +77,7 @@ impl Annotations {
         Self { values: values.into_values().collect(), ..Self::default() }
     }
 
-    /// Copies into a patch the annotations of every property that the patch does not set.
+    /// Copies into a patch (a partial declaration) the annotations of every property that the patch does not set.
     pub fn patch(mut self, patch: &mut ResourceDesired) {
         let own = Self::of(&patch.metadata);
         let is_named = |key: &Arc<str>| patch.properties.child(&Segment::Key(Arc::clone(key))).is_some();
@@ -120,6 +121,7 @@ impl Annotations {
     }
 }
 
+/// Whether the value at `path` is in a secret or write-only property, or under a write-only key. The root counts too.
 fn is_private(schema: &Schema, path: &Path) -> bool {
     let mut names = path.segments().iter().filter_map(|segment| match segment {
         Segment::Key(name) => Some(&**name),
@@ -128,6 +130,7 @@ fn is_private(schema: &Schema, path: &Path) -> bool {
     let Some(name) = names.next() else { return true };
     let Some(property) = schema.property(name) else { return false };
     let mut within = property.within.as_deref();
+    // Each call descends one level in the nested hints.
     let is_write_only = |name| {
         let key = within.map(|hints| hints.key(name));
         within = key.map(|key| &key.within);
@@ -136,6 +139,7 @@ fn is_private(schema: &Schema, path: &Path) -> bool {
     property.hint.opaque || property.hint.write_only || names.any(is_write_only)
 }
 
+/// Whether a part of a string is neither a secret nor a reference to one.
 fn is_clear(part: &Part) -> bool {
     match part {
         Part::Text(_) => true,
@@ -160,6 +164,7 @@ fn steps(mut within: Option<&Expr>, path: &Path) -> Vec<Step> {
     path.segments().iter().map(step).collect()
 }
 
+/// The plain scalar members of an array element, which identify it if the array is reordered.
 fn scalars(element: &Expr) -> BTreeMap<Arc<str>, Json> {
     let members = element.members().unwrap_or_default().into_iter();
     let plain = members.filter_map(|(key, member)| Some((key, member.into_plain()?)));
@@ -176,6 +181,7 @@ fn restore(value: &mut Observed, steps: &[Step], form: &Form, project: &ProjectI
         }),
         [Step::Element(index, scalars), rest @ ..] => {
             let mut items = elements(value).unwrap_or_default();
+            // Try the recorded index first, and then every element.
             let is_restored = std::iter::once(*index).chain(0..items.len()).any(|at| {
                 items
                     .get_mut(at)
@@ -189,6 +195,7 @@ fn restore(value: &mut Observed, steps: &[Step], form: &Form, project: &ProjectI
     true
 }
 
+/// Whether an element has all these members, with equal values.
 fn has_scalars(element: &Observed, scalars: &BTreeMap<Arc<str>, Json>) -> bool {
     scalars.iter().all(|(key, value)| {
         element.child(&Segment::Key(Arc::clone(key))).is_some_and(|member| member.as_plain() == Some(value))
@@ -209,6 +216,7 @@ impl Form {
             _ => return None,
         };
         let text = sent.as_str()?;
+        // The sent text must contain the template's literal parts, in order.
         parts.iter().try_fold(text, |rest, part| match part {
             ObservedPart::Text(literal) => rest.split_once(&**literal).map(|(_, rest)| rest),
             ObservedPart::Reference(_) => Some(rest),

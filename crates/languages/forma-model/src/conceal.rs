@@ -34,10 +34,12 @@ pub(crate) fn blank_secret_defaults(text: &mut String) {
     if !text.contains(SENSITIVE) {
         return;
     }
+    // Set from a `Sensitive` annotation until the line that holds the variable's default.
     let mut is_pending = false;
     for range in logical_lines(text) {
         let passage = text[range.clone()].trim();
         is_pending |= passage.contains(SENSITIVE);
+        // The default is still to come after a trailing `=`, a comment, or an annotation on a line of its own.
         let is_open = passage.ends_with('=')
             || passage.starts_with("//")
             || passage.starts_with('@') && !passage.contains(':');

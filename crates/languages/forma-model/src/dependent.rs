@@ -1,4 +1,5 @@
-//! Marks the values that depend on secret variables: those that differ in an evaluation with other values for them.
+//! Marks as secret the values of a forma (an evaluated Pkl file) that depend on secret variables. They are found by
+//! comparing it with a second evaluation, in which those variables have other values.
 
 use crate::desire::properties_path;
 use crate::{Forma, literals, secret, wire};
@@ -34,6 +35,7 @@ impl Forma {
     /// Something that cannot be secret differs, such as a label.
     pub fn with_secrets_unlike(&self, other: &Self) -> Result<Self, Vec<Diagnostic>> {
         let mut refused = Vec::new();
+        // Compare the structure first, because marking pairs the declarations by position.
         differences(&wire::write(self), &wire::write(other), &Path::root(), &mut refused);
         let mut forma = self.clone();
         if refused.is_empty() {
@@ -50,7 +52,8 @@ impl Forma {
         if refused.is_empty() { Ok(forma) } else { Err(refused.into_iter().map(error).collect()) }
     }
 
-    /// `other` declares the same things in the same order.
+    /// Marks as secret each configuration value, property and output that differs in `other`, which must declare the
+    /// same things in the same order.
     fn mark(&mut self, other: &Self, refused: &mut Vec<Refusal>) {
         for (target, other) in self.targets.iter_mut().zip(&other.targets) {
             target.config = marked(&target.config, Some(&other.config), &target.path.key("Config"), refused);
@@ -77,6 +80,7 @@ impl Forma {
 
 type Outputs = IndexMap<Arc<str>, Expr>;
 
+/// Marks as secret the outputs that differ in `others`. An output name that differs is added to `refused`.
 fn mark_outputs(outputs: &mut Outputs, others: &Outputs, path: &Path, refused: &mut Vec<Refusal>) {
     if has_other_keys(outputs, others) {
         refused.push((path.clone(), "The name of an output".to_owned()));
@@ -89,6 +93,7 @@ fn mark_outputs(outputs: &mut Outputs, others: &Outputs, path: &Path, refused: &
 /// Finds the differences between the JSON forms of two formae. In a list that has gained or lost an element, only the
 /// first is reported.
 fn differences(own: &Json, other: &Json, path: &Path, refused: &mut Vec<Refusal>) {
+    // Depth 0 is the forma, 1 a list such as `Resources`, and 2 one declaration.
     let depth = path.segments().len();
     match (own, other) {
         (Json::Object(members), Json::Object(others)) if depth == 0 || depth == 2 => {
@@ -121,6 +126,7 @@ fn differences(own: &Json, other: &Json, path: &Path, refused: &mut Vec<Refusal>
     }
 }
 
+/// Whether `other` exists and has the same wire form as `value`.
 fn is_same(value: &Expr, other: Option<&Expr>) -> bool {
     match (value, other) {
         (Expr::Plain(value), Some(Expr::Plain(other))) => value == other,
@@ -128,7 +134,8 @@ fn is_same(value: &Expr, other: Option<&Expr>) -> bool {
     }
 }
 
-/// Whether each object has a key that the other lacks. One that only lacks keys has values that failed.
+/// Whether each object has a key that the other lacks. If keys are missing on one side only, their values failed to
+/// evaluate there.
 fn has_other_keys(own: &Outputs, other: &Outputs) -> bool {
     own.keys().any(|key| !other.contains_key(key)) && other.keys().any(|key| !own.contains_key(key))
 }
@@ -151,6 +158,7 @@ fn marked(value: &Expr, other: Option<&Expr>, path: &Path, refused: &mut Vec<Ref
         let others: Option<Outputs> =
             other.and_then(Expr::members).map(|entries| entries.into_iter().collect());
         let has_secret_keys = others.as_ref().is_some_and(|others| has_other_keys(&members, others));
+        // A key cannot be secret by itself, so the whole object becomes one secret. Only plain data allows that.
         if value.as_plain().is_some() && (has_secret_keys || others.is_none()) {
             return secret(value.clone());
         }
@@ -166,6 +174,7 @@ fn marked(value: &Expr, other: Option<&Expr>, path: &Path, refused: &mut Vec<Ref
         return Expr::object(members.into_iter().map(member).collect());
     }
     if let Some(items) = elements(value) {
+        // Arrays of different lengths are not compared, so every element counts as different.
         let others = other.and_then(elements).filter(|others| others.len() == items.len());
         let item = |(at, item): (usize, &Expr)| {
             marked(item, others.as_ref().and_then(|others| others.get(at)), &path.index(at), refused)
@@ -221,10 +230,10 @@ fn marked_composite(leaf: &ExprLeaf, other: Option<&ExprLeaf>) -> Option<ExprLea
     })
 }
 
-/// The parts, of which those that `others` does not have in the same place are secret.
+/// Marks as secret each part that `others` does not have at the same position.
 fn marked_parts(parts: &[Part], others: &[Part]) -> Vec<Part> {
     let marked = |(at, part): (usize, &Part)| match (part, others.get(at)) {
-        // The literals of a whole that is secret are encrypted already, but only those that differ are secrets themselves.
+        // All literals of a secret string are encrypted already. Only those that differ must also be redacted.
         (Part::Secret(own), Some(Part::Secret(other))) if own.expose() == other.expose() => part.clone(),
         (Part::Secret(own), _) => literals::redacted(own),
         (Part::Text(text), Some(Part::Text(other))) if text == other => part.clone(),

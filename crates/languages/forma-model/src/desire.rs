@@ -96,6 +96,7 @@ fn targets(forma: &Forma, request: &DesireRequest<'_>) -> StackDesired {
     }
 }
 
+/// Converts a target to a resource of the built-in target type, so that it is planned like any other.
 fn target_desired(target: &Target, catalog: &dyn Catalog) -> ResourceDesired {
     let mut properties = IndexMap::from([
         (Arc::from("namespace"), Expr::Plain(Json::String(target.namespace.to_string()))),
@@ -126,6 +127,7 @@ fn target_desired(target: &Target, catalog: &dyn Catalog) -> ResourceDesired {
     }
 }
 
+/// Converts a declared resource to the planner's form, with its secrets marked. The caller sets the deletion policy.
 fn resource_desired(resource: &Resource, catalog: &dyn Catalog) -> ResourceDesired {
     let (properties, annotations) =
         with_secrets_marked(resource.properties.clone(), &resource.type_name, catalog);
@@ -162,10 +164,11 @@ fn resource_desired(resource: &Resource, catalog: &dyn Catalog) -> ResourceDesir
     desired
 }
 
-/// The options without the dependencies that the properties refer to anyway. A row's other dependencies are then known to
-/// supply no value, so that their replacement changes nothing.
+/// Removes from `dependsOn` the resources that the properties refer to anyway. The remaining dependencies are then
+/// known to supply no value, so that their replacement changes nothing.
 ///
-/// A group's `dependsOn` also defers its reads, so it keeps those whose references its row is sure to show.
+/// The `dependsOn` of a group (a resource that holds many objects) also defers its reads, so a plain reference does not
+/// remove an entry there.
 fn without_implied(mut lifecycle: Lifecycle, properties: &Expr, is_group: bool) -> Lifecycle {
     properties.for_each_leaf(&mut |_, leaf| match leaf {
         ExprLeaf::Ref(reference) if !is_group => lifecycle.depends_on.retain(|on| *on != reference.to),
@@ -199,6 +202,7 @@ fn with_secrets_marked(
     (properties, annotations)
 }
 
+/// Turns the plain values at these paths into secrets.
 fn mark_secrets(properties: &mut Expr, places: &[Path]) {
     for place in places {
         properties.replace_plain(place, |value| ExprLeaf::Secret(Secret::new(value)));

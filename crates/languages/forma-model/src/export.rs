@@ -1,4 +1,4 @@
-//! A stack as an export reads it, and the files that an exporter makes of it.
+//! The input and result of `formwork export`: a snapshot of a stack, and the files that an exporter makes of it.
 //!
 //! The core fills in a [`StackSnapshot`] without knowing any plugin. Only the exporter can read a plugin's private bytes.
 

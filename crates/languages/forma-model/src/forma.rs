@@ -1,4 +1,4 @@
-//! An evaluated forma: its declarations, with the source location of each value.
+//! An evaluated forma (a Pkl file of stacks, targets and resources), with the source location of each value.
 //!
 //! This form lies between Pkl and [`Desired`](formwork_core_model::Desired). References use the labels that the author
 //! wrote, and nothing has been compared with the state yet.
@@ -142,6 +142,7 @@ impl Forma {
                 first.insert(what, path);
             }
         }
+        // A stack that is only referred to is no repetition, but an alias must not take its label.
         for named in &self.known_stacks {
             first.entry(format!("stack `{}`", named.label)).or_insert(&named.path);
         }
@@ -211,6 +212,7 @@ impl Forma {
     }
 }
 
+/// Whether a leaf is or contains a literal secret. A reference to a secret does not count.
 fn holds_secret(leaf: &ExprLeaf) -> bool {
     match leaf {
         ExprLeaf::Secret(_) => true,

@@ -1,7 +1,8 @@
-//! Embedded strings in wire format: text with frames in it.
+//! Writes and parses strings that embed references, in the wire format: text with frames in it.
 //!
 //! A frame is base64-encoded JSON between two separators. It holds a reference, or one token of a formula: a literal, a
-//! secret, the start of a call or the end of one. The releases without formulas reject those tokens.
+//! secret, the start of a call or the end of one. A formula is a computation on references, which is evaluated once
+//! their values are known. The releases without formulas reject those tokens.
 
 use crate::references::{Envelope, envelope, secret_part};
 use base64::Engine as _;
@@ -15,7 +16,7 @@ pub const OPENING: char = '\u{1e}';
 /// Ends it.
 pub const CLOSING: char = '\u{1f}';
 
-/// The most calls within each other.
+/// The deepest nesting of calls.
 const MAX_DEPTH: usize = 64;
 
 const CALL: &str = "$call";
@@ -32,34 +33,37 @@ pub fn has_frame(text: &str) -> bool {
     text.contains([OPENING, CLOSING])
 }
 
+/// Encodes one token as a frame.
 fn frame(json: &Json) -> String {
     format!("{OPENING}{}{CLOSING}", STANDARD.encode(json.to_string()))
 }
 
+/// Wraps encoded arguments in the start and end frames of a call.
 fn call(name: &str, arguments: &str) -> String {
     format!("{}{arguments}{}", frame(&json!({ CALL: name })), frame(&json!({ CALL: END })))
 }
 
-/// A template as the wire has it, with its secrets in the clear.
+/// Encodes a template (a concatenation of text and references), with its secrets in the clear.
 pub(crate) fn template(parts: &[Part]) -> String {
     parts.iter().map(part).collect()
 }
 
-/// A formula as the wire has it, with its secrets in the clear.
+/// Encodes a formula, with its secrets in the clear.
 pub(crate) fn formula(formula: &Formula, operands: &[Part]) -> String {
     term(formula.term(), operands)
 }
 
-/// A template that is set only once.
+/// Encodes a template that is set only once.
 pub(crate) fn template_once(parts: &[Part]) -> String {
     call(ONCE, &call(Function::Text.name(), &template(parts)))
 }
 
-/// A formula that is set only once.
+/// Encodes a formula that is set only once.
 pub(crate) fn formula_once(formula: &Formula, operands: &[Part]) -> String {
     call(ONCE, &term(formula.term(), operands))
 }
 
+/// Encodes a part: text as it is, and a reference or a secret as a frame.
 fn part(part: &Part) -> String {
     match part {
         Part::Text(text) => text.to_string(),
@@ -68,6 +72,7 @@ fn part(part: &Part) -> String {
     }
 }
 
+/// Encodes a term of a formula, with each operand written in place.
 fn term(of: &Term, operands: &[Part]) -> String {
     match of {
         Term::Literal(value) => frame(&json!({ CALL: LITERAL, "$value": value })),
@@ -104,6 +109,7 @@ pub fn parts(
     Ok(if parser.is_once { Expr::Leaf(ExprLeaf::Once(Box::new(value))) } else { value })
 }
 
+/// The error message for a malformed frame.
 fn broken() -> String {
     "An embedded string contains part of a reference: interpolate whole references".to_owned()
 }
@@ -147,6 +153,7 @@ impl Parser<'_> {
         }
     }
 
+    /// Parses the term that begins with `token`, including the arguments of a call.
     fn term(&mut self, token: &Json, depth: usize) -> Result<Term, String> {
         if let Some(envelope) = Envelope::read(token) {
             let reference = (self.resolve)(envelope)?;
@@ -167,22 +174,27 @@ impl Parser<'_> {
         })
     }
 
+    /// Parses the arguments of a call that must have exactly one.
     fn only_argument(&mut self, depth: usize) -> Result<Term, String> {
         let [only] = <[Term; 1]>::try_from(self.arguments(depth + 1)?).map_err(|_| broken())?;
         Ok(only)
     }
 
+    /// Parses the argument of an `opaque` call, and makes it secret.
     fn opaque(&mut self, depth: usize) -> Result<Term, String> {
         let first = self.operands.len();
         let inner = self.only_argument(depth)?;
+        // An argument without operands is a constant, which becomes a single secret.
         if self.operands.len() == first {
             return Ok(self.operand(Part::Secret(Secret::new(constant(inner, true)?))));
         }
+        // Otherwise its references and its literals each become secret.
         let within = self.operands.split_off(first);
         self.operands.extend(within.into_iter().map(secret_part));
         Ok(crate::literals::sealed(inner, &mut self.operands))
     }
 
+    /// Appends an operand, and returns the term that stands for it.
     fn operand(&mut self, part: Part) -> Term {
         self.operands.push(part);
         Term::Operand(self.operands.len() - 1)

@@ -59,7 +59,7 @@ pub(crate) fn changed_at(value: Expr, keys: &[&str], change: &impl Fn(Expr) -> E
     })
 }
 
-/// An array or object with each child changed, which comes with its key; anything else as it is.
+/// Maps each child of an array or object. `change` gets a member's key, or `None` for an element.
 fn children(value: Expr, change: &dyn Fn(Option<&str>, Expr) -> Expr) -> Expr {
     let member = |(name, child): (std::sync::Arc<str>, Expr)| {
         let child = change(Some(&name), child);
@@ -78,7 +78,7 @@ fn children(value: Expr, change: &dyn Fn(Option<&str>, Expr) -> Expr) -> Expr {
     }
 }
 
-/// A value whose strings are secrets, those with references in them too. It is fit to be shown, not to be sent.
+/// Turns every string in a value into a secret, for display only: strings with references lose their content.
 fn hidden_strings(value: Expr) -> Expr {
     match value {
         Expr::Plain(text @ Json::String(_)) => Expr::Leaf(ExprLeaf::Secret(Secret::new(text))),
@@ -142,6 +142,7 @@ impl Target {
         let config = crate::frames::with_whole_secrets(config);
         self.secret_keys.iter().fold(config, |config, keys| {
             let mut path = Path::root();
+            // The value is unchanged if it, or an object on the way to it, equals the stored plain one.
             let is_stored_clear = keys.iter().any(|key| {
                 path.push(Segment::Key(key.as_str().into()));
                 let before = stored.and_then(|stored| stored.at(&path)?.into_plain());
@@ -192,7 +193,7 @@ impl Forma {
     }
 }
 
-/// Adds the paths of masks: `(secret)` in a secret, and the mask of answers in a secret or as a whole property.
+/// Adds to `found` the path of each mask in a value. `is_secret` says whether plain data counts as secret too.
 fn find_masks(value: &Expr, is_secret: bool, path: &mut Path, found: &mut Vec<Path>) {
     let mut below = |segment: Segment, child: &Expr| {
         path.push(segment);
@@ -211,6 +212,8 @@ fn find_masks(value: &Expr, is_secret: bool, path: &mut Path, found: &mut Vec<Pa
     }
 }
 
+/// Adds the paths of masks in plain data: the text `(secret)` in a secret, and the mask object of API responses in a
+/// secret or as a whole property.
 fn find_in_data(data: &Json, is_secret: bool, path: &Path, found: &mut Vec<Path>) {
     let is_property = path.segments().len() == 1;
     if is_secret && *data == MASK || (is_secret || is_property) && data.is_object() && *data == mask() {

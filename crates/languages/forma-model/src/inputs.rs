@@ -1,4 +1,5 @@
-//! The variables that a forma was evaluated with, as far as they tell another environment from a renamed stack.
+//! A summary of the variables that a forma (a Pkl file of declarations) was evaluated with. It tells whether a new
+//! stack label comes from a rename, or from evaluating the same file for another environment.
 
 use crate::{Forma, Stack};
 use formwork_core_model::{Json, as_text, canonical_bytes, sha256_hex};
@@ -20,7 +21,7 @@ pub struct SourceInputs {
 }
 
 impl SourceInputs {
-    /// `given` holds the properties and environment variables that the evaluation has read.
+    /// Summarises a forma's variables. `given` holds the properties and environment variables that it has read.
     pub fn of(forma: &Forma, given: &BTreeMap<String, String>) -> Self {
         // A new password does not make another environment, and no label depends on it.
         let mut given = given.clone();
@@ -87,6 +88,7 @@ fn has_word(label: &str, value: &str) -> bool {
     !value.is_empty() && label.match_indices(value.as_str()).any(is_apart)
 }
 
+/// Whether a stack's label is written as a plain string literal, so that no variable can affect it.
 fn has_literal_label(forma: &Forma, stack: &Stack) -> bool {
     let source = &forma.source_map;
     let code = source.node(&stack.path.key("Label")).and_then(|node| {

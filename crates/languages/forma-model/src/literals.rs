@@ -1,4 +1,4 @@
-//! The literal text of a document or string that is secret as a whole.
+//! Seals the literals of a formula (a computation on references) whose result is secret: turns them into secrets.
 //!
 //! A formula's program is stored in the clear, so each literal becomes a secret operand. But a secret is redacted
 //! wherever it occurs, and most literals are words like `postgres`. So the operand has a prefix, which no other text
@@ -64,6 +64,7 @@ pub fn unsealed(term: Term, operands: &mut [Part]) -> Term {
     Term::Call(function, arguments.into_iter().map(|argument| unsealed(argument, operands)).collect())
 }
 
+/// Seals one literal. Nulls, Booleans, empty strings and the prefix itself stay in the clear.
 fn literal(value: Json, operands: &mut Vec<Part>) -> Term {
     match value {
         Json::Null | Json::Bool(_) => Term::Literal(value),
@@ -84,6 +85,7 @@ fn literal(value: Json, operands: &mut Vec<Part>) -> Term {
     }
 }
 
+/// Appends a secret operand, and returns the term that stands for it.
 fn secret(value: Json, operands: &mut Vec<Part>) -> Term {
     operands.push(Part::Secret(Secret::new(value)));
     Term::Operand(operands.len() - 1)

@@ -1,4 +1,5 @@
-//! References in wire format. Those that are embedded in strings are in `frames`.
+//! Reads and writes references in the wire format, the JSON form of a forma. Those that are embedded in strings are in
+//! `frames`.
 
 pub use crate::frames::{CLOSING, OPENING, has_frame, parts};
 

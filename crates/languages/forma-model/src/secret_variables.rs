@@ -1,4 +1,4 @@
-//! Variables that are not marked as secret, but reach nothing except secrets.
+//! Masks, for display, the variables of a forma that are not marked as secret but are used only in secrets.
 
 use crate::forma::Forma;
 use crate::inputs::add_scalars;
@@ -70,6 +70,7 @@ impl Texts {
         }
     }
 
+    /// Masks each string and number in a value that occurs only in secrets.
     fn mask(&self, value: &mut Json) {
         match value {
             Json::Null | Json::Bool(_) => {}
@@ -83,6 +84,7 @@ impl Texts {
         }
     }
 
+    /// Whether some secret contains `text`, and no public text does.
     fn is_only_secret(&self, text: &str) -> bool {
         // The redactor also finds the usual encodings, such as Base64.
         let mut redactor = Redactor::new();
@@ -124,6 +126,7 @@ fn add_literals(value: &Expr, texts: &mut Vec<String>) {
     }
 }
 
+/// Adds the literal text and the secrets of a template's or formula's parts.
 fn add_parts(parts: &[Part], texts: &mut Vec<String>) {
     for part in parts {
         match part {

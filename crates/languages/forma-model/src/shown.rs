@@ -1,4 +1,4 @@
-//! Embedded references as people read them: by name, never in their encoded form.
+//! Formats the references that are embedded in strings for people: by name, in place of their base64 frames.
 
 use crate::Annotations;
 use crate::annotations::{Form, Step};
@@ -25,11 +25,13 @@ pub fn without_encoding(text: &str) -> Cow<'_, str> {
     })
 }
 
+/// The selector of a reference, such as `.arn`, followed by its JSON path. Empty if it has neither.
 fn property(reference: &Envelope) -> String {
     let parts = [&reference.property, &reference.json].into_iter().flatten();
     parts.filter(|part| !part.is_empty()).flat_map(|part| [".", &**part]).collect()
 }
 
+/// Replaces each frame in `text` with `${…}`, filled in by `name` if the frame is a reference.
 fn rewritten<'t>(text: &'t str, name: &dyn Fn(&Envelope) -> String) -> Cow<'t, str> {
     let mut shown = String::new();
     let mut done = 0;
@@ -44,7 +46,7 @@ fn rewritten<'t>(text: &'t str, name: &dyn Fn(&Envelope) -> String) -> Cow<'t, s
         let reference = serde_json::from_slice(&bytes).ok().and_then(|json: Json| Envelope::read(&json));
         let name = reference.map_or_else(|| "…".to_owned(), |reference| name(&reference));
         shown.push_str(&text[done..at - opening.len()]);
-        // A document has a frame for each of its tokens.
+        // A document has a frame for each of its tokens, so collapse a run of them into one `${…}`.
         if name != "…" || !shown.ends_with("${…}") {
             shown.extend(["${", name.as_str(), "}"]);
         }
@@ -75,6 +77,7 @@ impl Annotations {
         })
     }
 
+    /// The declared form of each annotated value, by its path.
     fn forms(&self) -> BTreeMap<Path, &Form> {
         let segment = |step: &Step| match step {
             Step::Key(key) => Segment::Key(key.clone()),
@@ -85,6 +88,7 @@ impl Annotations {
 }
 
 impl Form {
+    /// The form as a plan displays it: `setOnce`, or the string with its references named.
     fn shown(&self) -> Json {
         match self {
             Self::SetOnce => "setOnce".into(),

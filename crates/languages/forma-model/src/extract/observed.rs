@@ -60,6 +60,7 @@ pub fn from_stored(value: &Stored) -> Observed {
     mapped(value.try_map(&mut |_, leaf| Ok::<_, Infallible>(Some(Observed::Leaf(stored_leaf(leaf))))))
 }
 
+/// Unwraps the result of a `try_map` that cannot fail.
 fn mapped(value: Result<Option<Observed>, Infallible>) -> Observed {
     match value {
         Ok(value) => value.unwrap_or_default(),
@@ -67,6 +68,7 @@ fn mapped(value: Result<Option<Observed>, Infallible>) -> Observed {
     }
 }
 
+/// Converts a declared leaf. A template or formula with a secret part becomes one placeholder.
 fn declared_leaf(leaf: &ExprLeaf) -> Observed {
     Observed::Leaf(match leaf {
         ExprLeaf::Secret(secret) => return hidden(secret.expose()),
@@ -106,6 +108,7 @@ fn hidden(secret: &Json) -> Observed {
     }
 }
 
+/// Converts a leaf from the state. An encrypted secret and the digest of one both become a placeholder.
 fn stored_leaf(leaf: &StoredLeaf) -> ObservedLeaf {
     match leaf {
         StoredLeaf::Resolved { reference, sent } => {

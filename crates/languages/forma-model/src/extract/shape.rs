@@ -1,4 +1,5 @@
-//! The structure of a schema package's classes, as `writer.pkl` reports it.
+//! The structure of a schema package's classes, as `writer.pkl` reports it. `extract` uses it to write existing
+//! resources as typed Pkl.
 
 use serde::Deserialize;
 use serde_json::Value as Json;

@@ -63,13 +63,14 @@ impl TerraformInstance {
         listed.filter_map(Json::as_str).map(str::to_owned).collect()
     }
 
+    /// The paths that the state marks as sensitive, each as a list of Terraform's steps.
     fn marks(&self) -> impl Iterator<Item = &[Json]> {
         let marks = self.expose()["sensitive_attributes"].as_array().into_iter().flatten();
         marks.filter_map(|steps| Some(steps.as_array()?.as_slice()))
     }
 }
 
-/// A path of the state as one in properties, where a block of at most one element is an object and not a list.
+/// Converts a path of the state to one in the properties `value`; `None` if nothing is there.
 fn followed(steps: &[Json], mut value: &Json) -> Option<Path> {
     let mut path = Path::root();
     for step in steps {
@@ -79,6 +80,7 @@ fn followed(steps: &[Json], mut value: &Json) -> Option<Path> {
                 value = members.get(key)?;
                 path.push(Segment::Key(key.as_str().into()));
             }
+            // A block of at most one element is a list in the state, but an object in the properties.
             (Json::Number(_), Json::Object(_)) => {}
             (Json::Number(index), Json::Array(items)) => {
                 let index = usize::try_from(index.as_u64()?).ok()?;

@@ -22,6 +22,7 @@ pub fn check(forma: &Forma, existing: Configs, schemas: &dyn Schemas) -> Result<
     let installed = schemas.versions();
     let is_own =
         |namespace: &str| forma.package_versions.keys().any(|own| own.eq_ignore_ascii_case(namespace));
+    // The versions of the project's own packages replace those of the installed ones.
     let mut manifests = installed.clone();
     manifests.retain(|namespace, _| !is_own(namespace));
     for (namespace, versions) in &forma.package_versions {
@@ -30,6 +31,7 @@ pub fn check(forma: &Forma, existing: Configs, schemas: &dyn Schemas) -> Result<
                 .map(|manifest| (namespace.clone(), manifest)),
         );
     }
+    // Check the known targets that the forma uses, and all that it declares.
     let mut configs = existing;
     configs.retain(|target, _| forma.resources.iter().any(|resource| resource.target == *target));
     let declared = forma.targets.iter();
@@ -51,7 +53,7 @@ pub fn check(forma: &Forma, existing: Configs, schemas: &dyn Schemas) -> Result<
                 }
                 let api = Api { namespace, manifest, version };
                 for resource in forma.resources.iter().filter(|resource| resource.target == *target) {
-                    found.extend(known.lacking(&api, resource)?);
+                    found.extend(known.check_resource(&api, resource)?);
                 }
             }
             Ok(None) => {}
@@ -99,6 +101,7 @@ struct FieldCache<'s> {
 }
 
 impl FieldCache<'_> {
+    /// The fields of a type in one version; `None` if that version lacks the type.
     fn fields(&mut self, namespace: &str, version: &str, type_name: &str) -> Result<Option<&Fields>, String> {
         let key = (namespace.to_owned(), version.to_owned());
         if !self.fields.contains_key(&key) {
@@ -112,7 +115,7 @@ impl FieldCache<'_> {
     }
 
     /// Reports a resource's type or fields if only other versions have them.
-    fn lacking(&mut self, api: &Api<'_>, resource: &Resource) -> Result<Vec<Diagnostic>, String> {
+    fn check_resource(&mut self, api: &Api<'_>, resource: &Resource) -> Result<Vec<Diagnostic>, String> {
         let type_name = resource.type_name.as_str();
         let placed = |(field, path)| (Some(field), properties_path(&resource.path).join(&path));
         let missing = match self.fields(api.namespace, &api.version, type_name)? {
@@ -126,9 +129,9 @@ impl FieldCache<'_> {
                 let what = field.as_deref().unwrap_or(type_name);
                 let when = in_words(&with, &api.manifest.versions);
                 let message = format!("`{what}` {when}; target `{}` uses {}", resource.target, api.version);
-                let lacking = Diagnostic::error(DiagnosticCode::UnknownProperty, path, message)
+                let error = Diagnostic::error(DiagnosticCode::UnknownProperty, path, message)
                     .refined(ErrorCode::NotInApiVersion);
-                found.push(lacking.hint("set the target to a version that has it, or leave it out"));
+                found.push(error.hint("set the target to a version that has it, or leave it out"));
             }
         }
         Ok(found)

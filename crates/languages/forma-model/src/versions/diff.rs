@@ -88,6 +88,7 @@ fn by_name(types: &[ResourceDescriptor]) -> BTreeMap<&str, &ResourceDescriptor> 
 }
 
 impl TypeDiff {
+    /// Compares two versions of a type; `None` if they do not differ.
     fn between(before: &ResourceDescriptor, after: &ResourceDescriptor) -> Option<Self> {
         let fields = |descriptor: &ResourceDescriptor| -> BTreeSet<String> {
             descriptor.schema.fields.iter().cloned().collect()
@@ -110,6 +111,7 @@ impl TypeDiff {
         (diff != Self { type_name: diff.type_name.clone(), ..Self::none() }).then_some(diff)
     }
 
+    /// A diff without a type name and without differences.
     fn none() -> Self {
         Self {
             type_name: String::new(),
@@ -158,6 +160,7 @@ fn renamed(
 }
 
 impl ChangedField {
+    /// Compares the hints of a field in two versions of its type; `None` if they do not differ.
     fn between(field: &str, before: &ResourceDescriptor, after: &ResourceDescriptor) -> Option<Self> {
         let hints = |descriptor: &ResourceDescriptor| {
             let hint =

@@ -49,7 +49,9 @@ pub fn is_version(name: &str) -> bool {
 pub fn version_order(left: &str, right: &str) -> Ordering {
     let (left_core, left_tag) = parts(left);
     let (right_core, right_tag) = parts(right);
-    numbers(left_core, right_core).then_with(|| tags(left_tag, right_tag)).then_with(|| left.cmp(right))
+    compare_numbers(left_core, right_core)
+        .then_with(|| compare_tags(left_tag, right_tag))
+        .then_with(|| left.cmp(right))
 }
 
 /// A version's numbers and its pre-release tag.
@@ -59,13 +61,14 @@ fn parts(version: &str) -> (&str, Option<&str>) {
     version.split_once('-').map_or((version, None), |(core, tag)| (core, Some(tag)))
 }
 
-fn numbers(left: &str, right: &str) -> Ordering {
+/// Compares dotted numbers from the left. A missing number counts as 0.
+fn compare_numbers(left: &str, right: &str) -> Ordering {
     let mut left = left.split('.');
     let mut right = right.split('.');
     loop {
         let order = match (left.next(), right.next()) {
             (None, None) => return Ordering::Equal,
-            (left, right) => identifiers(left.unwrap_or("0"), right.unwrap_or("0")),
+            (left, right) => compare_identifiers(left.unwrap_or("0"), right.unwrap_or("0")),
         };
         if order.is_ne() {
             return order;
@@ -73,7 +76,8 @@ fn numbers(left: &str, right: &str) -> Ordering {
     }
 }
 
-fn tags(left: Option<&str>, right: Option<&str>) -> Ordering {
+/// Compares pre-release tags as Semantic Versioning does. A version without a tag is the higher one.
+fn compare_tags(left: Option<&str>, right: Option<&str>) -> Ordering {
     let (Some(left), Some(right)) = (left, right) else {
         return left.is_none().cmp(&right.is_none());
     };
@@ -84,7 +88,7 @@ fn tags(left: Option<&str>, right: Option<&str>) -> Ordering {
             (None, None) => return Ordering::Equal,
             (None, Some(_)) => Ordering::Less,
             (Some(_), None) => Ordering::Greater,
-            (Some(left), Some(right)) => identifiers(left, right),
+            (Some(left), Some(right)) => compare_identifiers(left, right),
         };
         if order.is_ne() {
             return order;
@@ -92,8 +96,8 @@ fn tags(left: Option<&str>, right: Option<&str>) -> Ordering {
     }
 }
 
-/// Numbers by their value, however long, and before anything else.
-fn identifiers(left: &str, right: &str) -> Ordering {
+/// Compares two parts of a version. Numbers compare by value, however long, and sort before other text.
+fn compare_identifiers(left: &str, right: &str) -> Ordering {
     match (number(left), number(right)) {
         (Some(left), Some(right)) => left.len().cmp(&right.len()).then_with(|| left.cmp(right)),
         (Some(_), None) => Ordering::Less,
@@ -102,6 +106,7 @@ fn identifiers(left: &str, right: &str) -> Ordering {
     }
 }
 
+/// The digits of a number without leading zeros; `None` if the text is not a number.
 fn number(text: &str) -> Option<&str> {
     let is_number = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     is_number.then(|| text.trim_start_matches('0'))

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, HashSet};
 /// any version, with the hints of the newest version that has it. A field is required only if all versions require
 /// it.
 pub fn merged(mut types: Vec<ResourceDescriptor>) -> Vec<ResourceDescriptor> {
+    // Newest first, so that the first descriptor of a type is the one that the others are added to.
     types.sort_by(|left, right| match (&left.version, &right.version) {
         (Some(left), Some(right)) => version_order(right, left),
         (left, right) => right.is_some().cmp(&left.is_some()),
@@ -24,6 +25,7 @@ pub fn merged(mut types: Vec<ResourceDescriptor>) -> Vec<ResourceDescriptor> {
     by_name.into_values().collect()
 }
 
+/// Adds to `newer` the fields, hints, names and descriptions that only an older version of its type has.
 fn add_older(newer: &mut ResourceDescriptor, older: ResourceDescriptor) {
     // A type can have thousands of fields, which are too many to search one by one.
     let known: HashSet<&str> = newer.schema.fields.iter().map(String::as_str).collect();
@@ -45,6 +47,7 @@ fn add_older(newer: &mut ResourceDescriptor, older: ResourceDescriptor) {
                 hints.insert(key.clone(), hint.clone());
             }
         }
+        // A field stays required only if both versions have it and require it.
         for (position, (key, hint)) in hints.iter_mut().enumerate() {
             let in_both = if position < in_newer { older.get(key) } else { None };
             hint.required &= in_both.is_some_and(|older_hint| older_hint.required);

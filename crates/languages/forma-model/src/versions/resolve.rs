@@ -78,6 +78,7 @@ pub fn resolve(
     targets: &[VersionedTarget<'_>],
     manifests: &BTreeMap<String, SchemaManifest>,
 ) -> Result<Versions, VersionError> {
+    // For each namespace, the first target that sets a version. That version overrides the package's default.
     let mut configured: BTreeMap<String, (&TargetName, String)> = BTreeMap::new();
     let mut versions = Versions::new();
     for versioned_target in targets {
@@ -134,6 +135,7 @@ pub fn target_version<'m>(
     }
 }
 
+/// Finds the manifest of a namespace, ignoring case.
 pub(super) fn manifest_of<'m>(
     namespace: &str,
     manifests: &'m BTreeMap<String, SchemaManifest>,

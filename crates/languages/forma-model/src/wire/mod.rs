@@ -1,4 +1,5 @@
-//! The JSON form of a forma. It has the same content, without source locations.
+//! Reads the wire format: an evaluated forma (a Pkl file of declarations) as the JSON that the CLI sends to the server.
+//! It has the same content, without source locations.
 
 mod places;
 mod write;
@@ -20,7 +21,7 @@ use serde::Deserialize;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-/// Formae writes a generator and its outputs in forms of their own. Here they are a resource and references.
+/// The error for generators as the tool formae writes them. In Formwork they are ordinary resources and references.
 const FOREIGN_GENERATOR: &str =
     "formae's JSON for generators is not supported: use the Pkl source, or the output of `formwork eval`";
 
@@ -48,6 +49,7 @@ pub enum WireError {
     },
 }
 
+/// The top level of the JSON.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Document {
@@ -95,6 +97,7 @@ struct SharedSchemas {
     by_type: HashMap<String, Schema>,
 }
 
+/// The message that is shown before the forma is applied.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Said {
@@ -104,6 +107,7 @@ struct Said {
     confirm: bool,
 }
 
+/// A stack as the JSON declares it.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Declared {
@@ -155,6 +159,7 @@ struct DeclaredResource {
     properties: Json,
 }
 
+/// The default of `discoverable`.
 fn yes() -> bool {
     true
 }
@@ -183,6 +188,7 @@ pub fn read_value(json: Json, project: &ProjectId) -> Result<Expr, WireError> {
     Reader { project, shared: HashMap::new(), known: HashMap::new() }.value(json, &Path::root())
 }
 
+/// Converts the deserialised JSON to a forma with an empty source map.
 fn from_document(document: Document, project: &ProjectId) -> Result<Forma, WireError> {
     if document.generators.is_some_and(|generators| !generators.is_empty()) {
         return Err(WireError::Value {
@@ -190,6 +196,7 @@ fn from_document(document: Document, project: &ProjectId) -> Result<Forma, WireE
             message: FOREIGN_GENERATOR.to_owned(),
         });
     }
+    // Known stacks and known targets share the list `Resolvables` in source paths, stacks first.
     let known = |labels: Vec<Arc<str>>, before: usize| {
         let path = |at| Path::of(["Resolvables"]).index(before + at);
         let named = labels.into_iter().enumerate().map(|(at, label)| Named { label, path: path(at) });
@@ -228,9 +235,12 @@ fn from_document(document: Document, project: &ProjectId) -> Result<Forma, WireE
     })
 }
 
+/// Converts declarations from their JSON form.
 struct Reader<'a> {
     project: &'a ProjectId,
+    /// The entries of `Schemas` that no resource has used yet, by type.
     shared: HashMap<String, Schema>,
+    /// The schemas that resources have used, by type.
     known: HashMap<String, Vec<Arc<TypeSchema>>>,
 }
 
@@ -288,6 +298,7 @@ impl Reader<'_> {
         let path = Path::of(["Resources"]).index(index);
         let schema = self.schema(resource.schema, &resource.label, &resource.type_name)?;
         let mut properties = self.value(resource.properties, &path.key("Properties"))?;
+        // A property that the schema marks as secret is one, even if the JSON has it as plain data.
         for (key, hint) in &schema.schema.hints {
             if hint.opaque {
                 let keys: Vec<&str> = key.split('.').collect();
@@ -312,7 +323,7 @@ impl Reader<'_> {
         })
     }
 
-    /// The options of the resource at a path.
+    /// Parses `DependsOn` and `IgnoreChanges` of the resource at `path`.
     fn lifecycle(
         &self,
         dependencies: &[Json],
@@ -373,6 +384,7 @@ impl Reader<'_> {
         Ok(made)
     }
 
+    /// Parses a value, with its references (`$res`), embedded strings (`$embed`) and `$value` wrappers.
     fn value(&self, json: Json, path: &Path) -> Result<Expr, WireError> {
         let wrong = |message| WireError::Value { path: path.to_string(), message };
         Ok(match json {

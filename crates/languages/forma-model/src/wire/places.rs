@@ -54,6 +54,7 @@ impl Places {
         serde_json::to_value(self).unwrap_or_default()
     }
 
+    /// Appends the encoding of a node and its descendants.
     fn push(&mut self, node: &SourceNode) {
         let (key_start, key_end) = node.key.map_or(NONE, |key| (key.start, key.end));
         let (kind, count) = match &node.children {
@@ -107,6 +108,7 @@ struct Names {
 }
 
 impl Names {
+    /// Returns the name at a position, and charges its length to the budget.
     fn take(&mut self, position: usize) -> Result<Arc<str>, Malformed> {
         let name = self.all.get_index(position).ok_or(Malformed)?;
         self.left = self.left.checked_sub(name.len()).ok_or(Malformed)?;
@@ -114,10 +116,12 @@ impl Names {
     }
 }
 
+/// Parses the next number.
 fn number<T: FromStr>(items: &mut SplitAsciiWhitespace<'_>) -> Result<T, Malformed> {
     items.next().and_then(|item| item.parse().ok()).ok_or(Malformed)
 }
 
+/// Decodes the next node with its descendants.
 fn node(
     items: &mut SplitAsciiWhitespace<'_>,
     names: &mut Names,

@@ -12,12 +12,12 @@ use std::sync::Arc;
 
 /// Writes a forma as JSON, with each schema once.
 pub fn write(forma: &Forma) -> Json {
-    written(forma, Secrets::Clear)
+    write_forma(forma, Secrets::Clear)
 }
 
 /// Writes a forma as JSON for display, with its secrets masked.
 pub fn masked(forma: &Forma) -> Json {
-    written(forma, Secrets::Masked)
+    write_forma(forma, Secrets::Masked)
 }
 
 /// One value in JSON, with its secrets in the clear.
@@ -35,7 +35,8 @@ enum Secrets {
 /// The text that is shown in place of a secret.
 pub(crate) const MASK: &str = "(secret)";
 
-fn written(forma: &Forma, secrets: Secrets) -> Json {
+/// Writes a whole forma. The masked form omits the members that only a server needs.
+fn write_forma(forma: &Forma, secrets: Secrets) -> Json {
     let stacks = forma.stacks.iter().map(|stack| {
         object_without_nulls([
             ("Label", json!(stack.label)),
@@ -54,6 +55,7 @@ fn written(forma: &Forma, secrets: Secrets) -> Json {
             schemas.insert(name.to_owned(), json!(resource.schema.schema));
         }
     }
+    // An older server would ignore these options. A string in place of a schema makes it refuse the forma.
     if secrets == Secrets::Clear && forma.resources.iter().any(|declared| !declared.lifecycle.is_empty()) {
         schemas
             .insert("$requires".to_owned(), json!("a newer Formwork, for `dependsOn` and `ignoreChanges`"));
@@ -98,13 +100,13 @@ fn written(forma: &Forma, secrets: Secrets) -> Json {
     ])
 }
 
-/// Null if there are none.
+/// Writes outputs as an object, or null if there are none.
 fn outputs(outputs: &IndexMap<Arc<str>, Expr>, secrets: Secrets) -> Json {
     let members = outputs.iter().map(|(name, output)| (name.to_string(), value(output, secrets)));
     if outputs.is_empty() { Json::Null } else { Json::Object(members.collect()) }
 }
 
-/// Null if there are none.
+/// Collects an array, or null if there are no items.
 fn listed(items: impl ExactSizeIterator<Item = Json>) -> Json {
     if items.len() == 0 { Json::Null } else { items.collect() }
 }
@@ -171,6 +173,7 @@ fn value(expr: &Expr, secrets: Secrets) -> Json {
     }
 }
 
+/// Writes a reference, an embedded string or a secret. `strategy` is `SetOnce` inside a `setOnce`, otherwise `Update`.
 fn leaf(leaf: &ExprLeaf, strategy: &str, secrets: Secrets) -> Json {
     match leaf {
         ExprLeaf::Ref(reference) => references::envelope(reference),
@@ -207,10 +210,12 @@ fn leaf(leaf: &ExprLeaf, strategy: &str, secrets: Secrets) -> Json {
     }
 }
 
+/// Whether one of the parts is a literal secret.
 fn has_plaintext(parts: &[Part]) -> bool {
     parts.iter().any(|part| matches!(part, Part::Secret(_)))
 }
 
+/// Whether one of the parts refers to a secret.
 fn has_opaque_reference(parts: &[Part]) -> bool {
     parts
         .iter()

@@ -1,5 +1,5 @@
 //! Converts a change of properties to source edits, by descending the value, its source map, its types and
-//! its syntax together.
+//! its syntax together. A change is one drifted property, whose live value is to be written into the Pkl source.
 
 use super::Modules;
 use super::syntax::{BodyMember, Syntax, bytes};
@@ -48,10 +48,12 @@ impl<'a> Editor<'a> {
         Ok(edits)
     }
 
+    /// The value that the resource declares at a path; null if there is none.
     fn declared(&self, path: &Path) -> &'a Json {
         path.get(&self.change.resource.declared).unwrap_or(&Json::Null)
     }
 
+    /// Returns the edits that add, replace or remove one child, or that change something inside it.
     fn step(&self, part: &ChildValue<'a, '_>, step: Step<'_>) -> Result<Vec<Edit>, Obstacle> {
         let edit = match (step, self.site(part)) {
             // The member exists in the source, with the value `null`.
@@ -104,10 +106,12 @@ impl<'a> Editor<'a> {
         if has_mask(&wanted) { Err(Obstacle::Secret) } else { Ok(wanted) }
     }
 
+    /// Writes a new value as Pkl code of the part's type.
     fn written(&self, part: &ChildValue<'a, '_>, new: &Json) -> Result<Fragment, Obstacle> {
         self.fragments.write(part.slot, part.segment, new, part.of.infers).map_err(Obstacle::Unwritable)
     }
 
+    /// The edit that adds a member before `next`, or at the end of the body.
     fn added(
         &self,
         part: &ChildValue<'a, '_>,
@@ -122,6 +126,7 @@ impl<'a> Editor<'a> {
         Ok(Edit::Add(list, index, code))
     }
 
+    /// The edit that removes a literal member, or sets it to `null` where it would otherwise inherit a value.
     fn removed(part: &ChildValue<'a, '_>, site: BodyMember<'_>) -> Result<Edit, Obstacle> {
         let value = site.value().ok_or(Obstacle::Generated)?;
         site.syntax.ensure_literal(site.syntax.followed(value))?;
@@ -134,6 +139,7 @@ impl<'a> Editor<'a> {
         }
     }
 
+    /// The edit that overwrites a literal value, keeping its style of quotes and its use of one line or several.
     fn replaced(
         &self,
         part: &ChildValue<'a, '_>,

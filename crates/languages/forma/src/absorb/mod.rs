@@ -1,4 +1,4 @@
-//! Absorbs drift (changes made outside Formwork) by editing the Pkl modules of a forma.
+//! Absorbs drift (changes made outside Formwork) by editing the Pkl modules of a forma, which declares the resources.
 
 mod drafts;
 mod edits;
@@ -97,11 +97,13 @@ struct Modules<'a> {
 }
 
 impl Modules<'_> {
+    /// Finds the declaration of a drifted resource, with its index in the forma.
     fn resource(&self, drifted: &Drifted) -> Option<(usize, &Resource)> {
         let index = *self.resources.get(&[drifted.stack.as_deref()?, &drifted.type_name, &drifted.label])?;
         Some((index, &self.editable.forma.resources[index]))
     }
 
+    /// The source map's node for one member of a resource, such as `Label` or `Properties`.
     fn node(&self, resource: &Drifted, part: &str) -> Option<&SourceNode> {
         let (_, resource) = self.resource(resource)?;
         self.editable.forma.source_map.node(&resource.path)?.child(&Segment::Key(part.into()))
@@ -120,6 +122,7 @@ impl Modules<'_> {
         self.site(self.node(resource, "Label")?.span)
     }
 
+    /// A writer of values that names classes through this module's imports.
     fn fragments(&self, syntax: &Syntax) -> Fragments<'_> {
         Fragments::new(self.imported[usize::from(syntax.file)].get_or_init(|| self.classes(syntax)))
     }
@@ -182,6 +185,7 @@ impl Source for Modules<'_> {
         &self.editable.forma.source_map.files
     }
 
+    /// Masks the forma's known secrets, the lines that look secret, and the values that the plan masks.
     fn concealed(&self, drifted: &[Drifted]) -> Vec<SourceFile> {
         let mut spans = Vec::new();
         for (resource, node) in
@@ -199,11 +203,13 @@ impl Source for Modules<'_> {
         concealed(self.editable.forma.drawable()).files.into_iter().zip(0..).map(conceal).collect()
     }
 
+    /// The location of the changed property, or of the resource if it is gone.
     fn place(&self, change: Change<'_>) -> Option<Place> {
         let (_, resource) = self.resource(change.resource)?;
         self.editable.forma.declared_at(resource, change.property.map(|property| &*property.name))
     }
 
+    /// Edits the body that declares the resource, or removes the declaration if the object is gone.
     fn edits(&self, change: Change<'_>) -> Result<Vec<Edit>, Obstacle> {
         let BodyMember { syntax, body, .. } = self.label(change.resource).ok_or(Obstacle::Foreign)?;
         if change.property.is_none() {
@@ -216,6 +222,7 @@ impl Source for Modules<'_> {
         editor.within(&Object { path: Path::root(), node, slot, syntax, body, infers: true })
     }
 
+    /// Evaluates the forma with the edited modules as drafts, and compares it with the original plus the changes.
     fn verify(&self, edited: &[SourceFile], changes: &[Change<'_>]) -> Result<(), Obstacle> {
         let Editable { forma, request, evaluator, drafts } = self.editable;
         let changes =
@@ -228,6 +235,7 @@ impl Source for Modules<'_> {
         intended.ensure_only_intended_changes(&self.before, &evaluated.map_err(|_| Obstacle::Invalid)?.0)
     }
 
+    /// Writes the new value as a Pkl property, for a person to paste; `None` if it is removed or holds a secret.
     fn fragment(&self, change: Change<'_>) -> Option<String> {
         let key = &change.property?.name;
         let wanted = change.wanted(&Path::of([key])).filter(|wanted| !has_mask(wanted))?;
@@ -248,6 +256,7 @@ impl Source for Modules<'_> {
         if let Some(typed) = typed {
             return Some(edits::indented(&typed.member, ""));
         }
+        // The property's class is unknown, or cannot express the value, so write plain data.
         let nothing = Imported::new(Vec::new(), "", HashMap::new());
         let plain = Fragments::new(&nothing).write(Slot::Resource(""), &segment, &wanted, false).ok()?;
         let name = self

@@ -1,4 +1,5 @@
-//! A module's syntax tree, indexed by the spans of a source map.
+//! A Pkl module's syntax tree, indexed by the spans of a source map, for writing drift into the source. A site is one
+//! member of an object's body.
 
 use formwork_absorb::{Edit, List, Obstacle, Separator};
 use pkl_parser::ast::{
@@ -40,6 +41,7 @@ pub(super) fn bytes(span: Span) -> Range<usize> {
 }
 
 impl Syntax {
+    /// Parses a module, and indexes its object members and its `local` properties.
     pub(super) fn parse(file: u16, text: Arc<str>) -> Self {
         let Parsed { ast, root: module, .. } = parse_module(&text, &Interner::new());
         let mut members = HashMap::new();
@@ -126,6 +128,7 @@ impl Syntax {
         self.text[..body.span.start as usize].trim_end().ends_with([')', '}'])
     }
 
+    /// The span of an expression, or of all the bodies of a value.
     pub(super) fn span(&self, value: MemberValue) -> Span {
         match value {
             MemberValue::Expr(expr) => self.ast[expr].span,
@@ -143,6 +146,7 @@ impl Syntax {
         let span = self.span(value);
         let text = span.text(&self.text);
         let (tokens, _) = tokenize(text);
+        // Code that mentions `properties` or `read` takes its value from outside the source.
         let is_given =
             tokens.iter().any(|token| matches!(token.span.text(text), "properties" | "read" | "read?"));
         Err(if is_given { Obstacle::Parameter } else { self.computed(span) })
@@ -157,6 +161,7 @@ impl Syntax {
         if is_looped { Obstacle::Generated } else { Obstacle::Computed }
     }
 
+    /// Whether a value consists only of constants, and of objects and collections of them.
     fn is_literal(&self, value: MemberValue) -> bool {
         let is_data = |body: &Body| {
             self.ast[body.members]
@@ -254,11 +259,13 @@ impl<'s> BodyMember<'s> {
         self.syntax.ast.constant(text)
     }
 
+    /// The edit that removes this member from its body.
     pub(super) fn removal(self) -> Edit {
         Edit::Remove(self.syntax.list(self.body), self.index)
     }
 }
 
+/// The value of an element, a property or an entry; `None` for any other member, such as a loop or a spread.
 fn value_of(ast: &Ast, member: &ObjectMember) -> Option<MemberValue> {
     match member.kind {
         ObjectMemberKind::Element(expr) => Some(MemberValue::Expr(expr)),

@@ -1,4 +1,4 @@
-//! Verifies that an edited forma declares exactly the intended changes.
+//! Verifies that a forma (a Pkl file of declarations) that was edited to match drift has exactly the intended changes.
 
 use crate::{Forma, Resource};
 use formwork_absorb::{Change, Obstacle, difference};
@@ -24,6 +24,7 @@ pub(super) struct IntendedChanges<'m> {
 }
 
 impl IntendedChanges<'_> {
+    /// The indices of the resources that are removed.
     fn gone(&self) -> BTreeSet<usize> {
         self.changes.iter().filter(|(_, change)| change.property.is_none()).map(|(index, _)| *index).collect()
     }
@@ -63,6 +64,7 @@ impl IntendedChanges<'_> {
         difference(expected.each_ref(), &declared(edited)).map_or(Ok(()), |path| Err(self.obstacle(&path)))
     }
 
+    /// Applies the changes to the JSON of the original forma, which gives the JSON that the edited one must have.
     fn expected(&self, before: &Json) -> Json {
         let mut expected = before.clone();
         if let Json::Array(resources) = &mut expected["Resources"] {
@@ -88,6 +90,7 @@ impl IntendedChanges<'_> {
             _ => None,
         };
         let Some(((index, resource), name)) = differing else { return Obstacle::Shared(path.to_string()) };
+        // In a property that was meant to change, the edit missed. Anywhere else, the edited code is shared.
         if self.changes.iter().any(|(of, change)| {
             *of == index && change.property.is_some_and(|property| property.name == *name)
         }) {
@@ -97,6 +100,7 @@ impl IntendedChanges<'_> {
     }
 }
 
+/// Whether a value contains a reference to the resource `to`.
 fn refers(value: &Expr, to: &Resource) -> bool {
     let is_to = |reference: &Ref| {
         let RefTarget::Resource { stack, type_name, label } = &reference.to else { return false };

@@ -62,6 +62,7 @@ pub fn program(package: &SchemaPackage) -> ModuleSource {
     program_for(package, "extractor", &Narrowing::none())
 }
 
+/// A program that amends `module` of `@formae`, and lists the package's modules that `narrowing` selects.
 fn program_for(package: &SchemaPackage, module: &str, narrowing: &Narrowing) -> ModuleSource {
     let globs = narrowing.globs().into_iter().chain(narrowing.shared_globs());
     let globs = globs.fold(String::new(), |mut globs, glob| {
@@ -71,6 +72,7 @@ fn program_for(package: &SchemaPackage, module: &str, narrowing: &Narrowing) -> 
     program_with(package, module, "", &format!("modules {{\n{globs}}}\n"))
 }
 
+/// A program in the package's directory that amends `module` of `@formae`, with these imports and this body.
 fn program_with(package: &SchemaPackage, module: &str, imports: &str, body: &str) -> ModuleSource {
     let SchemaPackage { directory, formae } = package;
     ModuleSource::Text {
@@ -189,6 +191,7 @@ pub fn describe_within(
 
 type Member<T> = Result<T, DeserializeError>;
 
+/// Evaluates a property of the session's module. The outer error is from evaluation, the inner from deserialising.
 fn member<T: DeserializeOwned>(
     session: &mut Session<'_, '_>,
     name: &str,
@@ -198,6 +201,7 @@ fn member<T: DeserializeOwned>(
     Ok(from_tree(&session.export(value)?))
 }
 
+/// Converts a deserialisation error to one that names the member.
 fn shaped<T>(member: &'static str, value: Member<T>) -> Result<T, ExtractError> {
     value.map_err(|source| ExtractError::Shape { member, source })
 }

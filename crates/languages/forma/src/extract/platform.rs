@@ -1,4 +1,4 @@
-//! The agent platform's types and the generators as a schema package, with the type names that the ledger uses.
+//! The agent platform's types and the generators as a schema package, with the type names that the state uses.
 
 use super::write::PackageShapes;
 use super::{
@@ -44,6 +44,7 @@ pub fn builder() -> EvaluatorBuilder {
     crate::library::add_to(Evaluator::builder().module_reader(PackageReader).dependencies(OnlyFormae))
 }
 
+/// Resolves `@formae` to the built-in package, and no other dependency.
 struct OnlyFormae;
 
 impl Dependencies for OnlyFormae {
@@ -60,6 +61,7 @@ fn package() -> SchemaPackage {
     SchemaPackage { directory: "formae:/".to_owned(), formae: "formae:/".to_owned() }
 }
 
+/// A program that runs `module` of `@formae` (`writer` or `extractor`) on the modules that declare these types.
 fn program(module: &str) -> ModuleSource {
     let modules =
         r#"modules { ["platform.pkl"] = import("platform.pkl"); ["formae.pkl"] = import("formae.pkl") }"#;

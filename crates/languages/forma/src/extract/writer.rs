@@ -1,4 +1,5 @@
-//! The implementation of [`ExtractWriter`] that the CLI gives to `control`.
+//! The implementation of [`ExtractWriter`] that the CLI gives to `control`. An extract is a set of existing resources,
+//! written as declarations.
 
 use super::write::{self, ExtractRequest, Extracted, FoundResource, PackageShapes, Parents, Report};
 use super::{ExtractWriter, ResourceDescriptor, platform};
@@ -28,14 +29,17 @@ impl fmt::Debug for PklWriter {
 }
 
 impl ExtractWriter for PklWriter {
+    /// Evaluates the built-in `@formae` package for the classes of the agent platform's types.
     fn platform_shapes(&self) -> Result<PackageShapes, String> {
         platform::shapes().map_err(|error| error.to_string())
     }
 
+    /// Evaluates the built-in `@formae` package for the descriptors of the agent platform's types.
     fn platform_types(&self) -> Result<Vec<ResourceDescriptor>, String> {
         platform::types().map_err(|error| error.to_string())
     }
 
+    /// Replaces the values by which unmanaged resources name their parents with references.
     fn refer_to_parents(
         &self,
         resources: &mut [FoundResource],
@@ -46,11 +50,13 @@ impl ExtractWriter for PklWriter {
         write::refer_to_parents(resources, parents, packages, project);
     }
 
+    /// Writes the request as Pkl, evaluates the text, and reports where it differs from the request.
     fn pkl(&self, request: &ExtractRequest<'_>) -> Extracted {
         let packages = PackageShapes::plugin_names(request.packages);
         write::write_checked(request, &|| (self.evaluator)(&packages))
     }
 
+    /// Keeps the resources of extractable types, with only their settable properties, and reports the others.
     fn declarable(
         &self,
         resources: Vec<FoundResource>,
@@ -60,6 +66,7 @@ impl ExtractWriter for PklWriter {
         write::declarable(resources, types, reports)
     }
 
+    /// Writes the request as the JSON form of a forma.
     fn document(
         &self,
         request: &ExtractRequest<'_>,

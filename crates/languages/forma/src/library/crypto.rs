@@ -1,4 +1,4 @@
-//! Key pairs.
+//! Generates RSA and elliptic-curve key pairs for Pkl programs that call `crypto/keyPair`.
 
 use getrandom::SysRng;
 use getrandom::rand_core::UnwrapErr;
@@ -37,6 +37,7 @@ pub(super) fn key_pair(call: &Call) -> Result<Value, CallError> {
     Ok(json!({ "private": private, "public": public }))
 }
 
+/// Generates an RSA key of the size in the argument `bits`.
 fn rsa_key(call: &Call) -> Result<PrivateKey, CallError> {
     let bits = match call.find("bits") {
         Some(_) => call.number("bits", 2048..=8192, "a whole number from 2048 to 8192")?,
@@ -64,6 +65,7 @@ macro_rules! elliptic {
     }};
 }
 
+/// Generates a key pair on a NIST curve, and returns the private and the public key as PEM.
 fn elliptic_key(curve: &str) -> Result<(String, String), CallError> {
     Ok(match curve {
         "256" => elliptic!(p256::NistP256),
@@ -86,6 +88,7 @@ fn pem<T: std::ops::Deref<Target = String>, E: std::fmt::Display>(
     failed(encoded).map(|text| text.clone())
 }
 
+/// Converts a library's error to [`CallError::Failed`].
 fn failed<T, E: std::fmt::Display>(result: Result<T, E>) -> Result<T, CallError> {
     result.map_err(|error| CallError::Failed(error.to_string()))
 }

@@ -53,6 +53,7 @@ const MIN_RECORDED_LENGTH: usize = 6;
 const MAX_RECORDED: usize = 10_000;
 
 impl Drawn {
+    /// Records each string in a function's result that is long enough.
     fn note(&self, answer: &Value) {
         match answer {
             Value::Object(members) => members.values().for_each(|member| self.note(member)),
@@ -110,6 +111,7 @@ impl ResourceReader for LibraryReader {
     }
 }
 
+/// Runs the function that a call names.
 fn run(call: &Call) -> Result<Value, CallError> {
     match (call.library.as_str(), call.function.as_str()) {
         ("random", "id") => random::id(call, &mut SystemDraw),

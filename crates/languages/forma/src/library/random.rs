@@ -1,4 +1,4 @@
-//! Random numbers and passwords.
+//! Generates random numbers and passwords for Pkl programs that call `random/id` and `random/password`.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,5 @@
-//! The properties that a value could refer to, and the choice among them.
+//! Finds the property of another imported object that a literal value most likely came from, so that the value can be
+//! written as a reference.
 
 use super::Linkable;
 use formwork_core_model::{Json, Path, Segment};
@@ -27,6 +28,7 @@ pub(super) struct Candidate<'a> {
 
 /// Where a value is used.
 pub(super) struct Place<'p> {
+    /// The position of the object that has the value; `None` for an output.
     pub(super) user: Option<usize>,
     /// The objects that it may refer to, if they are known.
     pub(super) among: Option<&'p BTreeSet<usize>>,
@@ -34,6 +36,7 @@ pub(super) struct Place<'p> {
 }
 
 impl Place<'_> {
+    /// The keys on the path to the value, without array indices.
     fn keys(&self) -> impl DoubleEndedIterator<Item = &str> {
         self.path.segments().iter().filter_map(|segment| match segment {
             Segment::Key(key) => Some(&**key),
@@ -56,13 +59,14 @@ impl Place<'_> {
     }
 }
 
+/// The properties that can be referred to, indexed by object and by value.
 pub(super) struct Candidates<'a> {
     objects: &'a [Linkable],
     by_object: Vec<Vec<Candidate<'a>>>,
     by_value: HashMap<&'a str, Vec<Candidate<'a>>>,
 }
 
-/// It holds secrets.
+/// Omits the fields, which hold secrets.
 impl std::fmt::Debug for Candidates<'_> {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         formatter.debug_struct("Candidates").finish_non_exhaustive()
@@ -99,6 +103,7 @@ impl<'a> Candidates<'a> {
         self.by_object.iter().flatten().any(|candidate| self.is_secret_in(candidate, text))
     }
 
+    /// Whether `text` contains a secret candidate whose value no object has in a public property.
     fn is_secret_in(&self, candidate: &Candidate<'_>, text: &str) -> bool {
         candidate.is_secret
             && text.contains(candidate.value)
@@ -114,6 +119,7 @@ impl<'a> Candidates<'a> {
     pub(super) fn equal(&self, text: &str, place: &Place<'_>) -> Option<Candidate<'a>> {
         let key = place.key();
         let is_plausible = |candidate: &&Candidate<'_>| {
+            // Without known dependencies, accept only values that are unlikely to match by chance.
             let is_allowed = match place.among {
                 Some(among) => among.contains(&candidate.object),
                 None => {
@@ -125,6 +131,7 @@ impl<'a> Candidates<'a> {
                 && Some(candidate.object) != place.user
                 && (candidate.is_generated || !place.is_own_name())
         };
+        // Lower is better: public values, naming keys, types that the key names, then fewer dependencies.
         let rank = |candidate: &Candidate<'_>| {
             let depth = self.objects[candidate.object].dependencies.as_ref().map_or(0, Vec::len);
             (
@@ -139,6 +146,7 @@ impl<'a> Candidates<'a> {
         let mut objects =
             plausible.iter().filter(|candidate| rank(candidate) == best).map(|candidate| candidate.object);
         let object = objects.next().filter(|first| objects.all(|other| other == *first))?;
+        // Within that object, prefer the property that the key ends with, such as `arn` for `role_arn`.
         let preference = |candidate: &&Candidate<'_>| {
             let matched = if key.ends_with(candidate.key) { candidate.key.len() } else { 0 };
             (
@@ -201,6 +209,7 @@ fn is_identifier(candidate: &Candidate<'_>) -> bool {
         && candidate.value.len() >= MIN_DISTINCT_LEN
 }
 
+/// The properties of an object that are distinctive enough to be referred to: secrets, names and generated values.
 fn candidates_of(position: usize, object: &Linkable) -> Vec<Candidate<'_>> {
     let declared = object.declaration.expose().as_object();
     let declared: BTreeSet<&str> =

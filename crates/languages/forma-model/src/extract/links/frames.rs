@@ -1,6 +1,7 @@
 //! Decides whether the text around a secret can be written into code.
 //!
-//! A whole string is sensitive, so its other parts may be secrets too. Only text of a known form is written.
+//! A Terraform state marks only whole strings as sensitive, so the rest of such a string may be secret too. Only text
+//! of a known form is written.
 
 /// Stands for a reference in the text that is judged.
 pub const HOLE: char = '\0';
@@ -28,10 +29,12 @@ pub fn is_harmless(text: &str, is_public: impl Fn(&str) -> bool) -> bool {
     true
 }
 
+/// Whether a character may occur in a key, a URL scheme or a host name.
 fn is_in_name(letter: char) -> bool {
     letter.is_alphanumeric() || matches!(letter, '_' | '-' | '.' | '+')
 }
 
+/// Whether a character may occur in a part of an address: a name character or a [`HOLE`].
 fn is_in_part(letter: char) -> bool {
     is_in_name(letter) || letter == HOLE
 }

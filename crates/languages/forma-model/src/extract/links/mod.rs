@@ -95,14 +95,16 @@ impl<'a> Linker<'a> {
         for (position, object) in objects.iter().enumerate() {
             let dependencies =
                 object.dependencies.as_ref().map(|groups| groups.concat().into_iter().collect());
-            let subject = Referrer {
+            let referrer = Referrer {
                 position: Some(position),
                 dependencies: dependencies.as_ref(),
                 secret_paths: &object.secret_paths,
             };
-            linked.push(self.value(&subject, object.declaration.expose(), &mut Path::root()));
+            linked.push(self.value(&referrer, object.declaration.expose(), &mut Path::root()));
         }
+        // This must precede `complete`, after which every dependency is reachable.
         self.find_unfollowed();
+        // List the dependencies that no reference implies.
         for (position, rest) in self.order.complete(objects) {
             let whole = |on| Observed::Leaf(ObservedLeaf::Reference { to: self.object(on), gave: None });
             let references: Vec<Observed> = rest.into_iter().map(whole).collect();
@@ -121,7 +123,8 @@ impl<'a> Linker<'a> {
         &self.unfollowed
     }
 
-    /// A secret may also be encoded, so a generated one counts if no reference explains the dependency on it.
+    /// Finds the placeholders that may derive from another object's secret: they contain it, or their object depends
+    /// on one that generates a secret, and no reference explains why. In that case the secret may be encoded.
     fn find_unfollowed(&mut self) {
         for (object, path, contained) in std::mem::take(&mut self.placeholders) {
             let mut reached = BTreeSet::new();
@@ -138,14 +141,15 @@ impl<'a> Linker<'a> {
     /// The value of an output, with references to the objects.
     pub fn output(&mut self, name: &str, value: &Json) -> Observed {
         let all = (0..self.objects.len()).collect();
-        let subject = Referrer { position: None, dependencies: Some(&all), secret_paths: &[] };
-        self.value(&subject, value, &mut Path::of([name]))
+        let referrer = Referrer { position: None, dependencies: Some(&all), secret_paths: &[] };
+        self.value(&referrer, value, &mut Path::of([name]))
     }
 
-    fn value(&mut self, subject: &Referrer<'_>, value: &Json, path: &mut Path) -> Observed {
+    /// Links each scalar in a value, at any depth.
+    fn value(&mut self, referrer: &Referrer<'_>, value: &Json, path: &mut Path) -> Observed {
         let mut child = |segment, value| {
             path.push(segment);
-            let linked = self.value(subject, value, path);
+            let linked = self.value(referrer, value, path);
             path.pop();
             linked
         };
@@ -161,31 +165,36 @@ impl<'a> Linker<'a> {
                     })
                     .collect(),
             ),
-            scalar => self.scalar(subject, scalar, path),
+            scalar => self.scalar(referrer, scalar, path),
         }
     }
 
-    fn scalar(&mut self, subject: &Referrer<'_>, value: &Json, path: &Path) -> Observed {
+    /// Converts a scalar to the first that applies: a reference, a string with references, a placeholder for a secret,
+    /// or the literal.
+    fn scalar(&mut self, referrer: &Referrer<'_>, value: &Json, path: &Path) -> Observed {
         let text = value.as_str().unwrap_or_default();
         let contained =
-            subject.dependencies.map(|among| self.candidates.secrets_in(text, among)).unwrap_or_default();
+            referrer.dependencies.map(|among| self.candidates.secrets_in(text, among)).unwrap_or_default();
         let is_secret =
-            !contained.is_empty() || subject.secret_paths.iter().any(|secret| secret.contains(path));
-        let place = Place { user: subject.position, among: subject.dependencies, path };
-        if let Some(found) =
-            self.candidates.equal(text, &place).filter(|candidate| self.may_refer(subject, candidate))
+            !contained.is_empty() || referrer.secret_paths.iter().any(|secret| secret.contains(path));
+        let place = Place { user: referrer.position, among: referrer.dependencies, path };
+        if let Some(found) = self
+            .candidates
+            .equal(text, &place)
+            .filter(|candidate| self.try_add_reference(referrer, candidate))
         {
             return self.whole(&found, (!is_secret).then_some(value));
         }
         if is_secret {
-            return self.around_secrets(subject, text, &place, &contained).unwrap_or_else(|| {
+            return self.around_secrets(referrer, text, &place, &contained).unwrap_or_else(|| {
                 let sources = contained.iter().map(|candidate| candidate.object).collect();
-                self.placeholders.extend(subject.position.map(|object| (object, path.clone(), sources)));
+                self.placeholders.extend(referrer.position.map(|object| (object, path.clone(), sources)));
                 Observed::Leaf(ObservedLeaf::Secret)
             });
         }
+        // The string is public, so there are no secrets to embed.
         let found = self.candidates.within(text, &place, &[]);
-        let parts = self.embedded(subject, text, found);
+        let parts = self.embedded(referrer, text, found);
         parts.map_or_else(
             || Observed::Plain(value.clone()),
             |parts| Observed::Leaf(ObservedLeaf::Template { parts, gave: Some(text.into()) }),
@@ -195,7 +204,7 @@ impl<'a> Linker<'a> {
     /// A string with references to the secrets that it contains, unless its other parts may be secrets of their own.
     fn around_secrets(
         &mut self,
-        subject: &Referrer<'_>,
+        referrer: &Referrer<'_>,
         text: &str,
         place: &Place<'_>,
         secrets: &[Candidate<'a>],
@@ -204,29 +213,31 @@ impl<'a> Linker<'a> {
         if !found.iter().any(|(_, candidate)| candidate.is_secret) {
             return None;
         }
+        // Cut out the references, and judge the text that would be written around them.
         let mut frame = text.to_owned();
         for (start, candidate) in found.iter().rev() {
             frame.replace_range(*start..start + candidate.value.len(), frames::HOLE.encode_utf8(&mut [0; 4]));
         }
-        let public = subject.position.map(|position| &self.objects[position].public_words);
+        let public = referrer.position.map(|position| &self.objects[position].public_words);
         let is_safe = !text.contains(frames::HOLE)
             && frames::is_harmless(&frame, |word| public.is_some_and(|words| words.contains(word)))
             && !self.candidates.has_any_secret(&frame)
-            && found.iter().all(|(_, candidate)| self.may_refer(subject, candidate));
-        let parts = if is_safe { self.embedded(subject, text, found)? } else { return None };
+            && found.iter().all(|(_, candidate)| self.try_add_reference(referrer, candidate));
+        let parts = if is_safe { self.embedded(referrer, text, found)? } else { return None };
         Some(Observed::Leaf(ObservedLeaf::Template { parts, gave: None }))
     }
 
+    /// Splits `text` into literals and references to the candidates `within` it; `None` if no reference is allowed.
     fn embedded(
         &mut self,
-        subject: &Referrer<'_>,
+        referrer: &Referrer<'_>,
         text: &str,
         within: Vec<(usize, Candidate<'a>)>,
     ) -> Option<Vec<ObservedPart>> {
         let mut parts = Vec::new();
         let mut done = 0;
         for (start, found) in within {
-            if self.may_refer(subject, &found) {
+            if self.try_add_reference(referrer, &found) {
                 if start > done {
                     parts.push(ObservedPart::Text(text[done..start].into()));
                 }
@@ -243,16 +254,18 @@ impl<'a> Linker<'a> {
         Some(parts)
     }
 
-    /// Records the reference, unless it would close a cycle or put a secret into an output.
-    fn may_refer(&mut self, subject: &Referrer<'_>, to: &Candidate<'_>) -> bool {
-        subject.position.map_or(!to.is_secret, |from| self.order.add(from, to.object))
+    /// Records a reference and returns `true`, unless it would close a cycle or put a secret into an output.
+    fn try_add_reference(&mut self, referrer: &Referrer<'_>, to: &Candidate<'_>) -> bool {
+        referrer.position.map_or(!to.is_secret, |from| self.order.add(from, to.object))
     }
 
+    /// A value that is a single reference. `gave` is its resolved value, which is dropped if it is secret.
     fn whole(&self, to: &Candidate<'_>, gave: Option<&Json>) -> Observed {
         let gave = if to.is_secret { None } else { gave.cloned() };
         Observed::Leaf(ObservedLeaf::Reference { to: self.reference(to), gave })
     }
 
+    /// A reference to a candidate's property.
     fn reference(&self, to: &Candidate<'_>) -> Ref {
         let visibility = if to.is_secret { Visibility::Opaque } else { Visibility::Clear };
         Ref { path: RefPath::Property(Path::of([to.key])), visibility, ..self.object(to.object) }

@@ -32,6 +32,7 @@ impl ReferenceGraph {
         let mut all = Vec::new();
         for position in upstream_first {
             let mut groups: Vec<&Vec<usize>> = objects[position].dependencies.iter().flatten().collect();
+            // Take the deepest dependency first, since it may imply the others.
             groups.sort_by_key(|group| std::cmp::Reverse(group.first().map(|first| depth(*first))));
             let mut reached = BTreeSet::new();
             let mut added = Vec::new();
@@ -52,7 +53,7 @@ impl ReferenceGraph {
         all
     }
 
-    /// Adds an object, and all that it refers to.
+    /// Adds to `reached` the object `from`, and all that it refers to directly or indirectly.
     pub(super) fn reach(&self, from: usize, reached: &mut BTreeSet<usize>) {
         let mut open = vec![from];
         while let Some(next) = open.pop() {

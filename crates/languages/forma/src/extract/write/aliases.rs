@@ -45,6 +45,7 @@ fn candidate(import: &str, depth: usize) -> String {
         if is_behind {
             part.push('_');
             part.push_str(&name);
+        // This skips only a lone package name that equals the file's name, which would give `aws_aws`.
         } else if above.len() > 1 || !segment.starts_with('@') || name != base {
             part.push_str(&name);
             part.push('_');

@@ -60,6 +60,7 @@ impl ModuleReader for Files {
     }
 }
 
+/// Evaluates an extract in memory, with a dummy value for each secret input. Also returns its errors and warnings.
 fn evaluated(extracted: &Extracted, evaluator: EvaluatorBuilder) -> Result<(Forma, Diagnostics), String> {
     let flags = extracted.reports.iter().filter_map(|report| match &report.loss {
         Loss::Secret { flag } => Some((flag.clone()?, PLACEHOLDER)),
@@ -86,6 +87,7 @@ struct CheckResult {
 }
 
 impl CheckResult {
+    /// Evaluates an extract, and compares each of its declarations with the request.
     fn of(request: &ExtractRequest<'_>, extracted: &Extracted, evaluator: EvaluatorBuilder) -> Self {
         let mut findings = Self::default();
         match evaluated(extracted, evaluator) {
@@ -110,10 +112,12 @@ impl CheckResult {
         findings
     }
 
+    /// Reports that the extract does not evaluate at `place`.
     fn invalid(&mut self, place: &str, error: &str) {
         self.reports.push(report_on(place, "", Loss::Invalid, &format!("it does not evaluate: {error}")));
     }
 
+    /// Reports the stacks and named policies that evaluate to other values than the request has.
     fn stacks(&mut self, request: &ExtractRequest<'_>, forma: &Forma) {
         for stack in request.stacks {
             let Some(written) = forma.stacks.iter().find(|declared| declared.label == stack.label) else {
@@ -145,9 +149,11 @@ impl CheckResult {
         }
     }
 
+    /// Reports the differences in a target's configuration, and records their paths for the next attempt.
     fn target(&mut self, target: &FoundTarget, forma: &Forma, reported: &[Report]) {
         let label = target.label.as_str();
         let Some(written) = forma.targets.iter().find(|declared| declared.label == target.label) else {
+            // Unless it was left out on purpose, it failed to evaluate. The empty path marks all of it as mismatched.
             if !reported.iter().any(|report| {
                 report.type_name.is_none() && report.label == label && report.loss == Loss::LeftOut
             }) {
@@ -170,6 +176,8 @@ impl CheckResult {
         }
     }
 
+    /// Reports the resources that are missing or differ, and records the differing paths for the next attempt.
+    /// `reported` has the omissions that are already known.
     fn resources(
         &mut self,
         request: &ExtractRequest<'_>,
@@ -190,6 +198,7 @@ impl CheckResult {
             left_out.entry(of).or_default().push(report);
         }
         let mut fields = HashMap::new();
+        // The reports of `sorted` are discarded, since writing the extract has made them already.
         for resource in sorted(request, &Index::new(request.packages), &mut Vec::new()) {
             let found = resource.found;
             let own =
@@ -207,6 +216,7 @@ impl CheckResult {
             }
             let schema = &written.schema.schema;
             let fields = fields.entry(std::ptr::from_ref(schema)).or_insert_with(|| Fields::of(schema));
+            // An unmanaged resource's values were read from its provider, and not declared.
             let is_read = found.managed_stack().is_none();
             let comparison = Comparison { schema: Some((fields, &schema.hints)), is_read };
             for difference in comparison.differences(&found.properties, &written.properties) {

@@ -47,10 +47,12 @@ impl ValueWriter<'_, '_> {
 
     /// Writes a configuration in the raw form in which it is sent.
     fn plain_config(&mut self, target: &FoundTarget, config: &Members) -> Result<Vec<Member>, Unwritable> {
-        let says = config.iter().find(|(key, _)| matches!(&**key, "type" | "Type"));
-        let says = says.and_then(|(_, value)| value.as_plain()?.as_str()).map(str::to_uppercase);
+        let declared_type = config.iter().find(|(key, _)| matches!(&**key, "type" | "Type"));
+        let declared_type =
+            declared_type.and_then(|(_, value)| value.as_plain()?.as_str()).map(str::to_uppercase);
         let mut members = Vec::new();
-        if says.as_deref() != Some(&*target.namespace) {
+        // The namespace can be omitted if the configuration's `type` implies it.
+        if declared_type.as_deref() != Some(&*target.namespace) {
             members.push(Member::property("namespace", Code::text(&*target.namespace)));
         }
         let open = Alternative { kind: Kind::Dynamic, class: None, literal: None, element: None };
@@ -83,6 +85,7 @@ impl ValueWriter<'_, '_> {
         let before = self.found.losses.len();
         let body =
             self.within("Config", |values| values.body(config, class, ValueContext::default())).ok()?;
+        // A class that would lose a setting is rejected, so that the raw form is used.
         let is_whole = self.found.losses[before..].iter().all(|(_, loss, _)| *loss != Loss::PropertyLeftOut);
         let name = self.class_name(class).ok()?;
         is_whole.then_some(Code::New(name, body))

@@ -48,12 +48,14 @@ pub(super) fn target_key(label: &str) -> Key {
     [String::new(), String::new(), label.to_owned()]
 }
 
+/// Builds all declarations of a request.
 pub(super) fn declared(request: &ExtractRequest<'_>, mismatched_paths: &MismatchedPaths) -> DeclarationSet {
     let index = Index::new(request.packages);
     let mut reports = Vec::new();
     let resources = sorted(request, &index, &mut reports);
     let places = StacksAndTargets::of(request, &resources);
     let mut symbols = Symbols::new(request.formae);
+    // Give everything a symbol before writing anything, so that references can point in any direction.
     let mut known = places.known(&mut symbols, request);
     for resource in &resources {
         let class = index.of_resource(resource.found).first().copied();
@@ -93,6 +95,7 @@ pub(super) fn declared(request: &ExtractRequest<'_>, mismatched_paths: &Mismatch
     DeclarationSet { symbols: writing.symbols, declarations, reports }
 }
 
+/// A report that a resource is left out, at the path of the value that cannot be written.
 fn left_out(resource: &FoundResource, error: Unwritable) -> Report {
     Report { path: error.path.join("."), ..omission_report(resource, error.message) }
 }
@@ -120,6 +123,7 @@ struct StacksAndTargets {
 }
 
 impl StacksAndTargets {
+    /// Collects the request's stacks and targets, and adds those that only its resources name.
     fn of(request: &ExtractRequest<'_>, resources: &[Resource<'_>]) -> Self {
         let is_managed = |stack: &&FoundStack| *stack.label != *UNMANAGED;
         let mut stacks: BTreeMap<Arc<str>, Option<FoundStack>> = request
@@ -214,6 +218,7 @@ impl DeclarationWriter<'_, '_> {
         (written, values.found)
     }
 
+    /// Writes the named policies. One that cannot be written is reported, and loses its symbol.
     fn policies(&mut self, reports: &mut Vec<Report>) -> Vec<Declaration> {
         let policies: BTreeMap<&Arc<str>, _> =
             self.request.policies.iter().map(|policy| (&policy.label, policy)).collect();
@@ -235,6 +240,7 @@ impl DeclarationWriter<'_, '_> {
         declared
     }
 
+    /// Writes each stack as a declaration, or as a reference if the request does not include it.
     fn stacks(&mut self, places: &StacksAndTargets, reports: &mut Vec<Report>) -> Vec<Declaration> {
         let mut declared = Vec::new();
         for (label, stack) in &places.stacks {
@@ -251,6 +257,7 @@ impl DeclarationWriter<'_, '_> {
         declared
     }
 
+    /// Writes each target as a declaration, or as a reference if the request lacks it or it cannot be written.
     fn targets(&mut self, places: &StacksAndTargets, reports: &mut Vec<Report>) -> Vec<Declaration> {
         let mut declared = Vec::new();
         for (label, target) in &places.targets {
@@ -304,6 +311,7 @@ impl DeclarationWriter<'_, '_> {
         written
     }
 
+    /// Releases the names of the `-p` inputs that a discarded declaration took for its secrets.
     fn forget_flags(&mut self, found: &WriteFindings) {
         for (_, loss, _) in &found.losses {
             if let Loss::Secret { flag: Some(flag) } = loss {
@@ -312,6 +320,7 @@ impl DeclarationWriter<'_, '_> {
         }
     }
 
+    /// Writes one resource with its label, stack, target and options.
     fn resource(&mut self, resource: &Resource<'_>, places: &StacksAndTargets) -> WrittenResource {
         let reference = |symbol: Option<&Symbol>| symbol.map(|symbol| self.known.reference(*symbol));
         let target = reference(self.known.targets.get(resource.found.target.as_str()));

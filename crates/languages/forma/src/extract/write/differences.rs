@@ -1,4 +1,5 @@
-//! Finds the differences between an evaluated declaration and the values that it was written from.
+//! Checks generated Pkl: finds the differences between an evaluated declaration (`written`) and the values of the
+//! existing resource that it was written from (`source`).
 
 use super::{Observed, ObservedLeaf, ObservedPart, UNMANAGED, elements, from_declared};
 use crate::extract::{FieldHint, Fields};
@@ -50,6 +51,7 @@ impl Comparison<'_> {
         found
     }
 
+    /// Adds the differences between two values to `found`. `field` is `path` without its indices.
     fn compare(
         &self,
         source: &Observed,
@@ -99,6 +101,7 @@ impl Comparison<'_> {
         found.push(Difference { path: path.to_owned(), field: field.to_owned(), kind });
     }
 
+    /// Compares two objects key by key, ignoring the keys that only one side can have.
     fn members(
         &self,
         source: Object,
@@ -112,6 +115,7 @@ impl Comparison<'_> {
         pairs.extend(written.into_iter().map(|(key, value)| (Some(value), None, key)));
         for (written, source, key) in pairs {
             let inner = Fields::within(field, &key);
+            // A key that the schema does not list as settable is an output, which no declaration has.
             let is_output = self.schema.is_some_and(|(fields, _)| {
                 (self.is_read || field.is_empty()) && fields.is_object(field) && !fields.contains(&inner)
             });
@@ -136,6 +140,7 @@ impl Comparison<'_> {
         self.schema.and_then(|(_, hints)| hints.get(field))
     }
 
+    /// Whether two plain values are equal. In a field with the format `json`, strings are compared after parsing.
     fn is_same(&self, source: &Json, written: &Json, field: &str) -> bool {
         let parsed = |value: &Json| match value.as_str() {
             Some(text) => serde_json::from_str::<Json>(text).ok(),
@@ -153,6 +158,7 @@ fn is_null(value: &Observed) -> bool {
     value.as_plain().is_some_and(Json::is_null)
 }
 
+/// Removes the `setOnce` wrappers around a value.
 fn without_once(value: &Observed) -> &Observed {
     match value {
         Observed::Leaf(ObservedLeaf::Once(inner)) => without_once(inner),
@@ -192,6 +198,7 @@ fn are_same_parts(source: &[ObservedPart], written: &[ObservedPart]) -> bool {
         })
 }
 
+/// Whether two references select the same value. Their projects, resource types and visibility are ignored.
 fn is_same_reference(source: &Ref, written: &Ref) -> bool {
     let is_same_target = match (&source.to, &written.to) {
         (

@@ -1,4 +1,4 @@
-//! Converts existing resources to the JSON document of an evaluated forma.
+//! Converts existing resources to the JSON document of an evaluated forma, for extracts in JSON or YAML instead of Pkl.
 
 use super::labels::{Resource, labelled};
 use super::resources::{NOT_EXTRACTABLE, no_schema, omission_report};
@@ -129,6 +129,7 @@ pub fn document(
     wire::masked(&forma)
 }
 
+/// Reports each secret in a resource's properties, since the document has only a placeholder for it.
 fn report_secrets(resource: &FoundResource, reports: &mut Vec<Report>) {
     resource.properties.for_each_leaf(&mut |path, leaf| {
         let is_secret = match leaf {
@@ -214,11 +215,13 @@ impl<'a> Adopted<'a> {
         Some(reference)
     }
 
+    /// Converts an observed value to a declared one, with its references rewritten.
     fn declared(&self, value: &Observed) -> Expr {
         let Ok(declared) = value.try_map(&mut |_, leaf| Ok::<_, Infallible>(self.leaf(leaf)));
         declared.unwrap_or_default()
     }
 
+    /// Converts one leaf. A reference to a resource that stays unmanaged becomes its resolved value, or `None`.
     fn leaf(&self, leaf: &ObservedLeaf) -> Option<Expr> {
         let part = |part: &ObservedPart| match part {
             ObservedPart::Text(text) => Some(Part::Text(Arc::clone(text))),

@@ -1,4 +1,5 @@
-//! Assigns declarations to files, chooses their names in each file, and prints and formats the text.
+//! Assigns the declarations of an extract (Pkl generated from existing resources) to files, chooses their names in each
+//! file, and prints and formats the text.
 
 use super::aliases::aliases;
 use super::declare::{Declaration, Kind};
@@ -71,6 +72,7 @@ pub(super) fn laid_out(
     laid_out.into_iter().map(&mut formatted).collect()
 }
 
+/// Distributes the declarations over files: one for all, or [`BASE`] and one for each stack or resource type.
 fn files(split: Split, declarations: &[Declaration]) -> Vec<File<'_>> {
     if split == Split::None {
         return vec![File { path: MAIN.to_owned(), declarations: declarations.iter().collect() }];
@@ -115,6 +117,7 @@ struct Layout<'l, 'd> {
     request: &'l ExtractRequest<'l>,
     symbols: &'l Symbols,
     files: &'l [File<'d>],
+    /// The index of the file that declares each symbol.
     homes: HashMap<Symbol, usize>,
 }
 
@@ -138,12 +141,14 @@ impl Layout<'_, '_> {
         }
     }
 
+    /// The import of one of the extract's files, relative to the file at the path `from`.
     fn file_import(&self, file: usize, from: &str) -> Imported {
         let path = self.files[file].path.clone();
         let up = "../".repeat(from.matches('/').count());
         Imported { written: format!("{up}{path}"), path }
     }
 
+    /// Chooses the names of a file's imports, and then those of its declarations.
     fn names(&self, file: usize) -> Names {
         // For each symbol, the property names that would shadow it where it is used.
         let mut hidden: HashMap<Symbol, BTreeSet<String>> = HashMap::new();
@@ -163,6 +168,7 @@ impl Layout<'_, '_> {
         Names { modules, own }
     }
 
+    /// Names a file's declarations after their labels, avoiding names that are `taken` or `hidden` by a property.
     fn own_names(
         &self,
         file: usize,
@@ -197,6 +203,7 @@ impl Layout<'_, '_> {
     /// The text of a file with declarations.
     fn text(&self, file: usize, names: &[Names]) -> String {
         let is_main = self.files[file].path == MAIN;
+        // A symbol is a declaration of this file, an imported module, or a declaration of another file (`file.name`).
         let name = |symbol: Symbol| {
             if let Some(own) = names[file].own.get(&symbol) {
                 return own.clone();
@@ -231,6 +238,7 @@ impl Layout<'_, '_> {
         if !is_main {
             printer.out.push_str(" = new Listing ");
         }
+        // The file ends with a listing of all its declarations.
         let listed: Vec<_> = self.files[file]
             .declarations
             .iter()
@@ -284,6 +292,7 @@ fn module_names(
     (modules, taken)
 }
 
+/// Prints the import clauses.
 fn imports(modules: &BTreeMap<String, String>, printer: &mut Printer<'_>) {
     let package = |written: &str| written.split('/').next().map(str::to_owned);
     let in_trees = modules.keys().filter(|written| Narrowing::version_of(written).is_some());

@@ -21,13 +21,14 @@ struct Writer<'w, 'v, 'a> {
 }
 
 impl Writer<'_, '_, '_> {
-    /// A term as something that has the methods of a reference.
+    /// Writes a term so that the methods of a reference can be called on it: a string is wrapped in `formae.embed`.
     fn receiver(&mut self, term: &Term) -> Result<Code, Unwritable> {
         let code = self.term(term)?;
         let is_string = matches!(code, Code::Text(_) | Code::Interpolated(_));
         Ok(if is_string { self.values.formae("embed", code) } else { code })
     }
 
+    /// Writes a literal, a reference or a call as a Pkl expression.
     fn term(&mut self, term: &Term) -> Result<Code, Unwritable> {
         let (function, arguments) = match term {
             Term::Literal(value) => return Ok(literal(value)),
@@ -79,6 +80,7 @@ fn malformed() -> Unwritable {
     Unwritable::new("its expression is malformed")
 }
 
+/// Writes a JSON value as a Pkl literal.
 fn literal(value: &Json) -> Code {
     match value {
         Json::Null => Code::Null,

@@ -69,6 +69,7 @@ impl<'a> Fragments<'a> {
         };
         let named = shape.alternatives.iter().filter_map(|alternative| alternative.class.as_deref());
         classes.extend(named.flat_map(|id| self.index.concrete(id)));
+        // Prefer the class that has most of the value's keys.
         let known = |class: &Class<'_>| {
             class.shape.members.iter().filter(|member| value.get(&member.key).is_some()).count()
         };
@@ -111,6 +112,7 @@ impl<'a> Fragments<'a> {
         self.attempt(slot, segment, value, infers).or_else(|_| self.attempt(slot, segment, value, !infers))
     }
 
+    /// Writes a value with one setting of `infers`. Any loss, such as an omitted property, is an error.
     fn attempt(
         &self,
         slot: Slot<'_>,
@@ -140,6 +142,7 @@ impl<'a> Fragments<'a> {
         }
     }
 
+    /// Prints a member twice: whole, and its value alone.
     fn printed(&self, what: MemberKind, symbols: &Symbols) -> Fragment {
         let name = |symbol| match symbols.meaning(symbol) {
             SymbolKind::Import(import) => {
@@ -167,6 +170,7 @@ impl<'a> Fragments<'a> {
     }
 }
 
+/// Builds the property, entry or element that puts `value` into a slot.
 fn member(
     values: &mut ValueWriter<'_, '_>,
     slot: Slot<'_>,

@@ -1,4 +1,4 @@
-//! An index of the known classes, by id and by resource type.
+//! An index of the Pkl classes in schema packages, by id and by resource type, for writing existing resources as Pkl.
 
 use super::{FoundResource, PackageShapes};
 use crate::extract::{ClassShape, TypeShape};
@@ -102,10 +102,12 @@ impl<'a> Index<'a> {
 }
 
 impl Class<'_> {
+    /// Whether both are the same entry of the same package, and not merely equal.
     fn same(&self, other: &Self) -> bool {
         std::ptr::eq(self.shape, other.shape)
     }
 
+    /// Compares the API versions of two classes. A class without a version is the lower one.
     fn version_compared(&self, other: &Self) -> std::cmp::Ordering {
         let version =
             |class: &Self| class.shape.module.as_deref().and_then(Narrowing::version_of).map(str::to_owned);

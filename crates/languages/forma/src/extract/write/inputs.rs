@@ -27,6 +27,7 @@ impl ValueWriter<'_, '_> {
             );
         }
         for source in &shape.sources {
+            // Only a key of the form prefix + one property + suffix can be inverted.
             let ([name], Some(prefix), Some(suffix), Some(takes)) =
                 (&source.members[..], &source.prefix, &source.suffix, &source.takes)
             else {
@@ -50,6 +51,7 @@ impl ValueWriter<'_, '_> {
                 continue;
             };
             let secret = at.secret || member.opaque || source.opaque;
+            // The class produces this value when nothing is set.
             if !secret && value.as_plain().is_some_and(|plain| same(plain, &source.bare)) {
                 continue;
             }

@@ -1,4 +1,4 @@
-//! Chooses the stack and the label under which each resource is declared.
+//! Chooses the stack and the label (name) under which each existing resource is declared in generated Pkl.
 
 use super::names::numbered;
 use super::resources::omission_report;
@@ -15,10 +15,12 @@ pub(super) struct Resource<'a> {
 }
 
 impl Resource<'_> {
+    /// The stack, type and label that it is declared with.
     pub(super) fn key(&self) -> super::declare::Key {
         [self.stack.to_string(), self.found.type_name.to_string(), self.label.clone()]
     }
 
+    /// The stack that it is in before the extract is applied, which references to it name.
     pub(super) fn observed_stack(&self) -> Arc<str> {
         self.found.stack.clone().unwrap_or_else(|| UNMANAGED.into())
     }
@@ -54,6 +56,7 @@ pub(super) fn labelled<'a>(
 fn deduplicate_labels(alike: &mut [Resource<'_>], reports: &mut Vec<Report>) {
     let mut taken: BTreeSet<String> = alike.iter().map(|resource| resource.label.clone()).collect();
     let mut numbers: HashMap<&str, u64> = HashMap::new();
+    // Starting from the empty string makes an empty label count as a repetition.
     let mut before = "";
     for resource in alike {
         let found = resource.found;

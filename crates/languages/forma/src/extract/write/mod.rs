@@ -1,4 +1,4 @@
-//! Writes existing resources as a forma that declares them.
+//! Writes existing resources as a forma: a Pkl file that declares them.
 //!
 //! [`write`] builds a syntax tree from the observed values, guided by the shapes of the classes, and formats
 //! it. It reads and writes no files. A property that cannot be written is reported and noted in the text. A
@@ -48,6 +48,7 @@ pub fn write(request: &ExtractRequest<'_>) -> Extracted {
     attempt(request, &declare::MismatchedPaths::new())
 }
 
+/// Writes the files once. `mismatched_paths` has the values that an earlier attempt got wrong.
 fn attempt(request: &ExtractRequest<'_>, mismatched_paths: &declare::MismatchedPaths) -> Extracted {
     let DeclarationSet { symbols, declarations, mut reports } = declare::declared(request, mismatched_paths);
     let files = files::laid_out(request, &symbols, &declarations, &mut reports);

@@ -46,6 +46,7 @@ pub(super) fn from_label(label: &str, otherwise: &str) -> String {
     if is_identifier(&name) {
         return name;
     }
+    // The name is empty or not an identifier, so use `otherwise` in its place or as a prefix.
     let otherwise = if otherwise.is_empty() { "thing" } else { otherwise };
     let mut otherwise: String =
         otherwise.chars().take(1).flat_map(char::to_lowercase).chain(otherwise.chars().skip(1)).collect();
@@ -57,6 +58,7 @@ pub(super) fn from_label(label: &str, otherwise: &str) -> String {
     if is_identifier(&joined) { joined } else { format!("thing_{name}") }
 }
 
+/// Whether a character may occur in a generated name.
 fn is_part(letter: char) -> bool {
     // This excludes `$`, which looks like syntax, and characters outside the Basic Multilingual Plane, which
     // Pkl names cannot contain.

@@ -1,4 +1,4 @@
-//! Writes objects: chooses the class of each, and the properties to set.
+//! Writes the objects in an existing resource's values as Pkl: chooses the class of each, and the properties to set.
 
 use super::elements;
 use super::index::Class;
@@ -60,6 +60,7 @@ impl ValueWriter<'_, '_> {
         written.unwrap_or_else(|| Err(Unwritable::new("its type does not accept an object with these keys")))
     }
 
+    /// Writes an object as a `new` expression of `class`, which is left unnamed if it `infers`.
     fn of_class(
         &mut self,
         members: &Members,
@@ -98,6 +99,7 @@ impl ValueWriter<'_, '_> {
         at: ValueContext,
     ) -> Result<Vec<Member>, Unwritable> {
         self.found.misses += misses(members, class, at.keys);
+        // First the hidden properties from which the class computes some of its keys.
         let mut body = self.inputs(members, class, at)?;
         let mut written_keys = HashSet::new();
         let mut kept = Vec::new();
@@ -128,6 +130,7 @@ impl ValueWriter<'_, '_> {
                 }
                 Err(error) => error,
             };
+            // The property cannot be written. A managed resource can list it in `keepStored` instead.
             let keeps = self.managed && value.is_some() && class.shape.keeps && !at.transformed;
             // A managed resource must not lose a property: fail, so that an enclosing object keeps the stored
             // value.
@@ -167,6 +170,7 @@ impl ValueWriter<'_, '_> {
     /// Writes a property that has no observed value, if the class requires it to be set.
     fn absent(&mut self, member: &MemberShape, class: Class<'_>) -> Result<Option<Member>, Unwritable> {
         if !member.valued && member.required {
+            // Only a secret or a write-only string can become an input of the forma.
             if !(member.opaque || member.write_only && takes(&member.takes, &[Kind::Text])) {
                 return Err(Unwritable::new(format!(
                     "`{}` must have a value, and none is known",
@@ -276,10 +280,12 @@ fn is_null(value: &Observed) -> bool {
     matches!(value, Observed::Plain(Json::Null))
 }
 
+/// Whether a public value equals the property's default, so that it can be omitted.
 fn is_default(member: &MemberShape, value: &Observed) -> bool {
     member.has_default && !member.opaque && value.as_plain().is_some_and(|plain| same(plain, &member.default))
 }
 
+/// The key under which a property appears in the sent object.
 pub(super) fn key_of(member: &MemberShape, keys: Keys) -> String {
     match keys {
         Keys::Wire => member.key.clone(),

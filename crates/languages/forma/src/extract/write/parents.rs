@@ -1,3 +1,5 @@
+//! Links the unmanaged resources of an extract (Pkl generated from existing resources) to their parents.
+//!
 //! An unmanaged resource identifies its parent by plain values. If the parent is extracted too, those values
 //! become references, so that the child is created and deleted in the right order and follows changes to its
 //! parent.
@@ -52,6 +54,7 @@ pub fn refer_to_parents(
             }
         }
     }
+    // Refer to the ancestor where each value originates, which need not be the direct parent.
     let found: Vec<(usize, Arc<str>, Ref)> = links
         .keys()
         .filter_map(|link| {
@@ -90,6 +93,7 @@ fn source<'l>(links: &'l Links, link: &(usize, Arc<str>)) -> Option<&'l (usize, 
     None
 }
 
+/// A reference to a property of the parent `whole`.
 fn reference(whole: &FoundResource, property: &str, project: &ProjectId) -> Ref {
     let stack = whole.stack.clone().unwrap_or_else(|| UNMANAGED.into());
     Ref {
@@ -104,6 +108,7 @@ fn reference(whole: &FoundResource, property: &str, project: &ProjectId) -> Ref 
     }
 }
 
+/// Replaces the value at `parameter`, a key or a dotted path, with a reference that remembers the value.
 fn refer(properties: &mut Observed, parameter: &str, to: &Ref) {
     let gave = plain(properties, &parsed_path(parameter));
     if parameter.contains('.') && properties.child(&Segment::Key(parameter.into())).is_none() {
@@ -132,6 +137,7 @@ struct ParentIndex<'a> {
 }
 
 impl ParentIndex<'_> {
+    /// The index of the only resource on the same target that has the parent's type and identifying values.
     fn parent_of(&mut self, resource: &FoundResource, parent: &Parent) -> Option<usize> {
         if parent.list_parameters.is_empty() {
             return None;
@@ -165,6 +171,7 @@ fn values<'n>(resource: &FoundResource, names: impl Iterator<Item = &'n Arc<str>
     names.map(value).collect()
 }
 
+/// The plain value at a path, or the value that a reference there resolved to.
 fn plain(properties: &Observed, path: &Path) -> Option<Json> {
     match properties.at(path)? {
         Observed::Plain(value) => Some(value),

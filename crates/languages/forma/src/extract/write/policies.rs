@@ -1,4 +1,5 @@
-//! Writes stacks, their policies and outputs, and the `reap` settings of targets.
+//! Writes as Pkl the stacks of an extract, their policies and outputs, and the `reap` settings of targets, which say
+//! when the resources of an unreachable target leave the state.
 
 use super::tree::{ClassName, Code, Member, MemberKind};
 use super::values::{Unwritable, ValueContext, ValueWriter};
@@ -11,6 +12,7 @@ use std::sync::Arc;
 const POLICY: &str = "policy://";
 
 impl ValueWriter<'_, '_> {
+    /// Writes `new formae.CLASS { … }`.
     pub(super) fn of_formae(&self, class: &str, members: Vec<Member>) -> Code {
         Code::New(ClassName::Of(self.symbols.formae(), class.into()), members)
     }
@@ -72,6 +74,7 @@ impl ValueWriter<'_, '_> {
         }
     }
 
+    /// Writes an element of a stack's `policies`: a reference to a named policy, or an inline one.
     fn policy_of_stack(&mut self, policy: &Json) -> Result<Code, Unwritable> {
         let label = policy.get("$ref").and_then(Json::as_str).and_then(|uri| uri.strip_prefix(POLICY));
         match label {
@@ -88,6 +91,7 @@ impl ValueWriter<'_, '_> {
         self.policy(&policy.config)
     }
 
+    /// Writes a policy from its JSON form, as an instance of its type's class.
     fn policy(&mut self, policy: &Json) -> Result<Code, Unwritable> {
         let text = |key: &str| policy.get(key).and_then(Json::as_str).map(Code::text);
         let seconds = |key: &str| policy.get(key).and_then(Json::as_i64).map(Code::Seconds);

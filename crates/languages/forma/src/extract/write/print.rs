@@ -1,4 +1,4 @@
-//! Prints the syntax tree as text. The layout is left to the formatter.
+//! Prints the syntax tree of generated Pkl as text. The layout is left to the formatter.
 
 use super::fragment::multiline;
 use super::tree::{ClassName, Code, Member, MemberKind, Piece, Symbol};
@@ -17,6 +17,7 @@ pub(super) struct Printer<'a> {
 }
 
 impl Printer<'_> {
+    /// Prints an expression.
     pub(super) fn code(&mut self, code: &Code) {
         match code {
             Code::Null => self.out.push_str("null"),
@@ -86,6 +87,7 @@ impl Printer<'_> {
         }
     }
 
+    /// Prints a string literal with its interpolations. A JSON document gets `#` delimiters if they can hold it.
     fn interpolated(&mut self, pieces: &[Piece]) {
         let pound = if self.multiline && is_raw_json(pieces) { "#" } else { "" };
         self.out.extend([pound, "\""]);
@@ -166,7 +168,7 @@ impl Printer<'_> {
         self.out.push('\n');
     }
 
-    /// The value of a member.
+    /// Prints the value of a member, with a string of several lines between triple quotes.
     fn value(&mut self, value: &Code) {
         match value {
             Code::Text(text) if self.multiline && text.trim().contains('\n') => {
@@ -183,6 +185,7 @@ impl Printer<'_> {
         }
     }
 
+    /// Prints the key of an entry: `["key"]`.
     fn key(&mut self, key: &str) {
         self.out.push_str("[\"");
         escape(key, &mut self.out);

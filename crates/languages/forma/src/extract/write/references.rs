@@ -1,4 +1,5 @@
-//! Writes references, both to declarations in the extract and to resources outside it.
+//! Writes the references in an extract (Pkl generated from existing resources), both to its own declarations and to
+//! resources outside it.
 
 use super::tree::{ClassName, Code, Member, MemberKind, Piece, Symbol};
 use super::values::{Unwritable, ValueContext, ValueWriter, WriteResult, WrittenValue, takes};
@@ -46,6 +47,7 @@ impl Referents {
         if self.existing.contains(&symbol) { name } else { name.member("res") }
     }
 
+    /// The index of the resource that a reference names; `None` unless exactly one writable resource matches.
     fn resource(&self, stack: &str, type_name: Option<&str>, label: &str) -> Option<usize> {
         let found = self.by_label.get(&(stack.into(), label.into()))?;
         let mut found = found
@@ -99,6 +101,7 @@ impl ValueWriter<'_, '_> {
         }
     }
 
+    /// Writes a string with references, if the type accepts one directly or inside `formae.value(…)`.
     fn template(
         &mut self,
         formula: Option<&Formula>,
@@ -117,6 +120,7 @@ impl ValueWriter<'_, '_> {
         self.embedded(formula, parts)
     }
 
+    /// Writes a formula, or else the parts as `formae.embed("…")`.
     fn embedded(&mut self, formula: Option<&Formula>, parts: &[ObservedPart]) -> WriteResult {
         if let Some(formula) = formula {
             return self.formula(formula, parts);
@@ -176,6 +180,7 @@ impl ValueWriter<'_, '_> {
         if let Some(position) = found {
             self.found.uses.push(position);
             let resource = &self.known.resources[position];
+            // Prefer the class's accessor, such as `bucket.res.arn`, to an explicit `Resolvable`.
             if let Some(code) = by_property(resource, path, to) {
                 return Ok(code.into());
             }
@@ -183,6 +188,7 @@ impl ValueWriter<'_, '_> {
                 .resolvable(&resource.label, &resource.type_name, &resource.stack, path, to)
                 .into());
         }
+        // Outside the extract, only a managed resource of a known type can be referred to.
         let managed_type = if stack == UNMANAGED { None } else { type_name };
         let Some(type_name) = managed_type else {
             return Err(format!("It was a reference to `{to}`, which is not part of this extract."));
@@ -249,6 +255,7 @@ fn by_property(resource: &ResourceReferent, path: &Path, to: &Ref) -> Option<Cod
         let own = keys(&parsed_path(&shape.property))?;
         wanted.strip_prefix(&own[..]).map(|rest| (shape, rest.to_vec()))
     });
+    // Take the accessor that covers most of the path, and select the rest with `at`.
     let (shape, rest) = found.min_by_key(|(_, rest)| rest.len())?;
     let member = res().member(shape.name.as_str());
     let is_secret = matches!(shape.kind, ReferenceKind::Secret | ReferenceKind::Secrets);

@@ -1,4 +1,4 @@
-//! Writes resource declarations.
+//! Writes the declaration of an existing resource as Pkl.
 
 use super::index::Class;
 use super::tree::{Code, Member, MemberKind};
@@ -40,6 +40,7 @@ impl ValueWriter<'_, '_> {
         Ok(written.unwrap_or_else(|| Err(Unwritable::new(no_schema(resource))))?.code)
     }
 
+    /// Builds the `new` expression of a resource: its label and placement, its options, and then the properties `body`.
     fn declaration(
         &mut self,
         resource: &FoundResource,
@@ -52,7 +53,7 @@ impl ValueWriter<'_, '_> {
             ReplaceOrder::DeleteFirst => Code::text("deleteFirst"),
             ReplaceOrder::CreateFirst => Code::text("createFirst"),
         });
-        let said = [
+        let common = [
             ("label", Some(Code::text(head.label))),
             ("stack", head.stack.clone()),
             ("target", head.target.clone()),
@@ -64,14 +65,15 @@ impl ValueWriter<'_, '_> {
         let is_own = |name: &str| {
             body.iter().any(|member| matches!(&member.what, MemberKind::Property(own, _) if **own == *name))
         };
-        let said: Vec<_> = said.into_iter().filter(|(name, _)| !is_own(name)).collect();
-        let said = said
+        let common: Vec<_> = common.into_iter().filter(|(name, _)| !is_own(name)).collect();
+        let common = common
             .into_iter()
             .filter_map(|(name, value)| Some(Member::from(MemberKind::Property(name.into(), value?))));
         let mut options = flags(head.safeguards);
         options.extend(head.import_id.map(|id| Member::property("importId", Code::text(id.as_str()))));
         let mut lifecycle = Vec::new();
         for (name, entries) in self.lifecycle(&resource.lifecycle) {
+            // If the type has a property of this name, the option goes into the `formwork` block.
             let is_taken = class.shape.members.iter().any(|member| member.name == name);
             let into = if is_taken { &mut options } else { &mut lifecycle };
             if !entries.is_empty() {
@@ -80,7 +82,7 @@ impl ValueWriter<'_, '_> {
         }
         let has_options = !options.is_empty() && !is_own("formwork");
         let options = has_options.then(|| MemberKind::Amended("formwork".into(), options).into());
-        Ok(Code::New(name, said.chain(options).chain(lifecycle).chain(body).collect()))
+        Ok(Code::New(name, common.chain(options).chain(lifecycle).chain(body).collect()))
     }
 
     /// The entries of `dependsOn` and `ignoreChanges`.
@@ -108,6 +110,7 @@ pub(super) fn no_schema(resource: &FoundResource) -> String {
     format!("no schema has its type `{}`", resource.type_name)
 }
 
+/// Whether the properties are null, which counts as an empty object.
 fn is_nothing(properties: &Observed) -> bool {
     matches!(properties, Observed::Plain(Json::Null))
 }

@@ -1,4 +1,4 @@
-//! The symbols of the generated text: imports and declarations.
+//! The symbol table of generated Pkl. A symbol stands for an import or a declaration whose name is chosen later.
 
 use super::PackageShapes;
 use super::tree::Symbol;
@@ -42,6 +42,7 @@ impl Symbols {
         self.formae
     }
 
+    /// Returns the symbol of an import, adding it if it is new.
     pub(super) fn import(&mut self, import: Import) -> Symbol {
         if let Some(known) = self.imports.get(&import) {
             return *known;
@@ -60,12 +61,14 @@ impl Symbols {
         })
     }
 
+    /// Adds a symbol for a declaration. It is named after `otherwise` if its label makes no usable name.
     pub(super) fn declare(&mut self, label: &str, otherwise: &str) -> Symbol {
         let symbol = Symbol(self.all.len());
         self.all.push(SymbolKind::Declared { label: label.to_owned(), otherwise: otherwise.to_owned() });
         symbol
     }
 
+    /// The import or declaration that a symbol stands for.
     pub(super) fn meaning(&self, symbol: Symbol) -> &SymbolKind {
         &self.all[symbol.0]
     }

@@ -76,6 +76,7 @@ impl Member {
         MemberKind::Property(name.into(), value).into()
     }
 
+    /// Adds a comment before the member.
     pub(super) fn noted(mut self, note: impl Into<String>) -> Self {
         self.notes.push(note.into());
         self

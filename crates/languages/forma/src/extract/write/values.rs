@@ -30,6 +30,7 @@ impl Unwritable {
         Self { path: Vec::new(), message: message.into(), is_secret: false }
     }
 
+    /// Prepends a segment to the path of the problem.
     fn within(mut self, segment: &str) -> Self {
         self.path.insert(0, segment.to_owned());
         self
@@ -186,6 +187,7 @@ impl ValueWriter<'_, '_> {
         written
     }
 
+    /// Returns a checkpoint for [`roll_back`](Self::roll_back).
     pub(super) fn mark(&self) -> Mark {
         Mark { losses: self.found.losses.len(), uses: self.found.uses.len(), misses: self.found.misses }
     }
@@ -231,6 +233,7 @@ impl ValueWriter<'_, '_> {
         nearest.map(|(_, candidate)| write(self, candidate)).or(error.map(Err))
     }
 
+    /// Records that the value at the current path, extended by `below`, is not written faithfully.
     pub(super) fn record_loss(&mut self, below: &[String], loss: Loss, message: String) {
         let path: Vec<&str> = self.path.iter().chain(below).map(String::as_str).collect();
         self.found.losses.push((path.join("."), loss, message));
@@ -247,10 +250,12 @@ impl ValueWriter<'_, '_> {
         self.mismatched_paths.iter().any(|doubt| is_below(doubt, &self.path.join(".")) && !is_handled(doubt))
     }
 
+    /// Writes the call `formae.FUNCTION(argument)`.
     pub(super) fn formae(&self, function: &str, argument: Code) -> Code {
         Code::Name(self.symbols.formae()).call(function, vec![argument])
     }
 
+    /// Writes a string, wrapped in `formae.value` or `formae.embed` if the type accepts only those.
     fn text(&mut self, text: &str, shape: &TypeShape) -> WriteResult {
         if formwork_forma_model::references::has_frame(text) {
             return Err(Unwritable::new("it contains a separator that is reserved for references"));
@@ -281,8 +286,11 @@ impl ValueWriter<'_, '_> {
         let is_implied = at.secret
             || at.write_only
             || is_setting && self.path.last().is_some_and(|key| is_credential(key));
+        // A type without a secret form can still carry one inside `formae.embed`.
         let embeds =
             !holds && !is_implied && !at.transformed && takes(shape, &[Kind::Embedded, Kind::Reference]);
+        // Otherwise the placeholder is a string input. That fails if the type takes no string, if the string would not
+        // be secret, or if the stored value is to be kept.
         if !holds && (!is_text || !is_implied && !embeds || keeps && self.managed) {
             let message = "it is a secret, for which its type has no placeholder";
             return Err(Unwritable { is_secret: true, ..Unwritable::new(message) });
@@ -340,6 +348,7 @@ impl ValueWriter<'_, '_> {
         }
     }
 
+    /// Writes an array as the kind of collection that fits `shape` best.
     fn array(&mut self, value: &Observed, shape: &TypeShape, at: ValueContext) -> WriteResult {
         let items = elements(value).unwrap_or_default();
         let holds = |alternative: &&Alternative| match alternative.kind {
@@ -363,6 +372,7 @@ impl ValueWriter<'_, '_> {
         written.unwrap_or_else(|| Err(Unwritable::new("its type does not accept this list")))
     }
 
+    /// Writes the elements of an array as one kind of collection.
     fn items(&mut self, items: &[Observed], alternative: &Alternative, at: ValueContext) -> WriteResult {
         let infers = at.infers && alternative.kind == Kind::Listing;
         let element = alternative.element.as_ref().unwrap_or(&ANYTHING);
@@ -433,6 +443,7 @@ fn is_property(key: &str) -> bool {
     key != "default" && super::print::is_name(key)
 }
 
+/// Joins written elements into a `List(…)` or `Set(…)` call, or into a `Listing` or `Dynamic` object.
 fn collected(written: Vec<WrittenValue>, kind: Kind, infers: bool) -> WrittenValue {
     if matches!(kind, Kind::List | Kind::Set) {
         let function = if kind == Kind::Set { "Set" } else { "List" };
