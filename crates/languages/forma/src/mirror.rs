@@ -22,14 +22,17 @@ impl Default for FormaeMirror {
 }
 
 impl Mirror for FormaeMirror {
+    /// Returns the built-in files if `id` is a version of `formae`.
     fn find(&self, id: &PackageId) -> Option<Mirrored> {
         package::answers(&id.to_string()).then(|| self.0.clone())
     }
 
+    /// Whether a local project would be published as `formae`, so that the built-in files replace it too.
     fn replaces_local(&self, _name: &str, id: &PackageId) -> bool {
         package::answers(&id.to_string())
     }
 
+    /// Gives each file of every version of `formae` the same `formae:` URI.
     fn canonical_uri(&self, id: &PackageId, path: &str) -> Option<String> {
         package::answers(&id.to_string()).then(|| format!("{}:{path}", package::SCHEME))
     }

@@ -1,4 +1,5 @@
-//! The `@formae` package: its files, and a module reader for them.
+//! The `@formae` package, the built-in Pkl library with which users declare resources: its files, and a module reader
+//! for them.
 
 use pkl_core::host::{Listed, ModuleReader, ReadError};
 
@@ -97,6 +98,7 @@ pub fn answers(uri: &str) -> bool {
 pub struct PackageReader;
 
 impl PackageReader {
+    /// The path within the package that a `formae:` URI names.
     fn path(uri: &str) -> Result<&str, ReadError> {
         uri.strip_prefix("formae:/")
             .map(|path| path.trim_start_matches('/'))
@@ -121,6 +123,7 @@ impl ModuleReader for PackageReader {
                 Some((name, _)) => (name, true),
                 None => (rest, false),
             };
+            // The paths are sorted, so the files of one subdirectory are adjacent.
             if listed.last().is_none_or(|last| last.name != name) {
                 listed.push(Listed { name: name.to_owned(), is_directory });
             }

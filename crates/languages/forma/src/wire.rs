@@ -14,6 +14,7 @@ pub fn yaml(value: &Value) -> Result<String, String> {
     document(&tree(value), &Options::default()).map_err(|error| error.message)
 }
 
+/// Converts JSON to the input of Pkl's YAML renderer.
 fn tree(value: &Value) -> Tree {
     match value {
         Value::Null => Tree::Null,

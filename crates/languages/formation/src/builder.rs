@@ -223,6 +223,7 @@ impl Object {
         Self { members: Map::with_capacity(count), spans: Vec::with_capacity(count), merged: HashMap::new() }
     }
 
+    /// Adds a member, or spreads the value of a merge key (`<<`). A repeated key is added to `problems`.
     fn add(&mut self, member: Pending, problems: &mut Vec<Problem>) {
         let Pending { key: Some(Key { text, span, merge }), value, mut node } = member else { return };
         if merge {
@@ -243,7 +244,7 @@ impl Object {
                     taken.insert(value);
                     self.spans[at].1 = node;
                 }
-                // The first is found once all are there.
+                // `finish` fills in the location of the first occurrence.
                 None => problems.push(Problem::Duplicate { key: text, first: span, second: span }),
             },
         }
@@ -301,6 +302,7 @@ impl Default for KeyCache {
 }
 
 impl KeyCache {
+    /// Returns the shared copy of a key, replacing any other key in its slot.
     fn get(&mut self, text: &str) -> Arc<str> {
         let hash = text
             .bytes()

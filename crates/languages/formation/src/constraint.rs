@@ -83,6 +83,7 @@ impl Pattern {
         &self.text
     }
 
+    /// The clause that says why a value fails the pattern; `None` if it matches.
     fn violation(&self, value: &str) -> Option<String> {
         if value.len() > LONGEST_MATCHED {
             return Some(format!(

@@ -1,4 +1,4 @@
-//! A template's text, read into a value with its spans beside it.
+//! Reads a template (a YAML or JSON document that declares resources) into a value, with the location of each part.
 
 use crate::report::Report;
 use crate::{Limits, json, yaml};
@@ -65,10 +65,12 @@ pub fn text_only(name: &str, bytes: &[u8]) -> SourceMap {
     SourceMap { files: vec![SourceFile::new(name, text)], root: SourceNode::default() }
 }
 
+/// Strips a UTF-8 byte order mark.
 fn without_mark(bytes: &[u8]) -> &[u8] {
     bytes.strip_prefix(b"\xEF\xBB\xBF").unwrap_or(bytes)
 }
 
+/// Decodes UTF-8 without its byte order mark. Other encodings and NUL bytes are errors.
 fn decode<'b>(name: &str, bytes: &'b [u8]) -> Result<&'b str, Diagnostics> {
     let encoding = DiagnosticCode::InvalidEncoding;
     if let Some(other) = other_encoding(bytes) {
@@ -97,11 +99,13 @@ fn other_encoding(bytes: &[u8]) -> Option<&'static str> {
     (bytes.starts_with(b"\xFF\xFE") || bytes.starts_with(b"\xFE\xFF")).then_some("UTF-16")
 }
 
+/// An error at the start of the file.
 fn at_start(name: &str, code: DiagnosticCode, message: String) -> Diagnostics {
     let place = Place { file: name.into(), line: 1, column: 1, end_line: 1, end_column: 1 };
     one(Diagnostic::error(code, Path::root(), message).at(Some(place)))
 }
 
+/// An encoding error at a byte offset.
 fn at_byte(name: &str, bytes: &[u8], at: usize, message: String) -> Diagnostics {
     let source = text_only(name, bytes);
     let start = u32::try_from(at).unwrap_or(u32::MAX);
@@ -115,6 +119,7 @@ fn one(diagnostic: Diagnostic) -> Diagnostics {
     found
 }
 
+/// Whether a text is meant as JSON, even if it is malformed. `{ key: …` with an unquoted key is YAML.
 pub(crate) fn looks_like_json(text: &str) -> bool {
     let text = after_comments(text);
     if text.starts_with('[') {

@@ -43,6 +43,7 @@ pub fn literal(data: Json) -> Json {
     if holds_expression(&data) { serde_json::json!({ "literal": data }) } else { data }
 }
 
+/// The key and value of an object with exactly one member.
 fn single_member(value: &Json) -> Option<(&str, &Json)> {
     let members = value.as_object().filter(|members| members.len() == 1)?;
     members.iter().next().map(|(key, member)| (key.as_str(), member))

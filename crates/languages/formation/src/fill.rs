@@ -26,6 +26,7 @@ pub fn fill_references(value: &Json, of: &mut dyn FnMut(&str) -> Option<Json>) -
     }
 }
 
+/// Replaces each `${Name}` in the text of a `sub`. The error is the first name without a value.
 fn substituted(text: &str, of: &mut dyn FnMut(&str) -> Option<Json>) -> Result<String, String> {
     let mut filled = String::new();
     for token in tokens(text) {

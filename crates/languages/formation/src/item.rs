@@ -1,4 +1,4 @@
-//! A value of the template together with its place.
+//! A cursor into a parsed template, which pairs each JSON value with its source location.
 
 use formwork_core_model::{Children, Json, Segment, SourceNode, Span};
 use std::sync::Arc;
@@ -83,6 +83,7 @@ pub(crate) fn member_node<'a>(
     }
 }
 
+/// Looks up a member's name and span node by key.
 fn named<'a>(node: &'a SourceNode, key: &str) -> Option<(&'a Arc<str>, &'a SourceNode)> {
     match &node.children {
         Children::Object(nodes) => nodes.get_key_value(key),

@@ -1,4 +1,5 @@
-//! Formation templates: parse with spans, validate, lower to desired state.
+//! Parses and validates templates, and converts them to the planner's desired state. A template is a YAML or JSON
+//! document that declares resources, and a formation is one named deployment of it.
 //!
 //! ```text
 //! bytes ── parse ──► Document ── check ──► Template ── lower ──► Desired

@@ -12,6 +12,7 @@ use std::collections::HashSet;
 /// whether it is a number. `name` is the file's name in source locations. The messages quote no value.
 pub fn lost_digits(name: &str, text: &str, catalog: &dyn Catalog) -> Diagnostics {
     let mut words = text.split(|letter: char| letter.is_whitespace() || ",[]{}".contains(letter));
+    // Skip parsing unless some word could lose digits.
     if looks_like_json(text) || !words.any(|word| loss(word).is_some()) {
         return Diagnostics::default();
     }
@@ -50,7 +51,7 @@ struct Search<'s> {
 }
 
 impl Search<'_> {
-    /// The depth of the recursion is bounded by the parser's limit.
+    /// Checks each number in a value. The parser's limit bounds the depth of the recursion.
     fn value(&mut self, item: Item<'_>, path: &Path) {
         match item.value {
             Json::Number(_) => self.number(item, path),
@@ -67,6 +68,7 @@ impl Search<'_> {
         }
     }
 
+    /// Warns of a number whose source text has a sign or zeros that its value loses.
     fn number(&mut self, item: Item<'_>, path: &Path) {
         let span = item.span();
         let written =

@@ -112,12 +112,13 @@ struct Lowering<'a> {
 }
 
 impl<'a> Lowering<'a> {
+    /// A top-level section of the template.
     fn section(&self, name: &str) -> Option<Item<'a>> {
         let source = self.template.source();
         Item { value: self.template.raw(), node: Some(&source.root) }.get(name)
     }
 
-    /// The resources: those of the template are those of its document, in the same order.
+    /// Lowers the resources. The checked declarations are in the document's order, so the two are paired by position.
     fn resources(&mut self) -> Vec<ResourceDesired> {
         let template = self.template;
         let base = resources_path();
@@ -193,6 +194,7 @@ impl<'a> Lowering<'a> {
         properties
     }
 
+    /// Resolves `import` with the parameter values. Returns `None` after reporting an invalid id.
     fn import(&mut self, section: Item<'_>, path: &Path) -> Option<NativeId> {
         match import_id(&Walk::new(&mut self.names, path).value(section)) {
             Ok(id) => Some(id),
@@ -212,6 +214,7 @@ impl<'a> Lowering<'a> {
         info.rules.check(declared.properties, &mut CheckContext { base, found: self.report.found_mut() });
     }
 
+    /// Lowers the outputs. One that is a `ref_attr` becomes a public reference, since the check has rejected secrets.
     fn outputs(&mut self) -> IndexMap<Arc<str>, Expr> {
         let base = Path::of(["outputs"]);
         let members = self.section("outputs").and_then(Item::members).into_iter().flatten();
@@ -231,6 +234,7 @@ impl<'a> Lowering<'a> {
         lowered.collect()
     }
 
+    /// Lowers the template's `metadata` section, if it has one.
     fn metadata(&mut self) -> Option<Expr> {
         let section = self.section("metadata")?;
         Some(Walk::new(&mut self.names, &Path::of(["metadata"])).bag(section))
@@ -240,10 +244,11 @@ impl<'a> Lowering<'a> {
 /// Resolves names once parameters have values. The template was checked, so every other name is a resource.
 struct ParameterValues {
     parameters: IndexMap<Arc<str>, Value>,
-    /// The types of resources that have secrets among what can be referred to.
+    /// The type of each resource that a plugin provides, which says whether an attribute is secret.
     secrets: HashMap<Label, Arc<TypeInfo>>,
 }
 
+/// The type of each resource that a plugin provides, by label.
 fn secrets(template: &Template, types: &mut Types<'_>) -> HashMap<Label, Arc<TypeInfo>> {
     let of_plugins = template.resources.iter().filter_map(|(label, declaration)| {
         let info = types.get(&declaration.type_name)?;
@@ -253,23 +258,28 @@ fn secrets(template: &Template, types: &mut Types<'_>) -> HashMap<Label, Arc<Typ
 }
 
 impl NameResolver for ParameterValues {
+    /// The value of a parameter; `Unresolved` if it has none.
     fn parameter(&mut self, name: &str, _: &ExpressionSite<'_>) -> Value {
         self.parameters.get(name).cloned().unwrap_or(Value::Unresolved)
     }
 
+    /// Accepts the name, which the check has shown to be a resource.
     fn resource(&mut self, name: &str, _: &ExpressionSite<'_>) -> Option<Label> {
         Some(name.into())
     }
 
-    fn meaning(&mut self, name: &str, _: &ExpressionSite<'_>) -> NameBinding {
+    /// Resolves `${name}` in a `sub` to a parameter's value, or else to a resource.
+    fn resolve_name(&mut self, name: &str, _: &ExpressionSite<'_>) -> NameBinding {
         match self.parameters.get(name) {
             Some(value) => NameBinding::Parameter(value.clone()),
             None => NameBinding::Resource(name.into()),
         }
     }
 
-    fn stray(&mut self, _: &ExpressionSite<'_>) {}
+    /// Does nothing: the check has warned of it already.
+    fn on_stray_brace(&mut self, _: &ExpressionSite<'_>) {}
 
+    /// Converts `Resource.attribute` to a reference, which is secret if the attribute is.
     fn attribute(&mut self, text: &str, _: &ExpressionSite<'_>) -> Option<Ref> {
         let (label, attribute) = text.split_once('.')?;
         let visibility = self.secrets.get(label)?.visibility_of(attribute);

@@ -1,4 +1,5 @@
-//! A formation's static metadata. Unlike the template's `metadata` block, it is never substituted.
+//! Checks the static metadata of a formation, which is one deployment of a template. Unlike the template's `metadata`
+//! block, it is never substituted.
 
 use crate::expression::expression_kind;
 use formwork_core_model::{Diagnostic, DiagnosticCode, Json, Path, Segment};
@@ -11,6 +12,7 @@ pub fn check_static_metadata(metadata: &Json) -> Vec<Diagnostic> {
     found
 }
 
+/// Adds an error to `found` for each such expression in a value.
 fn walk(value: &Json, path: &mut Path, found: &mut Vec<Diagnostic>) {
     if let Some(kind) = expression_kind(value).filter(|kind| *kind != "ref_attr") {
         let message = format!(

@@ -21,6 +21,7 @@ impl BadNumber {
     }
 }
 
+/// Truncates a text to 40 characters, for a message.
 fn shortened(text: &str) -> String {
     if text.chars().count() <= 40 {
         return text.to_owned();

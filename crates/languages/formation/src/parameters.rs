@@ -36,8 +36,8 @@ enum Source<'a> {
     Missing,
 }
 
-/// An empty text counts as a value only where a default says that the parameter is optional. A
-/// default wins over the previous value.
+/// Chooses a parameter's value: the supplied one, the default, or else the previous one. An empty string counts as
+/// supplied only if the parameter has a default.
 fn source<'a>(name: &str, parameter: &'a Parameter, supplied: &'a Supplied) -> Source<'a> {
     let given = supplied.values.get(name).and_then(Json::as_str);
     match (given, &parameter.default) {
@@ -82,6 +82,7 @@ pub fn invalid_parameters(template: &Template, supplied: &Supplied) -> Vec<Diagn
     found
 }
 
+/// The error for a supplied value that is not a string.
 fn no_string(template: &Template, name: &str, value: &Json) -> Diagnostic {
     let message = format!("Parameter '{name}' must be a string");
     let diagnostic = parameter_error(template, DiagnosticCode::WrongType, name, message);
@@ -155,6 +156,7 @@ pub(crate) fn resolve(template: &Template, supplied: &Supplied) -> IndexMap<Arc<
     template.parameters.iter().map(|(name, parameter)| (name.clone(), value(name, parameter))).collect()
 }
 
+/// An error at a parameter's declaration, or without a location if it is not declared.
 fn parameter_error(template: &Template, code: DiagnosticCode, name: &str, message: String) -> Diagnostic {
     let path = parameter_path(name);
     let place = template.parameters.contains_key(name).then(|| template.source().key_place(&path)).flatten();

@@ -27,8 +27,8 @@ impl<'a> Report<'a> {
         self.push(second, diagnostic.related("first here", first));
     }
 
-    /// A span as a place. Once the report is full it has no more use for places, and counting the
-    /// columns of a very long line would cost too much to do for nothing.
+    /// Converts a span to a line and column. Returns `None` once the report is full, since counting columns is costly
+    /// and further diagnostics are not kept.
     pub(crate) fn place(&self, span: Span) -> Option<Place> {
         if self.is_full() { None } else { self.source.resolve(span) }
     }
@@ -52,6 +52,7 @@ impl<'a> Report<'a> {
         self.found.has_errors()
     }
 
+    /// Returns the diagnostics, locating by its path each one that has no location yet.
     pub(crate) fn finish(mut self) -> Diagnostics {
         let source = self.source;
         self.found.locate(|diagnostic| source.place(&diagnostic.path));

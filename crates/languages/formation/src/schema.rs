@@ -58,6 +58,7 @@ fn chosen_name() -> Json {
     json!({ "minLength": 1, "maxLength": LONGEST_NAME, "pattern": "^[^\\u0000-\\u001f\\u007f-\\u009f]*$" })
 }
 
+/// The schema of a parameter's declaration.
 fn parameter() -> Json {
     let length = |description: &str| json!({ "description": description, "type": "integer", "minimum": 0 });
     json!({
@@ -90,6 +91,7 @@ fn parameter() -> Json {
     })
 }
 
+/// The schema of a resource of one of these types. `rules` has the conditional schema of each type's properties.
 fn resource(types: &[&str], rules: &[Json]) -> Json {
     json!({
         "type": "object",
@@ -217,7 +219,7 @@ fn property(schema: &PropertySchema) -> Json {
     Json::Object(shown)
 }
 
-/// A value that stands for itself; `None` is any.
+/// The schema of a property's literal values; `None` if it accepts any value.
 fn value(schema: &PropertySchema) -> Option<Json> {
     let Some(kind) = schema.kind.name() else {
         return (!schema.allowed.is_empty()).then(|| json!({ "enum": schema.allowed }));
@@ -229,6 +231,7 @@ fn value(schema: &PropertySchema) -> Option<Json> {
     })
 }
 
+/// A property's documentation, followed by the types that it can refer to.
 fn description(schema: &PropertySchema) -> String {
     let mut text = schema.doc.to_string();
     if !schema.refers_to.is_empty() {

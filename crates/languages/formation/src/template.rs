@@ -1,4 +1,5 @@
-//! A template whose shape has been checked.
+//! A template whose shape has been checked. A template is a YAML or JSON document that declares resources, and a
+//! formation is one deployment of it.
 
 use crate::Document;
 use crate::constraint::Constraints;
@@ -105,6 +106,7 @@ impl Template {
                     *value = mask();
                 }
             }
+            // The type's rules may name further secrets, at any depth.
             let mut bag = Json::Object(std::mem::take(properties));
             for place in rules.sensitive(&Expr::Plain(bag.clone())) {
                 if let Some(value) = place.get_mut(&mut bag).filter(|value| !is_reference_expression(value)) {

@@ -57,11 +57,11 @@ pub(crate) trait NameResolver {
     /// The resource that a `ref` names.
     fn resource(&mut self, name: &str, spot: &ExpressionSite<'_>) -> Option<Label>;
     /// Resolves a name in a `sub`. A parameter takes precedence over a resource.
-    fn meaning(&mut self, name: &str, spot: &ExpressionSite<'_>) -> NameBinding;
+    fn resolve_name(&mut self, name: &str, spot: &ExpressionSite<'_>) -> NameBinding;
     /// The reference of a `ref_attr`; `None` if it is invalid or not allowed here.
     fn attribute(&mut self, text: &str, spot: &ExpressionSite<'_>) -> Option<Ref>;
     /// A `${` in the text of a `sub` that begins no name.
-    fn stray(&mut self, spot: &ExpressionSite<'_>);
+    fn on_stray_brace(&mut self, spot: &ExpressionSite<'_>);
 }
 
 /// The path of the walk, as it goes.
@@ -92,12 +92,12 @@ impl<'n, N: NameResolver> Walk<'n, N> {
         Self { names, trail: Trail::new(start) }
     }
 
-    /// A bag of members, which is never itself an expression: `properties`, `metadata`.
+    /// Converts an object that is never itself an expression, such as `properties` or `metadata`.
     pub(crate) fn bag(&mut self, item: Item<'_>) -> Expr {
         self.data(item).unwrap_or_else(|| Expr::Plain(item.value.clone()))
     }
 
-    /// Any value.
+    /// Converts any value, resolving the expressions in it.
     pub(crate) fn value(&mut self, item: Item<'_>) -> Expr {
         self.changed(item).unwrap_or_else(|| Expr::Plain(item.value.clone()))
     }
@@ -124,6 +124,7 @@ impl<'n, N: NameResolver> Walk<'n, N> {
         Some(Expr::Leaf(leaf))
     }
 
+    /// Converts the members of an array or object; `None` if none of them has an expression.
     fn data(&mut self, item: Item<'_>) -> Option<Expr> {
         match item.value {
             Json::Array(items) => self.array(item, items),
@@ -132,6 +133,7 @@ impl<'n, N: NameResolver> Walk<'n, N> {
         }
     }
 
+    /// Converts an array; `None` if it has no expression.
     fn array(&mut self, array: Item<'_>, items: &[Json]) -> Option<Expr> {
         let mut changes = Vec::new();
         for (index, value) in items.iter().enumerate().filter(|(_, value)| is_container(value)) {
@@ -151,6 +153,7 @@ impl<'n, N: NameResolver> Walk<'n, N> {
         Some(Expr::array(all.collect()))
     }
 
+    /// Converts an object; `None` if it has no expression.
     fn object(&mut self, object: Item<'_>) -> Option<Expr> {
         let mut changes = Vec::new();
         let members = object.members()?.enumerate();
@@ -179,7 +182,7 @@ impl<'n, N: NameResolver> Walk<'n, N> {
         let mut parts: Vec<Part> = Vec::new();
         let mut unresolved = false;
         if has_stray(text) {
-            self.names.stray(&ExpressionSite { trail: &self.trail, node });
+            self.names.on_stray_brace(&ExpressionSite { trail: &self.trail, node });
         }
         for token in tokens(text) {
             let name = match token {
@@ -189,7 +192,7 @@ impl<'n, N: NameResolver> Walk<'n, N> {
                 }
                 Token::Name(name) => name,
             };
-            match self.names.meaning(name, &ExpressionSite { trail: &self.trail, node }) {
+            match self.names.resolve_name(name, &ExpressionSite { trail: &self.trail, node }) {
                 NameBinding::Parameter(Value::Text(text)) => parts.push(Part::Text(text)),
                 NameBinding::Parameter(Value::Secret(secret)) => parts.push(Part::Secret(secret)),
                 NameBinding::Resource(label) => parts.push(Part::Ref(Ref::native_id(label))),
@@ -218,6 +221,7 @@ fn is_container(value: &Json) -> bool {
     value.is_array() || value.is_object()
 }
 
+/// Converts a parameter's value. An unresolved one keeps the previous value of its property.
 fn value_expr(value: Value) -> Expr {
     match value {
         Value::Text(text) => Expr::Plain(Json::from(&*text)),

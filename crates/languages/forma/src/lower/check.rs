@@ -1,4 +1,6 @@
-//! Validates a forma as a whole, as far as possible without the ledger or the live state.
+//! Validates a forma as a whole, as far as possible without the stored state or the live objects.
+//!
+//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::{ResourceHead, Walk};
 use crate::library::Drawn;
@@ -86,11 +88,13 @@ impl Walk<'_, '_, '_> {
     /// Runs the checks that need the whole forma.
     pub(super) fn check(&mut self, forma: &Forma) {
         let mut suggest = Suggest::default();
+        // An item that failed may be the very stack or target that would be reported as missing.
         if !self.has_failed_item {
             self.check_stacks_and_targets(forma, &mut suggest);
         }
         for (diagnostic, first) in forma.repetitions() {
             let first = self.place_of_path(first);
+            // Both come from the same code, as in a loop, so pointing at the first would not help.
             if first.is_some() && first == self.place_of_path(&diagnostic.path) {
                 let hint = r#"give each its own label, as in `label = "name-\(item)"`; or list it once"#;
                 self.push_at(diagnostic.hint(hint));
@@ -120,6 +124,7 @@ impl Walk<'_, '_, '_> {
         }
     }
 
+    /// Reports each resource whose stack or target the forma neither declares nor names as existing.
     fn check_stacks_and_targets(&mut self, forma: &Forma, suggest: &mut Suggest) {
         let named = |list: &'_ [Named]| list.iter().map(|named| named.label.clone()).collect::<Vec<_>>();
         let known_stacks = named(&forma.known_stacks);
@@ -150,13 +155,20 @@ impl Walk<'_, '_, '_> {
                 let is_nowhere = used.is_empty() && places.what == "target";
                 if !is_nowhere && !places.declared.contains(used) {
                     let key = if places.what == "stack" { "Stack" } else { "Target" };
-                    self.undeclared(places, used, &resource.path.key(key), suggest);
+                    self.report_undeclared(places, used, &resource.path.key(key), suggest);
                 }
             }
         }
     }
 
-    fn undeclared(&mut self, places: &DeclaredLabels<'_>, used: &str, path: &Path, suggest: &mut Suggest) {
+    /// Reports that the stack or target `used` is not among `places`, and suggests a similar label.
+    fn report_undeclared(
+        &mut self,
+        places: &DeclaredLabels<'_>,
+        used: &str,
+        path: &Path,
+        suggest: &mut Suggest,
+    ) {
         let DeclaredLabels { what, reference, declared } = places;
         let message = format!(
             "The {what} `{used}` isn't in the forma: add it to `forma {{ }}`, or name an existing one with a `formae.{reference}`"
@@ -220,6 +232,7 @@ impl Walk<'_, '_, '_> {
             .iter()
             .flat_map(|resource| resource.lifecycle.depends_on.iter().map(|on| dependency(resource, on)));
         let dependencies: Vec<_> = dependencies.collect();
+        // Search the targets' configurations, the resources' properties and their `dependsOn`.
         let mut unknown = Vec::new();
         for (value, base) in
             configs.chain(properties).chain(dependencies.iter().map(|(on, path)| (on, path.clone())))
@@ -255,6 +268,7 @@ impl Walk<'_, '_, '_> {
     /// that is itself configured from a resource. Reaching such a target would take one call for each link in
     /// the chain.
     fn check_credentials(&mut self, forma: &Forma) {
+        // For each target, the targets of the resources that its configuration refers to.
         let mut needs: HashMap<&str, Vec<&str>> = HashMap::new();
         for target in &forma.targets {
             each_reference(&target.config, &Path::root(), &mut |_, reference| {
@@ -292,6 +306,7 @@ impl Walk<'_, '_, '_> {
         }
     }
 
+    /// Adds a diagnostic at the source location of its path.
     pub(super) fn push_at(&mut self, diagnostic: Diagnostic) {
         let place = self.place_of_path(&diagnostic.path);
         self.push(diagnostic.at(place));
@@ -325,6 +340,7 @@ fn each_reference(value: &Expr, base: &Path, visit: &mut dyn FnMut(&Path, &Ref))
     value.for_each_leaf(&mut |path, leaf| each_in_leaf(&base.join(path), leaf, visit));
 }
 
+/// Visits each reference in one leaf, including those embedded in a string or wrapped in `setOnce`.
 fn each_in_leaf(path: &Path, leaf: &ExprLeaf, visit: &mut dyn FnMut(&Path, &Ref)) {
     match leaf {
         ExprLeaf::Ref(reference) => visit(path, reference),
@@ -383,6 +399,7 @@ fn find_random(value: &Expr, path: &mut Path, drawn: &Drawn, found: &mut Vec<Pat
     }
 }
 
+/// Collects the paths of the strings in plain data that contain a recorded random value.
 fn find_random_in_json(value: &Json, path: &mut Path, drawn: &Drawn, found: &mut Vec<Path>) {
     match value {
         Json::String(text) if drawn.is_in(text) => found.push(path.clone()),

@@ -1,4 +1,5 @@
-//! Reflection on the classes in a forma, cached for each class.
+//! Reflection on the Pkl classes in a forma (a file of declarations), cached for each class. A class's plan lists the
+//! fields that are sent to the provider; `@formae` computes it.
 
 use super::Stop;
 use crate::TypeSchema;
@@ -244,12 +245,14 @@ impl FormaeClasses {
     }
 }
 
+/// Reads the fields of a plan's Pkl object.
 fn fields(session: &mut DetailedSession<'_, '_>, plan: Handle) -> Result<Vec<Field>, Stop> {
     let fields = session.property(plan, "fields")?;
     let View::Items(fields) = session.view(fields)? else { return Err(Stop::unexpected("fields")) };
     fields.into_iter().map(|field| self::field(session, field)).collect()
 }
 
+/// Reads one field of a plan, with its hint.
 fn field(session: &mut DetailedSession<'_, '_>, field: Handle) -> Result<Field, Stop> {
     let name = session.property(field, "name")?;
     let key = session.property(field, "key")?;
@@ -272,6 +275,7 @@ fn field(session: &mut DetailedSession<'_, '_>, field: Handle) -> Result<Field, 
     })
 }
 
+/// Whether the property `name` of an object is `true`.
 fn flag(session: &mut DetailedSession<'_, '_>, hint: Handle, name: &str) -> Result<bool, Stop> {
     let value = session.property(hint, name)?;
     Ok(matches!(session.view(value)?, View::Bool(true)))

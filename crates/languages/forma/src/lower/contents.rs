@@ -1,4 +1,6 @@
 //! The order in which a forma is read, and the dispatch on each item that it lists.
+//!
+//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::classes::{ClassRole, Classes, text};
 use super::hints::{DOCUMENT_MARK, Hints, WATCHED};
@@ -12,11 +14,13 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
+    /// Reads the session's module as a forma. Returns it with the errors and warnings that did not stop the walk.
     pub(super) fn run(
         session: &'w mut DetailedSession<'s, 'ir>,
         request: &'w FormaRequest<'_>,
     ) -> Result<(Forma, Diagnostics), Stop> {
         let leaks = super::leaks::Leaks::default();
+        // The guard and the watch below must be installed before the forma's values are evaluated.
         session.guard_strings(Box::new(leaks.clone()));
         let root = session.module();
         let Some(contents) = session.find_property(root, CONTENTS)? else {
@@ -48,6 +52,7 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
             hints: Hints::default(),
         };
         let forma = walk.forma().map_err(|stop| walk.explained_stop(stop))?;
+        // After an error, secret inputs may never have been read, so mask them in the sources by name.
         let secrets = walk.unread_secrets();
         let files =
             walk.sources.into_files().into_iter().map(|file| super::hints::masked(file, &secrets)).collect();
@@ -55,6 +60,7 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
         Ok((Forma { source_map: Arc::new(source_map), ..forma }, walk.found))
     }
 
+    /// Reads all declarations, and then checks them.
     fn forma(&mut self) -> Result<Forma, Stop> {
         let description = self.description()?;
         let properties = properties_of(self.session, self.contents)?;
@@ -81,6 +87,7 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
         let mut seen = HashSet::new();
         classes.extend(resources.iter().map(|(_, class, _)| *class).filter(|class| seen.insert(*class)));
         self.classes.prepare(self.session, &classes)?;
+        // Index the resources by label first, since configurations, sources and properties may refer to any of them.
         let resources = self.resource_heads(resources, &forma)?;
         self.targets(&mut forma)?;
         let sources = self.expand_sources(&forma, &resources)?;
@@ -149,6 +156,7 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
         Ok(())
     }
 
+    /// Reads the message that is shown before an apply, if there is one.
     fn description(&mut self) -> Result<Option<Description>, Stop> {
         let description = self.session.property(self.contents, "description")?;
         if matches!(self.session.view(description)?, View::Null) {
@@ -162,6 +170,7 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
         }))
     }
 
+    /// Reads the label in `defaultStack` or `defaultTarget`.
     fn default(&mut self, name: &'static str) -> Result<Option<Arc<str>>, Stop> {
         let label = self.session.property(self.contents, name)?;
         Ok(match self.session.view(label)? {

@@ -1,5 +1,7 @@
 //! Reads the sources of a forma, and has the host expand each into resources. A source is one entry that stands for
 //! many resources, such as a Helm chart.
+//!
+//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::classes::text;
 use super::shared::Member;
@@ -48,6 +50,7 @@ struct ListedSource {
 }
 
 impl ListedSource {
+    /// Expands the source, replacing any earlier result. `planned` has the other resources that it depends on.
     fn expand(&mut self, expander: &dyn Expander, forma: &Forma, planned: &[Expr]) {
         let target = &*self.source.target;
         let declared_target = forma.targets.iter().find(|declared| declared.label.as_str() == target);
@@ -93,6 +96,7 @@ impl Walk<'_, '_, '_> {
             listed.push(source);
         }
         self.expand_outdated(&mut listed, forma, heads)?;
+        // Discard the provisional index, and build it again from the final expansions.
         self.stacks = without_sources;
         self.source_resources.clear();
 
@@ -119,6 +123,7 @@ impl Walk<'_, '_, '_> {
         Ok(expanded)
     }
 
+    /// Records a source's resources, so that references find their stack and `dependsOn` can name the source.
     fn index_resources(
         &mut self,
         source: &ExpandedSource,
@@ -157,6 +162,7 @@ impl Walk<'_, '_, '_> {
         heads: &[ResourceHead],
     ) -> Result<(), Stop> {
         let Some(expander) = self.expander else { return Ok(()) };
+        // The resources that are declared in Pkl, cached by type and target.
         let mut by_hand: HashMap<(String, Arc<str>), Vec<Expr>> = HashMap::new();
         for _ in 0..MAX_ROUNDS {
             let mut is_settled = true;
@@ -197,6 +203,7 @@ impl Walk<'_, '_, '_> {
                 continue;
             }
             let plan = self.classes.plan(self.session, head.class)?;
+            // Discard the diagnostics of this early read.
             let found = std::mem::take(&mut self.found);
             let reported = std::mem::take(&mut self.reported);
             let fields = self.fields(head.value, &plan, ValueLocation::new(head.span));
@@ -249,6 +256,7 @@ impl Walk<'_, '_, '_> {
         Ok(Some(listed))
     }
 
+    /// Adds a diagnostic of the expander. Without a location, it gets that of the nearest setting on its path.
     fn report_of_source(&mut self, mut diagnostic: Diagnostic, settings: &Lowered) {
         let path = std::mem::take(&mut diagnostic.path);
         if diagnostic.place.is_none() {
@@ -275,6 +283,7 @@ impl Walk<'_, '_, '_> {
         (known.unwrap_or_default(), named)
     }
 
+    /// The value of a reference, if it selects the identifier of a declared resource and that is a public string.
     fn declared_name(&mut self, reference: &Ref, heads: &[ResourceHead]) -> Option<Arc<str>> {
         let RefTarget::Resource { stack: Some(stack), type_name: Some(type_name), label } = &reference.to
         else {
@@ -325,6 +334,7 @@ impl Walk<'_, '_, '_> {
         Ok(())
     }
 
+    /// Adds one source's resources to the forma. Each inherits the source's stack, target and dependencies.
     fn add_source(&mut self, source: ExpandedSource, forma: &mut Forma) -> Result<(), Stop> {
         let ExpandedSource { value, span, label, stack, target, named, resources } = source;
         let listed = self.source_dependencies(value, span);

@@ -4,6 +4,8 @@
 //! string operation sees the frame and not the value. An operation that destroys a frame, or cannot have the intended
 //! effect, fails where it is called. Operations that leave the encoding recognisable, such as renderers, are found in
 //! the final value, since their result may still be parsed again.
+//!
+//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::Walk;
 use formwork_core_model::{Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Part, Path, Span};
@@ -70,6 +72,7 @@ struct Findings {
     warnings: RefCell<Vec<String>>,
 }
 
+/// Whether a text contains the base64 that a frame begins with.
 fn has_signature(text: &str) -> bool {
     text.contains("eyIk") && SIGNATURES.iter().any(|signature| text.contains(signature))
 }
@@ -136,11 +139,13 @@ enum CallVerdict {
     Wrong,
 }
 
+/// Judges a string operation on `receiver` by whether its frames survive, and whether it can have the intended effect.
 fn verdict(kind: Kind, receiver: &str, call: &GuardedCall<'_>) -> CallVerdict {
     let pattern = call.argument.unwrap_or_default();
     let Some((literals, frames)) = pieces(receiver).filter(|(_, frames)| !frames.is_empty()) else {
         return CallVerdict::Right;
     };
+    // A bare string consists only of references.
     let is_bare = literals.iter().all(|literal| literal.is_empty());
     let is_unchanged = call.results == [receiver];
     let kept = || {
@@ -170,6 +175,7 @@ fn verdict(kind: Kind, receiver: &str, call: &GuardedCall<'_>) -> CallVerdict {
             let is_intact = frames.iter().all(|frame| rest.any(|other| other == frame));
             let is_layout = ["\\n", "\\r", "\\s"].iter().any(|escape| pattern.contains(escape))
                 || pattern.trim().is_empty();
+            // Filling in a placeholder around intact references is right. Other patterns may be meant for their values.
             match (is_intact, is_bare) {
                 (true, false) if is_placeholder(pattern) => CallVerdict::Right,
                 (true, true) if is_placeholder(pattern) => CallVerdict::Doubtful,
@@ -187,11 +193,13 @@ impl Leaks {
         has_signature(text) || self.has_rendered(text)
     }
 
-    /// A file that only looks like a rendered reference, such as a forma in JSON, is ordinary text.
+    /// Whether a text has a rendered or printed reference. A file that only looks like one, such as a forma in JSON, is
+    /// ordinary text.
     fn has_rendered(&self, text: &str) -> bool {
         has_members(text) && (self.0.has_rendered.get() || has_printout(text))
     }
 
+    /// Queues a warning, which is reported at the next value that is read.
     fn warn(&self, message: String) {
         let mut warnings = self.0.warnings.borrow_mut();
         if !warnings.contains(&message) {
@@ -201,20 +209,24 @@ impl Leaks {
 }
 
 impl StringGuard for Leaks {
+    /// The names of the string and renderer members whose calls are checked.
     fn members(&self) -> Vec<&'static str> {
         MEMBERS.iter().flat_map(|(_, names)| names.iter().copied()).collect()
     }
 
+    /// Whether a text may hold an encoded reference or secret, so that a call with it must be checked.
     fn concerns(&self, text: &str) -> bool {
         // `@formae` renders and encodes the JSON of each frame.
         !TOKENS.iter().any(|token| text.starts_with(token)) && (has_signature(text) || has_members(text))
     }
 
+    /// Fails a call that would corrupt a reference, and queues a warning for a doubtful one.
     fn check(&self, call: &GuardedCall<'_>) -> Result<(), String> {
         let member = call.member;
         let Some((kind, _)) = MEMBERS.iter().find(|(_, names)| names.contains(&member)) else {
             return Ok(());
         };
+        // There is no receiver if the call is on an object. Of those calls, only a renderer's results are judged.
         let Some(receiver) = call.receiver else {
             if *kind != Kind::Renders {
                 return Ok(());

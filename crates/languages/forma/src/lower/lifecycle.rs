@@ -1,4 +1,6 @@
 //! Reads a resource's `dependsOn` and `ignoreChanges`.
+//!
+//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::classes::{ClassRole, text};
 use super::options::OPTIONS;
@@ -19,7 +21,7 @@ const MAX_DEPTH: usize = 16;
 const NOT_A_DEPENDENCY: &str = "`dependsOn` takes resources, references to resources and lists of them";
 
 /// A value and where it is written.
-type Listed = (Handle, Span);
+type LocatedValue = (Handle, Span);
 
 impl Walk<'_, '_, '_> {
     /// The options of a resource, with the source locations of its dependencies if it has any.
@@ -30,6 +32,7 @@ impl Walk<'_, '_, '_> {
         span: Span,
     ) -> Result<(Lifecycle, Option<SourceNode>), Stop> {
         let plan = self.classes.plan(self.session, class)?;
+        // Both options may be set on the resource itself or in its `formwork` block.
         let mut holders = [Some(resource), None];
         if plan.has_option(OPTIONS) {
             holders[1] = self.session.find_property(resource, OPTIONS)?;
@@ -37,6 +40,7 @@ impl Walk<'_, '_, '_> {
         let mut dependencies = Vec::new();
         let mut paths = Vec::new();
         for (name, found) in [("dependsOn", &mut dependencies), ("ignoreChanges", &mut paths)] {
+            // Skip the resource itself if its type has its own property of this name.
             for holder in holders.into_iter().skip(usize::from(!plan.has_option(name))).flatten() {
                 if let Some(value) = self.session.find_property(holder, name)? {
                     self.flatten(value, span, 0, found)?;
@@ -129,7 +133,7 @@ impl Walk<'_, '_, '_> {
         value: Handle,
         span: Span,
         depth: usize,
-        into: &mut Vec<Listed>,
+        into: &mut Vec<LocatedValue>,
     ) -> Result<(), Stop> {
         let mut parts = Vec::new();
         match self.session.view(value)? {
@@ -176,6 +180,7 @@ impl Walk<'_, '_, '_> {
         Ok(resolved.map_err(|message| self.report(span, DiagnosticCode::UnknownReference, message)).ok())
     }
 
+    /// Reads a property if it exists and is a string.
     fn optional_text(&mut self, object: Handle, name: &str) -> Result<Option<Arc<str>>, Stop> {
         Ok(if let View::String(text) = self.optional(object, name)? { Some(text) } else { None })
     }
@@ -192,6 +197,7 @@ impl Walk<'_, '_, '_> {
         if let Some(known) = plan.ignored_paths.borrow().get(&written) {
             return Ok(Some(known.clone()));
         }
+        // `@formae` translates the Pkl names in the path to the provider's keys.
         let result = self.session.call_method(plan.value, "translated", &[path])?;
         let problem = match (self.optional_text(result, "problem")?, self.optional_text(result, "path")?) {
             (Some(problem), _) => problem.to_string(),

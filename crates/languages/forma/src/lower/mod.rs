@@ -1,4 +1,4 @@
-//! Evaluates a module into a [`Forma`].
+//! Evaluates a Pkl module into a [`Forma`]: the stacks, targets, policies and resources that it declares.
 //!
 //! Values are read from the running evaluation, not from rendered output, so that each keeps its source location. Keys,
 //! transformations and schemas are computed by `@formae`, once for each class.
@@ -160,10 +160,12 @@ impl From<DetailedError> for Stop {
 }
 
 impl Stop {
+    /// The error for a part of `@formae` that is missing, or is of an unexpected kind.
     fn unexpected(what: &'static str) -> Self {
         Self::Refused(FormaError::Vocabulary { what, source: None })
     }
 
+    /// Maps a failure to deserialise a part of `@formae` to an error.
     fn shape(what: &'static str) -> impl FnOnce(DeserializeError) -> Self {
         move |source| Self::Refused(FormaError::Vocabulary { what, source: Some(source) })
     }
@@ -228,6 +230,7 @@ struct Nodes {
 }
 
 impl Nodes {
+    /// Builds the root of the source map, with the same structure as the forma's JSON form.
     fn into_root(self) -> SourceNode {
         let list = |name: &str, nodes| {
             let node = SourceNode { children: Children::Array(nodes), ..SourceNode::default() };
@@ -245,6 +248,7 @@ impl Nodes {
     }
 }
 
+/// Reads the forma's input variables, by name.
 fn properties_of(
     session: &mut DetailedSession<'_, '_>,
     contents: Handle,
@@ -256,10 +260,12 @@ fn properties_of(
     }
 }
 
+/// A source map node without children.
 fn node(span: Span) -> SourceNode {
     SourceNode { span, ..SourceNode::default() }
 }
 
+/// The named children of a source map node.
 fn children<'a>(nodes: impl IntoIterator<Item = (&'a str, SourceNode)>) -> Children {
     Children::Object(nodes.into_iter().map(|(name, node)| (Arc::from(name), node)).collect())
 }

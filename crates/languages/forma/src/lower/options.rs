@@ -1,4 +1,6 @@
 //! Reads the settings that are for Formwork rather than a provider: safeguards, imports and outputs.
+//!
+//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::values::{Lowered, ValueLocation, object};
 use super::{Stop, Walk, children, node};
@@ -48,6 +50,7 @@ impl Walk<'_, '_, '_> {
         })
     }
 
+    /// Reads `protect`, `retain` and `importId` from a resource's `formwork` block.
     pub(super) fn resource_options(&mut self, resource: Handle) -> Result<ResourceOptions, Stop> {
         let Some(options) = self.session.find_property(resource, OPTIONS)? else {
             return Ok(ResourceOptions::default());
@@ -83,6 +86,7 @@ impl Walk<'_, '_, '_> {
     /// The module's `outputs`. If any part of it cannot be stored, all of it is ignored with a warning: it may be a
     /// helper value of a forma that is older than outputs.
     fn top_level_outputs(&mut self, forma: &mut Forma) -> Result<Option<Lowered>, Stop> {
+        // Collect this block's diagnostics apart, so that its errors can become one warning.
         let outer_found = std::mem::take(&mut self.found);
         let outer_reported = self.reported.clone();
         let lowered = self.outputs_block(self.contents, self.session.module());
@@ -93,6 +97,7 @@ impl Walk<'_, '_, '_> {
             Some(place) => format!("{} ({place})", error.message),
             None => error.message.clone(),
         });
+        // A value must also survive being sent as JSON and read back.
         let problem = problem.or_else(|| {
             let mut members = lowered.as_ref()?.value.members()?.into_iter();
             let (name, _) = members

@@ -1,4 +1,6 @@
 //! Converts evaluation errors to diagnostics, located where the author can fix them.
+//!
+//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::hints::by_detail;
 use super::thrown::Thrown;
@@ -36,6 +38,7 @@ impl Walk<'_, '_, '_> {
         }
     }
 
+    /// Reports an evaluation error that was reached through the value at `at`. An exceeded limit stops the walk.
     fn failed(&mut self, error: &DetailedError, at: Span) -> Result<(), Stop> {
         if error.code == ErrorCode::LimitExceeded {
             return Err(Stop::Evaluate(Box::new(error.clone())));

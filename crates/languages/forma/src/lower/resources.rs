@@ -1,4 +1,6 @@
 //! Reads resources in two passes: first the type, label, stack and target of each, then the properties.
+//!
+//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::classes::text;
 use super::options::{OPTIONS, ResourceOptions};
@@ -33,6 +35,7 @@ impl Walk<'_, '_, '_> {
         Ok(headed)
     }
 
+    /// Reads a resource's type and label, and its stack and target unless it uses the defaults.
     fn head(
         &mut self,
         value: Handle,
@@ -45,6 +48,7 @@ impl Walk<'_, '_, '_> {
         let label = text(self.session, label)?;
         let stack = self.label_of(value, "stack")?;
         let target = self.label_of(value, "target")?;
+        // Platform resources and generators have no target, which the empty label stands for.
         let needs_none = crate::platform::has(schema.type_name.as_str()) || is_generator(&schema.type_name);
         let target = target.or_else(|| needs_none.then(Arc::default));
         let target = target.or_else(|| {
@@ -81,6 +85,7 @@ impl Walk<'_, '_, '_> {
         {
             nodes.extend(self.own_node(found.value, name).map(|own| (key, own)));
         }
+        // If the type has its own property named `formwork`, that is not a block of options.
         let is_own = plan.fields.iter().any(|field| &*field.name == OPTIONS);
         let options =
             if is_own { Ok(ResourceOptions::default()) } else { self.resource_options(found.value) };

@@ -1,4 +1,7 @@
-//! Objects that several sources need, such as the namespace of two charts. A stack gets one resource for each.
+//! Merges the objects that several sources need, such as the namespace of two Helm charts, into one resource for each
+//! stack. A source is an entry that expands to many resources.
+//!
+//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::Walk;
 use crate::{Forma, Resource};
@@ -36,7 +39,7 @@ impl Walk<'_, '_, '_> {
                 let place = self.place(member.span);
                 self.push(Diagnostic::warning(DiagnosticCode::InvalidValue, Path::root(), message).at(place));
             }
-            // A dependency of only one source may itself need the object, as the other source does.
+            // Keep only the dependencies common to both sources: any other may itself depend on this object.
             if members.iter().any(|other| other.position == position) {
                 kept.lifecycle.depends_on.retain(|on| shared.lifecycle.depends_on.contains(on));
             }
@@ -108,6 +111,7 @@ fn redirect(resources: &mut [Resource], shared: &Resource, position: usize, proj
     }
 }
 
+/// The target of a reference to a resource.
 fn address(resource: &Resource, project: &ProjectId) -> RefTarget {
     RefTarget::Resource {
         stack: Some(StackKey::new(project.clone(), &*resource.stack)),

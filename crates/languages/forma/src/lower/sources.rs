@@ -1,4 +1,5 @@
-//! The files that a forma's values come from.
+//! Collects the Pkl files that a forma's values come from, and converts the evaluator's locations to those of
+//! diagnostics.
 
 use formwork_core_model::{Place, SourceFile, Span};
 use pkl_core::reader::file_path;
@@ -46,6 +47,7 @@ impl Sources {
         Some(Span { file, start, end })
     }
 
+    /// The number of a module's file in the source map, which adds it on first use; `None` for a foreign one.
     fn number(&mut self, session: &mut DetailedSession<'_, '_>, source: SourceId) -> Option<u16> {
         if let Some(known) = self.known.get(&source) {
             return *known;
@@ -72,6 +74,7 @@ impl Sources {
         Some(number)
     }
 
+    /// The name under which a file appears in diagnostics.
     fn shown(&self, uri: &str) -> String {
         shown_uri(self.base.as_deref(), uri)
     }
@@ -102,11 +105,13 @@ pub(super) fn shown_uri(base: Option<&Path>, uri: &str) -> String {
     base.and_then(|base| path.strip_prefix(base).ok()).unwrap_or(&path).display().to_string()
 }
 
+/// Converts the evaluator's location, whose end is inclusive, to a diagnostic's, whose end is exclusive.
 pub(super) fn shown_place(file: Arc<str>, place: &SourcePlace) -> Place {
     let (end_line, last) = place.end;
     Place { file, line: place.line, column: place.column, end_line, end_column: last.saturating_add(1) }
 }
 
+/// Whether a module is built in or from a package, so that the forma's author cannot change it.
 pub(super) fn is_foreign(uri: &str) -> bool {
     FOREIGN.iter().any(|scheme| uri.starts_with(scheme))
 }

@@ -1,4 +1,6 @@
 //! Reads stacks and named policies.
+//!
+//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::classes::text;
 use super::{Stop, Walk, children, node};
@@ -11,6 +13,7 @@ pub(super) const MEMBERS: [(&str, &str); 4] =
     [("Label", "label"), ("Alias", "alias"), ("Description", "description"), ("Policies", "policies")];
 
 impl Walk<'_, '_, '_> {
+    /// Reads a stack without its outputs, which are read once the resources are known.
     pub(super) fn stack(&mut self, value: Handle, span: Span, index: usize) -> Result<Stack, Stop> {
         let label = self.session.property(value, "label")?;
         let description = self.session.property(value, "description")?;
@@ -43,6 +46,7 @@ impl Walk<'_, '_, '_> {
         Ok(stack)
     }
 
+    /// Reads a named policy. Returns `None`, after reporting it, if it has no label.
     pub(super) fn policy(&mut self, value: Handle, span: Span, index: usize) -> Result<Option<Policy>, Stop> {
         let label = self.session.property(value, "label")?;
         let View::String(label) = self.session.view(label)? else {

@@ -1,4 +1,6 @@
 //! Reads targets in two passes, because their configurations may refer to resources.
+//!
+//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::classes::text;
 use super::values::ValueLocation;
@@ -22,6 +24,7 @@ impl Walk<'_, '_, '_> {
         Ok(())
     }
 
+    /// Reads a target with a null configuration, and queues it for the second pass.
     fn target(&mut self, value: Handle, span: Span, index: usize) -> Result<Target, Stop> {
         let label = self.session.property(value, "label")?;
         let label = text(self.session, label)?;

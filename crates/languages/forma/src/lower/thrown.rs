@@ -20,6 +20,7 @@ pub(crate) enum Thrown<'e> {
 }
 
 impl<'e> Thrown<'e> {
+    /// Recognises an error by the module that threw it and by its message; `None` for any other error.
     pub(crate) fn of(error: &'e DetailedError) -> Option<Self> {
         if error.code != ErrorCode::Thrown {
             return None;

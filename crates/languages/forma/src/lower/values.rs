@@ -1,4 +1,6 @@
-//! Converts Pkl values to declared values, each with its source location.
+//! Lowers Pkl values: converts them to the form that is sent to providers, each with its source location.
+//!
+//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::classes::{ClassPlan, ClassRole, Shaping, text};
 use super::{Stop, Walk};
@@ -95,6 +97,7 @@ impl Walk<'_, '_, '_> {
         })
     }
 
+    /// Lowers a float. NaN and the infinities are reported, since JSON cannot hold them.
     fn float(&mut self, number: f64, at: ValueLocation) -> Lowered {
         if let Some(number) = serde_json::Number::from_f64(number) {
             return Lowered::plain(Json::Number(number), at.span);
@@ -117,12 +120,14 @@ impl Walk<'_, '_, '_> {
         Lowered::plain(text, at.span)
     }
 
+    /// Lowers the items of a collection to an array.
     fn items(&mut self, items: &[Handle], at: ValueLocation) -> Result<Lowered, Stop> {
         let within = ValueLocation { depth: at.depth + 1, ..at };
         let lowered = items.iter().map(|item| self.value(*item, within));
         Ok(array(lowered.collect::<Result<_, _>>()?, at.span))
     }
 
+    /// Lowers a `Map` to an object.
     fn map(&mut self, entries: &[(Handle, Handle)], at: ValueLocation) -> Result<Lowered, Stop> {
         let within = ValueLocation { depth: at.depth + 1, ..at };
         let mut members = Vec::with_capacity(entries.len());
@@ -149,6 +154,7 @@ impl Walk<'_, '_, '_> {
         Ok(None)
     }
 
+    /// Lowers an object according to the role of its class, such as a nested block, a reference or plain data.
     fn object(&mut self, value: Handle, object: &ObjectView, at: ValueLocation) -> Result<Lowered, Stop> {
         match self.classes.meaning(self.session, object.class)? {
             ClassRole::SubResource(plan) => {
@@ -318,6 +324,7 @@ impl Walk<'_, '_, '_> {
             }
             let code = self.session.code_of_property(object, &name);
             let set = code.and_then(|code| self.sources.own(self.session, code));
+            // Only a value that is set in the same file as the entry conflicts with it.
             if set.is_some_and(|set| set.file == span.file) {
                 let message =
                     format!("`{name}` has a value and is in `{KEEP_STORED}`: remove one of the two");
@@ -363,6 +370,7 @@ impl Walk<'_, '_, '_> {
         let mut property = |name| -> Result<Handle, Stop> { Ok(self.session.property(value, name)?) };
         let [held, visibility, strategy, hashed] =
             [property("value")?, property("visibility")?, property("strategy")?, property("isHashed")?];
+        // A hashed value stands for the stored one, so its text is ignored.
         let mut lowered = if matches!(self.session.view(hashed)?, View::Bool(true)) {
             leaf(ExprLeaf::KeepPrevious, at.span)
         } else if let Some(embedded) = self.session.find_property(value, "$embedded")? {

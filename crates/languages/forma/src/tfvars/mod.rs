@@ -1,4 +1,4 @@
-//! Terraform's variables as a resource: `tfvars:<path>` is the JSON of a file's variables.
+//! Lets Pkl read Terraform's `.tfvars` files: `read("tfvars:<path>")` gives a file's variables as JSON.
 
 mod screen;
 
@@ -32,7 +32,7 @@ impl TfvarsReader {
         Self { directory: directory.into() }
     }
 
-    /// A file's text.
+    /// Reads a file, unless it is too large or lies outside the directory once links are resolved.
     fn text(&self, path: &Path) -> Result<String, ReadError> {
         let failed = |error: io::Error| match error.kind() {
             io::ErrorKind::NotFound | io::ErrorKind::NotADirectory => ReadError::NotFound,
@@ -59,6 +59,7 @@ impl ResourceReader for TfvarsReader {
         false
     }
 
+    /// Parses the `.tfvars` file that a URI names, and returns its variables as JSON; `None` if there is no such file.
     fn read(&self, uri: &str) -> Result<Option<Resource>, ReadError> {
         let path = PathBuf::from(percent_decode(uri.strip_prefix("tfvars:").unwrap_or(uri)));
         if path.extension().is_none_or(|extension| extension != "tfvars") {
@@ -85,6 +86,7 @@ impl ResourceReader for TfvarsReader {
     }
 }
 
+/// The error for a file that exists but cannot be used.
 fn refused(path: &Path, reason: &str) -> ReadError {
     let message = format!("Cannot read the variables of `{}`: {reason}.", path.display());
     ReadError::Told { code: ErrorCode::Parse, message, hint: None }
@@ -104,6 +106,7 @@ pub fn located(text: &str) -> Result<(Map<String, Value>, SourceMap), String> {
         return Err(formwork_hcl::TOO_MANY_TOKENS.to_owned());
     }
     let not_literal = |name: &str, what: &str| format!("`{name}` has {what}, not a literal");
+    // Reject templates, operations and deep nesting first: they could overflow the parser's stack.
     screen::screen(text).map_err(|found| match found.what {
         Some(what) => at_line(found.at, not_literal(found.variable, what)),
         None => at_line(found.at, format!("values are nested more than {} levels deep", screen::MAX_DEPTH)),
@@ -150,6 +153,7 @@ fn span(range: std::ops::Range<usize>) -> Span {
     Span { file: 0, start, end }
 }
 
+/// The source locations of an expression and its parts.
 fn node(expression: &Written) -> SourceNode {
     let member = |(key, value): (&ObjectKey, &hcl::edit::expr::ObjectValue)| {
         let name = match key {

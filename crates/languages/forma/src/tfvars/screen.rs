@@ -51,6 +51,7 @@ pub(super) fn screen(text: &str) -> Result<(), Rejected<'_>> {
             '[' | '{' | '(' => depth += 1,
             ']' | '}' | ')' => depth = depth.saturating_sub(1),
             '=' if depth == 0 && previous != '=' => variable = word,
+            // A minus in this position is a sign, not an operator.
             '-' if "=:,[({".contains(previous) => {}
             '+' | '-' | '*' | '/' if operators < MAX_OPERATORS && has_operands() => operators += 1,
             '0'..='9' => length = number(rest),

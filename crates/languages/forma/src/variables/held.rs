@@ -1,6 +1,7 @@
 //! Keeps secret variables out of the settings that say which source to render, such as a chart's URL.
 //!
-//! Rendering passes those to programs and writes them to the lock file, so they are compared before it happens.
+//! A source is an entry that expands to many resources. Rendering it passes those settings to programs and writes them
+//! to the lock file. So they are first compared with an evaluation that has stand-ins (dummy values) for the secrets.
 
 use super::replay::Shared;
 use formwork_core_model::{Diagnostic, DiagnosticCode, Expr, Json, Path};
@@ -18,7 +19,7 @@ struct Settings {
     plain: Json,
 }
 
-/// An expander that holds back every source that follows a secret variable, until it is [released](Self::release).
+/// An expander that, once a secret variable has been read, defers every source until it is [released](Self::release).
 pub(super) struct Holding<'a> {
     expander: &'a dyn Expander,
     record: &'a Shared,
@@ -80,6 +81,7 @@ impl Held {
     }
 }
 
+/// A value as plain JSON, with null in place of each secret and reference.
 fn without_leaves(value: &Expr) -> Json {
     match value {
         Expr::Plain(plain) => plain.clone(),
@@ -110,6 +112,8 @@ fn add_differences(real: &Json, other: &Json, path: &Path, paths: &mut Vec<Path>
 }
 
 impl Expander for Holding<'_> {
+    /// Before the release, only records the settings of a source if a secret has been read. Otherwise expands the
+    /// source, unless one of its string settings depends on a secret.
     fn expand(&self, call: &SourceCall<'_>) -> Expansion {
         let (has_secrets, is_real) = {
             let record = self.record.lock();

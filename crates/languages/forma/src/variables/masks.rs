@@ -70,9 +70,11 @@ impl<'s> Masks<'s> {
         error.advice = self.hint(error.advice.as_deref(), other.and_then(|other| other.advice.as_deref()));
     }
 
+    /// Masks each diagnostic by comparing it with its counterpart in `others`, the evaluation with stand-ins.
     pub(super) fn diagnostics(&self, found: &Diagnostics, others: &Diagnostics) -> Diagnostics {
         let mut masked = Diagnostics::default();
         masked.extend(found.iter().map(|diagnostic| {
+            // The counterpart has the same location and code, and preferably the same message.
             let mut here = others
                 .iter()
                 .filter(|other| other.place == diagnostic.place && other.code == diagnostic.code);
@@ -83,6 +85,7 @@ impl<'s> Masks<'s> {
         masked
     }
 
+    /// Masks one diagnostic, keeping only the parts that its counterpart `other` has too.
     fn diagnostic(&self, found: &Diagnostic, other: Option<&Diagnostic>) -> Diagnostic {
         let notes = found.notes.iter().zip(other.iter().flat_map(|other| &other.notes));
         let message =
@@ -108,8 +111,10 @@ impl<'s> Masks<'s> {
         }
     }
 
+    /// Replaces each run of text that matches pieces of a secret with one mask.
     fn without_pieces(&self, text: &str) -> String {
         let mut masked = String::with_capacity(text.len());
+        // The end of the latest match.
         let mut covered = None;
         for (at, character) in text.char_indices() {
             if text.as_bytes().get(at..at + PIECE).is_some_and(|piece| self.pieces.contains(piece)) {
@@ -142,7 +147,7 @@ fn masked_detail(detail: &Detail) -> Option<Detail> {
     })
 }
 
-/// The same for the detail of a diagnostic.
+/// The detail of a diagnostic with its names masked.
 fn without_names(detail: &DiagnosticDetail) -> DiagnosticDetail {
     match *detail {
         DiagnosticDetail::UndefinedProperty { .. } => {

@@ -37,6 +37,7 @@ impl Record {
         self.answers.values_mut().for_each(|(_, repeated)| *repeated = 0);
     }
 
+    /// The next recorded answer for a URI, or the last one if all are used; `None` if the URI was never read.
     fn repeat(&mut self, uri: &str) -> Option<ReadResult> {
         let (answers, repeated) = self.answers.get_mut(uri)?;
         *repeated += 1;
@@ -69,6 +70,7 @@ impl ResourceReader for Replaying {
         self.reader.is_hierarchical()
     }
 
+    /// Records the answer during the real evaluation, and repeats it during one with stand-ins.
     fn read(&self, uri: &str) -> ReadResult {
         let mut record = self.record.lock();
         let is_active = record.is_active;

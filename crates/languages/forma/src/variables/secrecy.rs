@@ -1,8 +1,8 @@
-//! Evaluates a forma so that nothing that depends on a secret variable is shown or stored.
+//! Evaluates a forma (a Pkl file of declarations) so that nothing that depends on a secret variable is shown or stored.
 //!
 //! In Pkl a secret is an ordinary value, so that constraints and functions work. To find what depends on it, the forma
-//! is evaluated again with a stand-in for each secret and the same answers to all reads. A value that differs becomes a
-//! secret, a label that differs is an error, and a message that differs is masked.
+//! is evaluated again with a stand-in (a dummy value) for each secret and the same answers to all reads. A value that
+//! differs becomes a secret, a label that differs is an error, and a message that differs is masked.
 
 use super::findings::findings;
 use super::held::Holding;
@@ -74,6 +74,7 @@ impl Secrecy {
             &FormaRequest { expander: holding.as_ref().map(|holding| holding as &dyn Expander), ..*request };
         self.activate();
         let mut real = evaluate(evaluator, request);
+        // Sources such as charts were held back. See their settings with stand-ins, then evaluate again to expand them.
         if let Some(holding) = holding.as_ref().filter(|holding| holding.awaits_stand_ins()) {
             repeating(&mut || {
                 for stand_in in (0..STAND_INS).take_while(|_| holding.awaits_stand_ins()) {
@@ -88,6 +89,7 @@ impl Secrecy {
         if !self.record.lock().has_secrets || is_over_limit(&real) {
             return real;
         }
+        // Evaluate with stand-ins, and mark the values that differ.
         let traces = std::mem::take(&mut self.record.lock().traces);
         let forma = real.as_ref().ok().map(|(forma, _)| forma);
         let mut compared = (Err(FormaError::NotAForma), None);
@@ -96,6 +98,7 @@ impl Secrecy {
         let other_traces = std::mem::take(&mut self.record.lock().traces);
         self.record.lock().stand_in = None;
 
+        // Fetching the secrets takes another evaluation, so skip it if there is no text to mask.
         let is_silent = traces.is_empty() && real.as_ref().is_ok_and(|(_, found)| found.iter().len() == 0);
         let secrets = if is_silent { Vec::new() } else { findings(evaluator, request.module).secrets };
         let masks = Masks::new(&secrets);
@@ -106,6 +109,7 @@ impl Secrecy {
         let others = other.as_ref().map_or(&none, |(_, found)| found);
         match (real, concealed) {
             (Ok((_, warnings)), Some(Ok(forma))) => Ok((forma, masks.diagnostics(&warnings, others))),
+            // The forma is valid, but its secrets could not be marked.
             (Ok((forma, _)), refused) => {
                 let mut found = Diagnostics::default();
                 found.extend(
@@ -163,6 +167,7 @@ impl Secrecy {
     }
 }
 
+/// Whether an evaluation was stopped by a limit, such as that on time or memory.
 fn is_over_limit(outcome: &EvaluationResult) -> bool {
     matches!(outcome, Err(FormaError::Evaluate(error)) if error.code == ErrorCode::LimitExceeded)
 }

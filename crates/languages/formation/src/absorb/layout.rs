@@ -1,4 +1,5 @@
-//! The exact layout of a template's values in its text. Edits need it; the spans for diagnostics lack it.
+//! Finds the exact layout of the values in a YAML or JSON template: separators, brackets and aliases. Edits need it,
+//! and the spans for diagnostics lack it.
 
 use formwork_absorb::{List, Obstacle, Separator, line_end};
 use formwork_core_model::{Children, Segment, SourceNode};
@@ -28,11 +29,13 @@ impl Layout {
         Self::after(text, root.span.start as usize, root)
     }
 
+    /// The layout of the value that follows the offset `lead`.
     fn after(text: &str, lead: usize, node: &SourceNode) -> Self {
         let start = content(text, lead);
         let from = node.span.start as usize;
         let end = node.span.end as usize;
         match node.children {
+            // The value has no text, as after `key:`.
             Children::None if from >= end || start >= end => {
                 Self { lead, range: lead..lead, shape: Shape::Scalar }
             }
@@ -44,6 +47,7 @@ impl Layout {
         }
     }
 
+    /// The layout of an array or object that begins at `start`, in flow style (with brackets) or in block style.
     fn collection(text: &str, lead: usize, start: usize, node: &SourceNode) -> Self {
         let is_flow = text[start..].starts_with(['{', '[']);
         let open = if is_flow { start + 1 } else { lead };
@@ -73,7 +77,7 @@ impl Layout {
         Self { lead, range: start.min(end)..end, shape: Shape::Collection(list, children) }
     }
 
-    /// Its items.
+    /// The items of a collection. An alias or a scalar has none that could be edited.
     pub(super) fn list(&self) -> Result<&Rc<List>, Obstacle> {
         match &self.shape {
             Shape::Collection(list, _) => Ok(list),

@@ -1,4 +1,4 @@
-//! Absorbs drift (changes made outside Formwork) by editing a template's text.
+//! Absorbs drift (changes made outside Formwork) by editing the text of a YAML or JSON template.
 
 mod layout;
 mod write;
@@ -29,6 +29,7 @@ pub fn absorb<'d>(
     let layout = Layout::of(unmarked, &document.source.root);
     let template = Template { writer: Writer::new(unmarked), layout, document };
     let mut absorbed = formwork_absorb::absorb(&template, drifted, guard);
+    // Restore the byte order mark.
     for file in &mut absorbed.files {
         file.after.insert_str(0, &text[..text.len() - unmarked.len()]);
         text.clone_into(&mut file.before);
@@ -45,10 +46,12 @@ impl Document {
     }
 }
 
+/// The path of a resource's properties in the template.
 fn properties_of(label: &str) -> Path {
     Path::of(["resources", label, "properties"])
 }
 
+/// A parsed template that edits can be made for.
 struct Template<'t> {
     document: Document,
     layout: Layout,
@@ -92,7 +95,7 @@ impl Source for Template<'_> {
         &self.document.source.files
     }
 
-    /// Only the server knows which properties are secret, so a value is shown only if its plan shows it.
+    /// Masks every value that the plan does not show, because only the server knows which properties are secret.
     fn concealed(&self, drifted: &[Drifted]) -> Vec<SourceFile> {
         let resource =
             |item: &Drifted| serde_json::json!({ "type": item.type_name, "properties": item.declared });
@@ -106,10 +109,12 @@ impl Source for Template<'_> {
         self.files().iter().map(conceal).collect()
     }
 
+    /// The location of the changed property, or of the resource if it is gone.
     fn place(&self, change: Change<'_>) -> Option<Place> {
         self.document.declared_at(&change.resource.label, change.property.map(|property| &*property.name))
     }
 
+    /// Edits the resource's properties, or removes the resource if it is gone. An expression is never overwritten.
     fn edits(&self, change: Change<'_>) -> Result<Vec<Edit>, Obstacle> {
         let label = change.resource.label.as_str();
         let key = |name: &str| Segment::Key(name.into());
@@ -125,6 +130,7 @@ impl Source for Template<'_> {
         }
     }
 
+    /// Parses the edited text, and compares it with the original value plus the changes.
     fn verify(&self, edited: &[SourceFile], changes: &[Change<'_>]) -> Result<(), Obstacle> {
         let [file] = edited else { return Err(Obstacle::Ineffective) };
         let expected = expected(&self.document.value, changes)?;
@@ -142,6 +148,7 @@ impl Source for Template<'_> {
         })
     }
 
+    /// Writes the property's new value in the template's syntax, for a person to paste; `None` if it is removed.
     fn fragment(&self, change: Change<'_>) -> Option<String> {
         let name = &change.property?.name;
         Some(self.writer.fragment(name, &change.wanted(&Path::of([name]))?))

@@ -20,7 +20,7 @@ impl<'t> Writer<'t> {
         Self { text, is_json: looks_like_json(text) }
     }
 
-    /// A new member or element of a collection.
+    /// The edit that adds a member or an element to a collection.
     pub(super) fn added(&self, list: &Rc<List>, segment: &Segment, new: &Json) -> Edit {
         let (index, item) = match (segment, list.separator) {
             (Segment::Key(key), Separator::Comma) => (list.items.len(), self.flow_member(key, new)),
@@ -31,7 +31,7 @@ impl<'t> Writer<'t> {
         Edit::Add(list.clone(), index, item)
     }
 
-    /// A value in the place of another.
+    /// The edits that replace a value, keeping its style of quotes where possible.
     pub(super) fn replaced(&self, old: &Layout, new: &Json) -> Result<Vec<Edit>, Obstacle> {
         let range = old.range.clone();
         let written = match (&old.shape, self.text[range.clone()].chars().next(), new) {
@@ -50,12 +50,13 @@ impl<'t> Writer<'t> {
         Ok(vec![put(range, written)])
     }
 
-    /// A property by itself.
+    /// Writes a property on its own, for a person to paste.
     pub(super) fn fragment(&self, name: &str, value: &Json) -> String {
         if self.is_json { self.flow_member(name, value) } else { self.block_member(name, value) }
     }
 
-    /// A text stays a block if it can be one. A comment after the header stays in any case.
+    /// Replaces a YAML block scalar (`|` or `>`), with another block if the new value fits one. A comment after the
+    /// header is kept.
     fn block_scalar(&self, old: Range<usize>, new: &Json) -> Vec<Edit> {
         let length = self.text[old.clone()].find(char::is_whitespace).unwrap_or(old.len());
         let header = old.start..old.start + length;
@@ -73,6 +74,7 @@ impl<'t> Writer<'t> {
         vec![put(header, sign.to_owned()), put(body, lines.collect())]
     }
 
+    /// Writes a value on one line, with brackets.
     fn flow(&self, value: &Json) -> String {
         match value {
             Json::String(text) => self.string(text),
@@ -135,6 +137,7 @@ impl<'t> Writer<'t> {
     }
 }
 
+/// An edit that replaces a range of the template.
 fn put(range: Range<usize>, text: String) -> Edit {
     Edit::Replace { file: 0, range, text }
 }

@@ -16,6 +16,7 @@ pub(super) struct Section<'a> {
 }
 
 impl Checker<'_> {
+    /// Reads a parameter's constraints, and reports those that are malformed or contradict each other.
     pub(super) fn constraints(&mut self, section: &Section<'_>, path: &Path) -> Constraints {
         let constraints = Constraints {
             allowed_values: self.allowed_values(section.allowed_values, path),
@@ -33,6 +34,7 @@ impl Checker<'_> {
         constraints
     }
 
+    /// Reads `allowed_values`, which must be a non-empty array of distinct strings.
     fn allowed_values(&mut self, declared: Option<Item<'_>>, path: &Path) -> Vec<Arc<str>> {
         let Some(declared) = declared else { return Vec::new() };
         let path = path.key("allowed_values");
@@ -69,6 +71,7 @@ impl Checker<'_> {
         values
     }
 
+    /// Compiles `pattern`, and counts it against the template's limit.
     fn pattern(&mut self, declared: Option<Item<'_>>, path: &Path) -> Option<Pattern> {
         let declared = declared?;
         let text = self.text(Some(declared), path, "pattern")?;
@@ -87,6 +90,7 @@ impl Checker<'_> {
         }
     }
 
+    /// Reads `min_length` or `max_length`.
     fn length(&mut self, declared: Option<Item<'_>>, path: &Path, key: &'static str) -> Option<u64> {
         let declared = declared?;
         let length = declared.value.as_u64();

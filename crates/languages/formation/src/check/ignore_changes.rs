@@ -38,6 +38,7 @@ impl Checker<'_> {
         Vec::new()
     }
 
+    /// Parses one entry, and checks its first step against the type's schema. Returns `None` after reporting an error.
     fn ignored_path(&mut self, entry: Item<'_>, path: Path, info: &TypeInfo) -> Option<PathPattern> {
         let Some(text) = entry.value.as_str() else {
             self.error(

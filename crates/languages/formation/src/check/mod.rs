@@ -1,4 +1,5 @@
-//! The static checks of a template. All errors are reported together, each with its path and source location.
+//! The static checks of a template, a YAML or JSON document that declares resources. All errors are reported together,
+//! each with its path and source location.
 
 mod aliases;
 mod constraints;
@@ -82,6 +83,7 @@ struct Checker<'c> {
 }
 
 impl Checker<'_> {
+    /// Checks all sections, and returns the resources; `None` if the template or its `resources` is not an object.
     fn template(&mut self, value: &Json, node: &SourceNode) -> Option<IndexMap<Label, Declaration>> {
         let root = Item { value, node: Some(node) };
         if !value.is_object() {
@@ -110,6 +112,7 @@ impl Checker<'_> {
             self.metadata(metadata, labels);
         }
         if let Some(parameters) = parameters {
+            // This comes last, when every use of a parameter has been seen.
             self.settle_parameters(parameters);
         }
         Some(declared)
@@ -154,6 +157,7 @@ impl Checker<'_> {
         self.error(member.key_span(), DiagnosticCode::InvalidValue, path.clone(), message);
     }
 
+    /// Reports a key that is not one of `keys`, and suggests a similar one.
     fn unknown_key(&mut self, what: &str, name: Name<'_>, member: Item<'_>, path: &Path, keys: &[&str]) {
         let name = name.to_arc();
         let list = keys.join(", ");

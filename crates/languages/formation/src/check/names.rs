@@ -29,6 +29,7 @@ pub(super) struct CheckNames<'n, 's> {
 }
 
 impl<'s> Checker<'s> {
+    /// Creates the resolver for the part of the template at the path `site`.
     pub(super) fn names<'n>(&'n mut self, labels: &'n Labels, site: Path) -> CheckNames<'n, 's> {
         CheckNames {
             labels,
@@ -46,6 +47,7 @@ impl<'s> Checker<'s> {
 }
 
 impl CheckNames<'_, '_> {
+    /// Marks a parameter as used. Returns `false` if there is none of this name.
     fn uses_parameter(&mut self, name: &str) -> bool {
         let Some(index) = self.parameters.get_index_of(name) else { return false };
         if let Some(used) = self.used.get_mut(index) {
@@ -55,18 +57,21 @@ impl CheckNames<'_, '_> {
         true
     }
 
+    /// Records a dependency on a resource, and returns its label.
     fn edge(&mut self, name: &str, spot: &ExpressionSite<'_>) -> Label {
         let label = Label::from(name);
         self.edges.push((label.clone(), spot.path()));
         label
     }
 
+    /// Reports a name that refers to nothing.
     fn unknown(&mut self, span: Span, message: String, hint: Option<String>) {
         let mut diagnostic = Diagnostic::error(DiagnosticCode::UnknownReference, self.site.clone(), message);
         diagnostic.hint = hint;
         self.report.push(span, diagnostic);
     }
 
+    /// Reports a `ref_attr` where none is allowed.
     fn misplaced(&mut self, spot: &ExpressionSite<'_>) {
         let message = "`ref_attr` can only be the whole value of an output";
         let diagnostic = Diagnostic::error(DiagnosticCode::MisplacedExpression, spot.path(), message)
@@ -94,6 +99,7 @@ impl CheckNames<'_, '_> {
 }
 
 impl NameResolver for CheckNames<'_, '_> {
+    /// Marks the parameter as used, or reports that it does not exist. It has no value yet.
     fn parameter(&mut self, name: &str, spot: &ExpressionSite<'_>) -> Value {
         if self.uses_parameter(name) {
             return Value::Unresolved;
@@ -110,6 +116,7 @@ impl NameResolver for CheckNames<'_, '_> {
         Value::Unresolved
     }
 
+    /// Records a dependency on the resource of a `ref`, or reports that it does not exist.
     fn resource(&mut self, name: &str, spot: &ExpressionSite<'_>) -> Option<Label> {
         if self.labels.contains_key(name) {
             return Some(self.edge(name, spot));
@@ -124,7 +131,8 @@ impl NameResolver for CheckNames<'_, '_> {
         None
     }
 
-    fn meaning(&mut self, name: &str, spot: &ExpressionSite<'_>) -> NameBinding {
+    /// Resolves `${name}` in a `sub` to a parameter or else a resource. Warns if it is both, and fails if neither.
+    fn resolve_name(&mut self, name: &str, spot: &ExpressionSite<'_>) -> NameBinding {
         let is_resource = self.labels.contains_key(name);
         if self.uses_parameter(name) {
             if is_resource {
@@ -157,7 +165,8 @@ impl NameResolver for CheckNames<'_, '_> {
         NameBinding::Nothing
     }
 
-    fn stray(&mut self, spot: &ExpressionSite<'_>) {
+    /// Warns of a `${` that begins no name.
+    fn on_stray_brace(&mut self, spot: &ExpressionSite<'_>) {
         let message = "This `${` is kept as literal text: it has no closing `}`, or the name is empty";
         let code = DiagnosticCode::InvalidExpression;
         let warning = Diagnostic::warning(code, self.site.clone(), message);

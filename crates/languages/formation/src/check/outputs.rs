@@ -9,6 +9,7 @@ use formwork_core_model::{
 };
 
 impl Checker<'_> {
+    /// Checks the name of each output, and the expressions in its value.
     pub(super) fn outputs(&mut self, section: Item<'_>, labels: &Labels) {
         let path = Path::of(["outputs"]);
         let Some(members) = section.members() else {
@@ -32,6 +33,7 @@ impl Checker<'_> {
         }
     }
 
+    /// Checks that `metadata` is an object, and the expressions in it.
     pub(super) fn metadata(&mut self, section: Item<'_>, labels: &Labels) {
         let path = Path::of(["metadata"]);
         if !section.value.is_object() {
@@ -77,6 +79,7 @@ impl Checker<'_> {
         let capabilities = info.rules.capabilities();
         let is = |known: &std::sync::Arc<str>| **known == *attribute;
         let write_only = info.schema.property(attribute).is_some_and(|property| property.hint.write_only);
+        // Any attribute of such a type can be an output, so its secret ones must be excluded here.
         let is_open = super::properties::returns_all_values(&*info.rules);
         let is_opaque = is_open && info.visibility_of(attribute) == formwork_core_model::Visibility::Opaque;
         if write_only || is_opaque || capabilities.credential_outputs.iter().any(is) {

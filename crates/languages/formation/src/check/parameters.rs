@@ -44,6 +44,7 @@ impl Checker<'_> {
         self.used = vec![false; self.parameters.len()];
     }
 
+    /// Reads and checks one declaration.
     fn parameter(&mut self, name: &str, item: Item<'_>) -> Parameter {
         let path = parameter_path(name);
         if !item.value.is_object() {
@@ -78,6 +79,7 @@ impl Checker<'_> {
         parameter
     }
 
+    /// Reports a `type` other than `string`.
     fn parameter_type(&mut self, declared: Option<Item<'_>>, path: &Path) {
         let Some(declared) = declared else { return };
         let (code, message) = match declared.value {
@@ -92,6 +94,7 @@ impl Checker<'_> {
         self.report.push(declared.span(), diagnostic.hint("write `string`, or leave it out"));
     }
 
+    /// Reads an optional member that must be a string.
     pub(super) fn text(
         &mut self,
         declared: Option<Item<'_>>,
@@ -112,6 +115,7 @@ impl Checker<'_> {
         None
     }
 
+    /// Reads an optional member that must be a Boolean; `false` if it is absent or invalid.
     fn flag(&mut self, declared: Option<Item<'_>>, path: &Path, key: &'static str) -> bool {
         let Some(declared) = declared else { return false };
         declared.value.as_bool().unwrap_or_else(|| {

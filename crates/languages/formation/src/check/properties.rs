@@ -1,4 +1,4 @@
-//! The properties of one resource against its type's schema: unknown fields, required fields,
+//! Checks the properties of one resource against its type's schema: unknown fields, required fields,
 //! JSON types and allowed values.
 
 use crate::item::member_node;
@@ -162,6 +162,7 @@ struct Check<'a, 'r, 's> {
 }
 
 impl Check<'_, '_, '_> {
+    /// Checks the name, type and value of the property at position `index`.
     fn property(&mut self, index: usize, name: &str, value: &KnownValue<'_>) {
         let Some(property) = self.info.schema.property(name) else { return self.unknown(index, name) };
         if !has_kind(property, value) {
@@ -174,6 +175,7 @@ impl Check<'_, '_, '_> {
         }
     }
 
+    /// Reports a property that the schema lacks.
     fn unknown(&mut self, index: usize, name: &str) {
         let Self { info, declared, .. } = *self;
         let title = info.rules.title();
@@ -188,6 +190,7 @@ impl Check<'_, '_, '_> {
         self.report.push(span, diagnostic);
     }
 
+    /// Reports a value of the wrong JSON type.
     fn wrong_type(&mut self, index: usize, name: &str, property: &PropertySchema, value: &KnownValue<'_>) {
         let message = format!("`{name}` must be {}", wanted(property));
         let code = DiagnosticCode::WrongType;
@@ -205,6 +208,7 @@ impl Check<'_, '_, '_> {
         self.report.push(node.map(|node| node.span).unwrap_or_default(), diagnostic);
     }
 
+    /// Reports a value that is not among the allowed ones.
     fn not_allowed(&mut self, index: usize, name: &str, property: &PropertySchema, value: &Json) {
         let texts: Vec<String> = property.allowed.iter().map(formwork_core_model::as_text).collect();
         let message = format!("`{name}` must be one of: {}", texts.join(", "));
@@ -242,6 +246,7 @@ fn key_span(node: Option<&SourceNode>) -> Span {
     node.map(|node| node.key.unwrap_or(node.span)).unwrap_or_default()
 }
 
+/// Whether a value has the JSON type of a property. An unknown value passes.
 fn has_kind(property: &PropertySchema, value: &KnownValue<'_>) -> bool {
     let kind = property.kind;
     match value {
@@ -273,10 +278,12 @@ fn is_allowed(property: &PropertySchema, value: &Json) -> bool {
         || property.allowed.iter().any(|allowed| same(allowed, value))
 }
 
+/// Whether an object is `{"no_echo": true}`, which API responses show in place of a credential.
 fn is_mask(members: &serde_json::Map<String, Json>) -> bool {
     members.len() == 1 && members.get("no_echo") == Some(&Json::Bool(true))
 }
 
+/// The type that a property needs, in words.
 fn wanted(property: &PropertySchema) -> String {
     let kind = property.kind.in_words();
     if property.nullable { format!("{kind} or null") } else { kind.to_owned() }

@@ -25,7 +25,7 @@ const RESOURCE_KEYS: [&str; 9] = [
     "alias",
     "ignore_changes",
 ];
-/// The types that SOAT has added since 0.28.
+/// The types that SOAT, the agent platform whose API Formwork is compatible with, has added since 0.28.
 const LATER_SOAT_TYPES: [&str; 7] =
     ["collection", "decider", "memory_rule", "memory_store", "metadata_schema", "oauth_client", "playbook"];
 
@@ -49,6 +49,7 @@ pub(crate) fn import_id(value: &Expr) -> Result<NativeId, &'static str> {
 }
 
 impl Checker<'_> {
+    /// Checks each resource, and returns those whose type is known.
     pub(super) fn resources(&mut self, section: Item<'_>, labels: &Labels) -> IndexMap<Label, Declaration> {
         let mut declared = IndexMap::with_capacity(labels.len());
         let base = Path::of(["resources"]);
@@ -63,6 +64,7 @@ impl Checker<'_> {
         declared
     }
 
+    /// Checks one declaration, except for its `alias`; `None` if it is not an object, or its type is unusable.
     fn resource(&mut self, item: Item<'_>, path: Path, labels: &Labels) -> Option<Declaration> {
         if !item.value.is_object() {
             let message = "Resource declaration must be an object";
@@ -101,6 +103,7 @@ impl Checker<'_> {
         })
     }
 
+    /// Looks up a resource's `type`. Returns `None` after reporting one that is missing, unknown or unavailable.
     fn resource_type(
         &mut self,
         item: Item<'_>,
@@ -180,6 +183,7 @@ impl Checker<'_> {
         (edges, parametrised)
     }
 
+    /// Checks `depends_on`, and returns the resources that it names, each with the path of its entry.
     fn depends_on(&mut self, declared: Option<Item<'_>>, path: &Path, labels: &Labels) -> Vec<(Label, Path)> {
         let Some(declared) = declared else { return Vec::new() };
         let path = path.key("depends_on");
@@ -227,6 +231,7 @@ impl Checker<'_> {
         self.error(declared.span(), DiagnosticCode::InvalidValue, path, message);
     }
 
+    /// Reads `deletion_policy`, which is `delete` if it is absent or invalid.
     fn deletion_policy(&mut self, declared: Option<Item<'_>>, path: &Path) -> DeletionPolicy {
         let Some(declared) = declared else { return DeletionPolicy::Delete };
         match declared.value.as_str() {

@@ -16,6 +16,7 @@ impl Checker<'_> {
         info: Option<&TypeInfo>,
     ) -> Option<(Label, Path)> {
         let path = path.key("target");
+        // `None` if the type is unknown, and `Some(None)` if it takes no target.
         let namespace = info.map(|info| info.rules.target_namespace());
         let Some(declared) = declared else {
             if let (Some(info), Some(Some(namespace))) = (info, namespace) {
@@ -69,6 +70,7 @@ fn namespace_of(declaration: &Json) -> Option<&str> {
     declaration.get("properties")?.get("namespace")?.as_str()
 }
 
+/// The template's targets, each with its logical id.
 fn targets(labels: &Labels) -> impl Iterator<Item = (&str, &Json)> {
     let is_target = |(_, declaration): &(&str, &Json)| type_of(declaration) == Some(TARGET_TYPE);
     labels.iter().map(|(name, declaration)| (name.as_str(), declaration)).filter(is_target)
@@ -80,6 +82,7 @@ fn of_namespace<'a>(labels: &'a Labels, namespace: &str) -> Vec<&'a str> {
     targets(labels).filter(|(_, declaration)| fits(*declaration)).map(|(name, _)| name).collect()
 }
 
+/// The hint for a resource without a target: choose one of `targets`, or declare one.
 fn in_words(targets: &[&str], namespace: &str) -> String {
     match targets {
         [] => format!(

@@ -1,4 +1,4 @@
-//! The parts of a template's text that are masked.
+//! Collects the byte ranges of a template's possible secrets, and masks them before its lines appear in a diagnostic.
 
 use super::BLANK;
 use crate::expression::{Form, Token, tokens};
@@ -48,6 +48,7 @@ impl<'t> Hidden<'t> {
         self.names.contains(name)
     }
 
+    /// Hides a string or a number, together with any comment after it.
     fn scalar(&mut self, item: Item<'_>) {
         let mut range = range(item.span());
         if self.may_be_alias(&range) {
@@ -77,7 +78,7 @@ impl<'t> Hidden<'t> {
         self.ranges.push(start..end);
     }
 
-    /// The content of a block scalar can begin with `*` too.
+    /// Whether a value may be a YAML alias. This is not certain, since a block scalar can begin with `*` too.
     fn may_be_alias(&self, range: &Range<usize>) -> bool {
         self.text.get(range.clone()).is_some_and(|text| text.starts_with('*'))
     }

@@ -1,4 +1,5 @@
-//! Finds the values of a template that are secret, or that may be meant for a secret place.
+//! Finds the values of a template that are secret or may be meant to be, so that diagnostics can mask them. The
+//! template may be invalid, so misspelt and misplaced keys count too.
 
 use super::hidden::Hidden;
 use crate::expression::Form;
@@ -49,7 +50,8 @@ struct Search<'s, 't> {
 }
 
 impl Search<'_, '_> {
-    /// A member that does not belong where it is. It may be a misspelt section, or a line with the wrong indentation.
+    /// Hides a misplaced member if it is a collection, or its name suggests a secret. It may be a misspelt section, or
+    /// a line with the wrong indentation.
     fn misplaced(&mut self, name: &str, item: Item<'_>) {
         if item.value.is_object()
             || item.value.is_array()
@@ -61,6 +63,7 @@ impl Search<'_, '_> {
         }
     }
 
+    /// Hides the values of a parameter that is `no_echo`, even misspelt, or that a secret property uses.
     fn parameter(&mut self, name: &str, parameter: Item<'_>) {
         let is_used_as_secret = self.hidden.uses(name);
         if !parameter.value.is_object() {
@@ -82,6 +85,7 @@ impl Search<'_, '_> {
         }
     }
 
+    /// Hides the possible secrets of a resource. If its type is unknown, that is all of its properties.
     fn resource(&mut self, label: &str, resource: Item<'_>) {
         let Some(parts) = resource.members() else { return self.misplaced(label, resource) };
         let type_name = resource.get("type").and_then(|name| name.value.as_str()).unwrap_or_default();
@@ -90,7 +94,9 @@ impl Search<'_, '_> {
             match (&rules, name.as_str()) {
                 (Some(rules), "properties") if part.value.is_object() => self.properties(part, &**rules),
                 (Some(rules), "properties") if !has_secrets(&**rules) => self.misplaced("", part),
+                // A misspelling of a public key holds no secret.
                 (Some(_), name) if self.suggest.nearest(name, PUBLIC_OF_RESOURCE).is_some() => {}
+                // This may be a property with too little indentation.
                 (Some(rules), name) if name != "properties" && !part.value.is_object() => {
                     self.property(name, part, &**rules);
                 }
@@ -99,6 +105,7 @@ impl Search<'_, '_> {
         }
     }
 
+    /// Hides the properties that the schema or the type's rules mark as secret, and credentials in a target's `config`.
     fn properties(&mut self, properties: Item<'_>, rules: &dyn TypeRules) {
         let properties = unwrapped(properties);
         for (name, member) in members(Some(properties)) {
@@ -135,7 +142,7 @@ impl Search<'_, '_> {
         }
     }
 
-    /// A value with the hints of its key and of the keys within it.
+    /// Hides a value if its hint marks it as secret or write-only, and otherwise searches it with the hints `within`.
     fn hinted(
         &mut self,
         item: Item<'_>,
@@ -167,7 +174,8 @@ impl Search<'_, '_> {
         }
     }
 
-    /// A target's configuration. Its plugin says which keys there are, but not which are secret.
+    /// Hides the unknown and the secret-looking keys of a target's configuration. Its plugin lists the keys, but does
+    /// not say which are secret.
     fn config(&mut self, namespace: &str, config: Item<'_>) {
         if !config.value.is_object() {
             return self.hidden.literals(config);
@@ -211,6 +219,7 @@ fn is_private(hint: &FieldHint) -> bool {
     hint.write_only || hint.opaque
 }
 
+/// Whether a type is the target type, or has a secret or write-only property at any depth.
 fn has_secrets(rules: &dyn TypeRules) -> bool {
     let schema = rules.schema();
     schema.type_name.as_str() == TARGET_TYPE
@@ -225,6 +234,7 @@ fn looks_secret(name: &str) -> bool {
     SECRET_WORDS.iter().any(|word| name.contains(word))
 }
 
+/// The item at a path below `item`.
 fn at<'a>(item: Item<'a>, path: &Path) -> Option<Item<'a>> {
     path.segments().iter().try_fold(item, |item, segment| match segment {
         Segment::Key(name) => item.get(name),

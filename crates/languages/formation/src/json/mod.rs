@@ -49,6 +49,7 @@ enum Next {
 }
 
 impl Reader<'_, '_, '_> {
+    /// Reads the top-level value, without recursion: the builder holds the open arrays and objects.
     fn document(&mut self) -> Result<Built, Stop> {
         loop {
             self.skip_space();
@@ -69,6 +70,7 @@ impl Reader<'_, '_, '_> {
         }
     }
 
+    /// Reads a scalar, or the start of an array or object.
     fn begin_value(&mut self) -> Result<ValueStart, Stop> {
         let Some(byte) = self.peek() else { return Err(self.unclosed()) };
         match byte {
@@ -76,7 +78,7 @@ impl Reader<'_, '_, '_> {
             b'[' => self.begin_array(),
             _ => {
                 let counted = self.builder.count(1);
-                self.within(counted)?;
+                self.check_limit(counted)?;
                 self.scalar(byte).map(ValueStart::Complete)
             }
         }
@@ -84,7 +86,7 @@ impl Reader<'_, '_, '_> {
 
     fn begin_object(&mut self) -> Result<ValueStart, Stop> {
         let opened = self.builder.open_object(self.here());
-        self.within(opened)?;
+        self.check_limit(opened)?;
         self.at += 1;
         self.skip_space();
         if self.peek() == Some(b'}') {
@@ -96,7 +98,7 @@ impl Reader<'_, '_, '_> {
 
     fn begin_array(&mut self) -> Result<ValueStart, Stop> {
         let opened = self.builder.open_array(self.here());
-        self.within(opened)?;
+        self.check_limit(opened)?;
         self.at += 1;
         self.skip_space();
         if self.peek() == Some(b']') {
@@ -118,6 +120,7 @@ impl Reader<'_, '_, '_> {
         Ok(built)
     }
 
+    /// Reads the comma or closing bracket after a member. It recovers from a missing or a trailing comma.
     fn after_member(&mut self) -> Result<Next, Stop> {
         self.skip_space();
         let in_object = self.builder.in_object() == Some(true);
@@ -146,6 +149,7 @@ impl Reader<'_, '_, '_> {
         }
     }
 
+    /// Prepares for the next value, which in an object means reading its key.
     fn next_member(&mut self, in_object: bool) -> Result<Next, Stop> {
         if in_object {
             self.key()?;
@@ -219,15 +223,18 @@ impl Reader<'_, '_, '_> {
         self.text[start..self.at].to_owned()
     }
 
+    /// The span of the next character.
     fn here(&self) -> Span {
         let width = self.text[self.at..].chars().next().map_or(0, char::len_utf8);
         Span { file: 0, start: to_u32(self.at), end: to_u32(self.at + width) }
     }
 
+    /// The span from `start` to the current position.
     fn span(&self, start: usize) -> Span {
         Span { file: 0, start: to_u32(start), end: to_u32(self.at) }
     }
 
+    /// The next character, as a message names it.
     fn found_here(&self) -> String {
         match self.text[self.at..].chars().next() {
             None => "the end of the text".to_owned(),
@@ -235,6 +242,7 @@ impl Reader<'_, '_, '_> {
         }
     }
 
+    /// Reports a syntax error without a hint.
     fn syntax(&mut self, span: Span, message: &str) {
         self.push_syntax(span, message, None);
     }
@@ -245,6 +253,7 @@ impl Reader<'_, '_, '_> {
         self.report.push(span, diagnostic);
     }
 
+    /// Reports an unrecoverable error at the next character.
     fn fatal(&mut self, message: &str) -> Stop {
         let message = format!("This is not JSON: {message}");
         let here = self.here();
@@ -253,6 +262,7 @@ impl Reader<'_, '_, '_> {
         Stop
     }
 
+    /// Reports that the text ends too early.
     fn unclosed(&mut self) -> Stop {
         let message = match self.builder.in_object() {
             None => "The text is empty",
@@ -265,7 +275,8 @@ impl Reader<'_, '_, '_> {
         Stop
     }
 
-    fn within(&mut self, outcome: Result<(), LimitExceeded>) -> Result<(), Stop> {
+    /// Reports an exceeded size limit, and stops.
+    fn check_limit(&mut self, outcome: Result<(), LimitExceeded>) -> Result<(), Stop> {
         outcome.map_err(|over| {
             let span = self.here();
             self.report

@@ -1,4 +1,4 @@
-//! Strings, numbers and words of JSON.
+//! Reads the strings, numbers and keywords of JSON, reporting malformed ones and continuing where possible.
 
 use super::{Reader, Stop, is_word};
 use crate::builder::{Built, NUL};
@@ -20,6 +20,7 @@ impl<'t> Reader<'t, '_, '_> {
         Ok(Built::scalar(value, self.span(start)))
     }
 
+    /// Reads `true`, `false` or `null`. Any other word is reported, and becomes null.
     fn literal(&mut self) -> Json {
         let start = self.at;
         let word = self.word();
@@ -38,6 +39,7 @@ impl<'t> Reader<'t, '_, '_> {
         Json::Null
     }
 
+    /// Reads a number. One that is malformed or out of range is reported, and becomes null.
     fn number(&mut self) -> Json {
         let start = self.at;
         let word = self.word();
@@ -91,6 +93,7 @@ impl<'t> Reader<'t, '_, '_> {
         }
     }
 
+    /// Reports a string that begins at `start` and is not closed on its line.
     fn unterminated(&mut self, start: usize) -> Stop {
         self.syntax(self.span(start), "This string has no closing quote on its line");
         Stop
@@ -126,6 +129,7 @@ impl<'t> Reader<'t, '_, '_> {
         text.push(plain);
     }
 
+    /// Reads a `\u` escape, or a surrogate pair of two, and appends its character.
     fn unicode_escape(&mut self, start: usize, text: &mut String) {
         let Some(first) = self.four_digits() else {
             return self.syntax(self.span(start), "`\\u` needs four hexadecimal digits");

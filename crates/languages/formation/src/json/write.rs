@@ -17,7 +17,7 @@ struct Writer {
 }
 
 impl Writer {
-    /// Recurses as deep as the value is nested, as the code that built it did.
+    /// Appends a value, and returns its spans. It recurses as deeply as the code that built the value did.
     fn value(&mut self, value: &Json) -> SourceNode {
         let start = self.text.len();
         let children = match value {

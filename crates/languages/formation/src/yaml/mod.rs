@@ -72,12 +72,14 @@ struct Open {
 }
 
 impl Reader<'_, '_, '_> {
+    /// Handles one event of the parser.
     fn event(&mut self, event: Event<'_>, span: saphyr_parser::Span) -> Result<(), Stop> {
         let span = self.positions.span(span);
         let is_node = matches!(
             event,
             Event::Alias(_) | Event::Scalar(..) | Event::SequenceStart(..) | Event::MappingStart(..)
         );
+        // A document begins. Only one may have content; empty ones are ignored.
         if is_node && self.builder.is_root() {
             let is_empty = matches!(&event, Event::Scalar(text, ScalarStyle::Plain, 0, None) if matches!(&**text, "" | "~"));
             match (self.has_content, is_empty) {
@@ -107,6 +109,7 @@ impl Reader<'_, '_, '_> {
         }
     }
 
+    /// Opens a mapping or a sequence.
     fn begin(&mut self, mapping: bool, anchor: AnchorId, tag: Option<&Tag>, span: Span) -> Result<(), Stop> {
         if self.builder.expects_key() {
             return Err(self.unsupported(span, "A key must be a string, not a list or a mapping"));
@@ -120,11 +123,12 @@ impl Reader<'_, '_, '_> {
             }
         }
         let opened = if mapping { self.builder.open_object(span) } else { self.builder.open_array(span) };
-        self.within(opened, span)?;
+        self.check_limit(opened, span)?;
         self.open.push(Open { anchor, flow: self.positions.is_bracket(span) });
         Ok(())
     }
 
+    /// Closes the innermost collection, reports its problems, and adds it to its parent.
     fn end(&mut self, span: Span) -> Result<(), Stop> {
         let Some(Open { anchor, flow }) = self.open.pop() else { return Err(Stop) };
         let Some(Closed { built, problems }) = self.builder.close(flow.then_some(span)) else {
@@ -133,11 +137,12 @@ impl Reader<'_, '_, '_> {
         for problem in problems {
             self.problem(problem);
         }
-        self.remember(anchor, &built, span)?;
+        self.store_anchor(anchor, &built, span)?;
         self.attach(built);
         Ok(())
     }
 
+    /// Reads a scalar as the next key or value.
     fn scalar(
         &mut self,
         text: &str,
@@ -154,18 +159,19 @@ impl Reader<'_, '_, '_> {
         }
         if self.builder.expects_key() {
             let merge = text == "<<" && style == ScalarStyle::Plain && tag.is_none();
-            self.remember(anchor, &Built::scalar(Json::from(text), span), span)?;
+            self.store_anchor(anchor, &Built::scalar(Json::from(text), span), span)?;
             self.builder.key(text, span, merge);
             return Ok(());
         }
         let counted = self.builder.count(1);
-        self.within(counted, span)?;
+        self.check_limit(counted, span)?;
         let built = Built::scalar(self.scalar_value(text, style, tag, tagged, span), span);
-        self.remember(anchor, &built, span)?;
+        self.store_anchor(anchor, &built, span)?;
         self.attach(built);
         Ok(())
     }
 
+    /// Resolves a scalar by its text and tag. An invalid one is reported, and becomes null. `tagged` includes the tag.
     fn scalar_value(
         &mut self,
         text: &str,
@@ -202,6 +208,7 @@ impl Reader<'_, '_, '_> {
         }
     }
 
+    /// Inserts a copy of an anchor's value, and counts it against the limits.
     fn alias(&mut self, anchor: AnchorId, span: Span) -> Result<(), Stop> {
         let Some(target) = self.anchors.get(&anchor) else {
             return Err(self.unsupported(span, "This alias is inside the value that it refers to"));
@@ -209,7 +216,7 @@ impl Reader<'_, '_, '_> {
         let nodes = target.nodes;
         let height = target.height;
         let room = self.builder.count(nodes).and_then(|()| self.builder.check_height(height));
-        self.within(room, span)?;
+        self.check_limit(room, span)?;
         let Some(target) = self.anchors.get(&anchor) else { return Err(Stop) };
         if self.builder.expects_key() {
             let Json::String(text) = &target.value else {
@@ -224,6 +231,7 @@ impl Reader<'_, '_, '_> {
         Ok(())
     }
 
+    /// Adds a complete value to the open collection, or makes it the document.
     fn attach(&mut self, built: Built) {
         if self.builder.is_root() {
             self.document = Some(built);
@@ -246,18 +254,20 @@ impl Reader<'_, '_, '_> {
         }
     }
 
-    fn remember(&mut self, anchor: AnchorId, built: &Built, span: Span) -> Result<(), Stop> {
+    /// Keeps a copy of a value for later aliases, if it has an anchor.
+    fn store_anchor(&mut self, anchor: AnchorId, built: &Built, span: Span) -> Result<(), Stop> {
         if anchor == 0 {
             return Ok(());
         }
         self.anchored_nodes = self.anchored_nodes.saturating_add(built.nodes);
         if self.anchored_nodes > self.limits.max_nodes {
-            return self.within(Err(LimitExceeded::Nodes(self.limits.max_nodes)), span);
+            return self.check_limit(Err(LimitExceeded::Nodes(self.limits.max_nodes)), span);
         }
         self.anchors.insert(anchor, built.clone());
         Ok(())
     }
 
+    /// Reports YAML that templates do not support, and stops.
     fn unsupported(&mut self, span: Span, message: &str) -> Stop {
         let path = self.builder.path();
         self.report.push(span, Diagnostic::error(DiagnosticCode::UnsupportedYaml, path, message));
@@ -278,7 +288,8 @@ impl Reader<'_, '_, '_> {
         self.report.push(span, diagnostic);
     }
 
-    fn within(&mut self, outcome: Result<(), LimitExceeded>, span: Span) -> Result<(), Stop> {
+    /// Reports an exceeded size limit, and stops.
+    fn check_limit(&mut self, outcome: Result<(), LimitExceeded>, span: Span) -> Result<(), Stop> {
         outcome.map_err(|over| {
             self.report
                 .push(span, Diagnostic::error(DiagnosticCode::InputTooLarge, Path::root(), over.message()));
@@ -286,6 +297,7 @@ impl Reader<'_, '_, '_> {
         })
     }
 
+    /// Reports a syntax error of the parser, and stops.
     fn scan_error(&mut self, error: &ScanError) -> Stop {
         let span = self.positions.character(error.marker());
         let (code, message) = if error.info().contains("recursion limit") {

@@ -23,6 +23,7 @@ impl<'t> Positions<'t> {
         Self { text, known }
     }
 
+    /// The byte offset of the character with this index.
     fn byte(&self, character: usize) -> usize {
         if self.known.is_empty() {
             return character.min(self.text.len());
@@ -69,6 +70,7 @@ impl<'t> Positions<'t> {
         to_span(start, start + length.unwrap_or(text.trim_end().len()))
     }
 
+    /// The offset after any anchor and tag, which YAML calls a node's properties.
     fn skip_properties(&self, start: usize) -> usize {
         let mut rest = &self.text[start..];
         while rest.starts_with(['&', '!']) {

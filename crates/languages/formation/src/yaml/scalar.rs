@@ -38,6 +38,7 @@ pub(super) fn resolve(text: &str, plain: bool, tag: Option<&Tag>) -> Scalar {
     }
 }
 
+/// Checks that a resolved scalar has the type that its tag requires.
 fn wanted(resolved: Scalar, wanted: &'static str, is_right: impl Fn(&Json) -> bool) -> Scalar {
     match resolved {
         Scalar::Value(value) if !is_right(&value) => Scalar::Mismatch { wanted },
@@ -62,6 +63,7 @@ pub(super) fn tag_text(tag: &Tag) -> String {
     }
 }
 
+/// Resolves a plain scalar by its spelling: as null, a Boolean, a number or else a string.
 fn by_text(text: &str) -> Scalar {
     match text {
         "" | "~" | "null" | "Null" | "NULL" => return Scalar::Value(Json::Null),

@@ -123,7 +123,8 @@ impl Comparison<'_> {
             // the forma.
             let is_unread =
                 self.is_read && self.hint(&inner).is_some_and(|hint| hint.write_only || hint.opaque);
-            if !(is_output && written.is_none() || is_unread && source.is_none()) {
+            let is_expected_gap = is_output && written.is_none() || is_unread && source.is_none();
+            if !is_expected_gap {
                 let inner_path = Fields::within(path, &key);
                 self.compare(
                     &source.unwrap_or_default(),

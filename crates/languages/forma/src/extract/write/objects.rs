@@ -134,7 +134,8 @@ impl ValueWriter<'_, '_> {
             let keeps = self.managed && value.is_some() && class.shape.keeps && !at.transformed;
             // A managed resource must not lose a property: fail, so that an enclosing object keeps the stored
             // value.
-            if !keeps && (self.managed && value.is_some() || member.required && !member.valued) {
+            let is_indispensable = self.managed && value.is_some() || member.required && !member.valued;
+            if !keeps && is_indispensable {
                 return Err(error);
             }
             self.roll_back(mark);
@@ -171,7 +172,8 @@ impl ValueWriter<'_, '_> {
     fn absent(&mut self, member: &MemberShape, class: Class<'_>) -> Result<Option<Member>, Unwritable> {
         if !member.valued && member.required {
             // Only a secret or a write-only string can become an input of the forma.
-            if !(member.opaque || member.write_only && takes(&member.takes, &[Kind::Text])) {
+            let can_be_input = member.opaque || member.write_only && takes(&member.takes, &[Kind::Text]);
+            if !can_be_input {
                 return Err(Unwritable::new(format!(
                     "`{}` must have a value, and none is known",
                     member.name

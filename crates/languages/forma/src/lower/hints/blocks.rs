@@ -1,4 +1,6 @@
 //! Explains a nested block that is written in the wrong shape: HCL does not show which blocks are lists.
+//!
+//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::conversions::{SCALARS, alternatives, simple_name};
 use super::{code_at, hinted, value_place};
@@ -18,7 +20,7 @@ enum Elements {
 }
 
 impl Elements {
-    /// Those of a type that is or allows a `Listing`.
+    /// Classifies the elements of a type, given as source text; `None` unless it is or allows a `Listing`.
     fn of(written: &str) -> Option<Self> {
         let arguments =
             alternatives(written).into_iter().find_map(|member| member.strip_prefix("Listing<"))?;
@@ -58,6 +60,7 @@ impl Walk<'_, '_, '_> {
         };
         let elements = types.iter().filter_map(|written| Elements::of(written)).max();
         let code = code_at(place);
+        // A list was given either a property (`name = …`) or an entry with a string key.
         let is_named = match detail {
             Detail::MisplacedMember { class, kind: MemberKind::Element } => {
                 let is_single =

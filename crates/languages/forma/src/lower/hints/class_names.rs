@@ -1,4 +1,6 @@
 //! Suggests the class that is meant by a module's name, by a misspelt name, or by a name without its module.
+//!
+//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::members::list;
 use super::scopes::Module;
@@ -22,6 +24,7 @@ impl Walk<'_, '_, '_> {
     ) -> Option<DetailedError> {
         let Detail::UnknownType { name } = error.detail()? else { return None };
         let code = code_at(place);
+        // A qualified name: look for a similar class in that module.
         if let Some((import, _)) = code.split('<').next()?.split_once('.') {
             let imported = self.imported(place, import)?;
             let names: Vec<Arc<str>> =
@@ -33,6 +36,7 @@ impl Walk<'_, '_, '_> {
             };
         }
         let module = self.module_at(place)?;
+        // A bare name: look for the same name in each import, and then for a similar one in this module.
         for import in module.imports().take(MAX_IMPORTS) {
             let Some(imported) = self.imported(place, import) else { continue };
             if classes(&imported).any(|class| imported.name(class.name) == &**name) {
@@ -73,6 +77,7 @@ impl Walk<'_, '_, '_> {
                 name.ends_with("ResourceHint") && !name.ends_with("SubResourceHint")
             })
         };
+        // Offer the module's resource classes, or else those that have the property.
         let mut meant: Vec<&Class> = classes(&imported).filter(|class| is_resource(class)).collect();
         if meant.is_empty() {
             meant = classes(&imported).filter(|class| declares(class)).collect();

@@ -1,4 +1,5 @@
-//! Warns of a test of a reference, which sees the reference and never its value.
+//! Warns of `==`, `!=`, `??` and `is` on a reference such as `bucket.res.arn`. Its value is known only during the
+//! apply, so the test sees the reference object and never the value.
 
 use super::WATCHED;
 use super::scopes::{Kind, Module, Reach};
@@ -35,6 +36,7 @@ pub(super) struct Conditions<'m> {
 }
 
 impl<'m> Conditions<'m> {
+    /// Prepares the search by indexing the properties whose values are references.
     pub(super) fn new(module: &'m Module) -> Self {
         let mut aliases: HashMap<&str, Vec<u32>> = HashMap::new();
         for property in module.ast.properties() {
@@ -88,6 +90,7 @@ impl<'m> Conditions<'m> {
         Some((expr.span, found))
     }
 
+    /// Whether an expression is a reference, directly or through a `local`.
     fn is_reference(&mut self, id: ExprId) -> bool {
         match self.module.ast[id].kind {
             ExprKind::Name(name) => self.is_alias(name),

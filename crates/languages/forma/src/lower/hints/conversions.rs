@@ -1,4 +1,4 @@
-//! Says how a value is converted to the type that its place needs.
+//! Hints for Pkl's type errors, which say how to convert a value to the type that its place needs.
 
 use super::{code_at, is_path, split_line, value_place};
 use pkl_core::{DetailedError, ErrorCode};
@@ -115,6 +115,7 @@ fn converted(code: &str, call: &str) -> String {
     if has_operator { format!("write `(…){call}` around the value") } else { format!("add `{call}`") }
 }
 
+/// The hint for a collection or a null that is listed where a single resource is expected.
 fn listed(given: &str) -> Option<&'static str> {
     Some(match given {
         "Listing" | "List" | "Set" => "to list each of its items, write `...` before it",
@@ -125,6 +126,7 @@ fn listed(given: &str) -> Option<&'static str> {
     })
 }
 
+/// The hint for a number or a Boolean where a string is needed.
 fn as_string(code: &str) -> String {
     if code.parse::<f64>().is_ok() || code.parse::<bool>().is_ok() {
         format!("a string is needed: write `\"{code}\"`")

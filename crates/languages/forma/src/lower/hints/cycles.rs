@@ -1,4 +1,6 @@
 //! Explains a property that refers to itself, usually because it hides an outer name that its author meant.
+//!
+//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::scopes::{Binding, Holder, Kind, Module, Reach, Variable};
 use super::top_level::DECLARING;
@@ -36,6 +38,7 @@ struct PropertyUse {
 }
 
 impl PropertyUse {
+    /// Resolves a name; `None` unless it means a property.
     fn of(module: &Rc<Module>, name: Name) -> Option<Self> {
         let mut bindings = module.bindings(module.name(name), name.span.start).into_iter();
         let property = bindings.next().filter(|binding| matches!(binding.kind, Kind::Property { .. }))?;
@@ -49,10 +52,12 @@ impl PropertyUse {
         uses.filter(Self::is_of_itself).min_by_key(|name_use| name_use.hidden.is_none())
     }
 
+    /// Whether the name occurs inside the definition of the property that it means.
     fn is_of_itself(&self) -> bool {
         self.property.span.contains(self.name.span.start)
     }
 
+    /// Whether the property is declared in an object's body, and not in a module, a class or an amendment.
     fn is_in_body(&self) -> bool {
         matches!(self.property.kind, Kind::Property { holder: Holder::Body, .. })
     }
@@ -104,6 +109,7 @@ impl PropertyUse {
         format!("{edit}\nthe outer `{}` is on line {}", self.text(), self.module.line(hidden.at))
     }
 
+    /// Says how to reach the hidden declaration: by renaming it, or by a qualifier.
     fn edit(&self, hidden: Binding) -> String {
         let name = self.text();
         match hidden.kind {
@@ -141,6 +147,7 @@ impl Step<'_> {
             && self.begins_with.as_ref().is_some_and(|name_use| name_use.property.span.contains(other.offset))
     }
 
+    /// Whether the expression begins with a property that hides an outer declaration.
     fn hides(&self) -> bool {
         self.begins_with.as_ref().is_some_and(|name_use| name_use.hidden.is_some())
     }
@@ -177,6 +184,7 @@ impl Walk<'_, '_, '_> {
         }
     }
 
+    /// Locates a frame in its module, and resolves the name that its expression begins with.
     fn step<'e>(&mut self, frame: &'e TraceFrame) -> Option<Step<'e>> {
         let module = self.module_at(&frame.place)?;
         let offset = module.offset(frame.place.line, frame.place.column);
@@ -190,6 +198,7 @@ impl Walk<'_, '_, '_> {
             let length = steps[first..].iter().position(|other| step.reads(other))?;
             steps.get(first..=first + length)
         })?;
+        // Blame a name that hides an outer one, if the cycle has such a name.
         let hiding =
             cycle.iter().position(|step| step.hides() && cycle.iter().any(|other| step.reads(other)));
         let index = hiding.unwrap_or(0);
@@ -203,6 +212,7 @@ impl Walk<'_, '_, '_> {
         Some(self.refers_to_itself(found, &shown, through.as_deref(), step.frame))
     }
 
+    /// Builds the error that `shown` refers to itself, directly or `through` another property, located at a frame.
     fn refers_to_itself(
         &mut self,
         found: &PropertyUse,

@@ -77,6 +77,7 @@ pub(in crate::lower) fn by_detail(error: &DetailedError) -> Option<DetailedError
     Some(explained)
 }
 
+/// The hint for an error other than a syntax error or an unknown type, if its detail shows a known mistake.
 fn hint(error: &DetailedError, place: &SourcePlace) -> Option<String> {
     let kind = error.code;
     let detail = error.detail()?;
@@ -145,6 +146,7 @@ fn is_of_entry(error: &DetailedError) -> bool {
     error.trace.iter().take(2).any(|frame| code_at(&frame.place).starts_with('"'))
 }
 
+/// The hint for a name from Terraform or JavaScript, or for a module that is not imported.
 fn unknown_name(name: &str) -> Option<String> {
     match name {
         "var" => Some("an input variable is read as `properties.NAME`".to_owned()),

@@ -1,4 +1,6 @@
 //! Reports a list without a type that has come out empty. Pkl has only one empty `Dynamic`, which is written as `{}`.
+//!
+//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use crate::lower::Walk;
 use formwork_core_model::{Diagnostic, DiagnosticCode, DiagnosticDetail, Path};
@@ -26,6 +28,7 @@ impl Walk<'_, '_, '_> {
         self.report_empty_list(Diagnostic::warning(DiagnosticCode::WrongType, Path::root(), message), body);
     }
 
+    /// Adds a diagnostic at the list's body, with a hint that suits the code before its brace.
     fn report_empty_list(&mut self, diagnostic: Diagnostic, body: CodeSpan) {
         let Some(span) = self.sources.own(self.session, body) else { return };
         let (_, text) = self.session.source(body.source);

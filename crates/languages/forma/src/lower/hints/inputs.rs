@@ -1,4 +1,6 @@
 //! Explains the mistakes in using a module of one's own: an input that takes no reference, and listing the module itself.
+//!
+//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::conversions::{SCALARS, alternatives, simple_name};
 use super::members::contains;
@@ -21,7 +23,7 @@ const ALIASES: [&str; 9] = ["Int8", "Int16", "Int32", "UInt", "UInt8", "UInt16",
 const RESOURCES: &str = "resources";
 
 impl Walk<'_, '_, '_> {
-    /// The author's declaration whose type a value lacks, as it must be written to accept the class `addition` too.
+    /// Suggests how to change the author's own type declaration so that it accepts the class `addition` too.
     /// `None` for a schema's property, whose type is the plugin's to choose.
     pub(super) fn widened(&mut self, error: &DetailedError, wanted: &str, addition: &str) -> Option<String> {
         let is_plain = |member: &&str| {
@@ -43,6 +45,7 @@ impl Walk<'_, '_, '_> {
         let failed = around.get(level)?.span;
         let whole = around.last()?.span;
         let old = failed.text(&module.text);
+        // In a union, `*` marks the default type, which a block needs in order to amend it.
         let is_amended = alternatives(old).len() == 1 && matches!(simple_name(old), "Listing" | "Mapping");
         let mut union = format!("{}{old} | {addition}", if is_amended { "*" } else { "" });
         if around.get(level + 1).is_some_and(|outer| matches!(outer.kind, TypeKind::Nullable(_))) {
@@ -51,6 +54,7 @@ impl Walk<'_, '_, '_> {
         let text = |start: u32, end: u32| pkl_parser::Span::new(start, end).text(&module.text);
         let new = [text(whole.start, failed.start), union.as_str(), text(failed.end, whole.end)].concat();
         let new = new.lines().map(str::trim).collect::<Vec<_>>().join(" ");
+        // The declaration's name precedes the type.
         let before = text(0, whole.start).trim_end().strip_suffix([':', '='])?;
         let name = before.rsplit(|letter: char| !letter.is_alphanumeric() && letter != '_').next()?;
         let edit = if name.is_empty() {
@@ -98,6 +102,7 @@ impl Walk<'_, '_, '_> {
             return None;
         }
         let names = self.session.property_names(class);
+        // The object itself is not available, so probe an instance of its class with nothing set.
         let object = self.session.blank(class);
         let is_spread = matches!(error.detail(), Some(Detail::NotIterable { .. }));
         let code = code_at(if is_spread { own_place(error)? } else { value_place(error)? });
@@ -140,6 +145,7 @@ impl Walk<'_, '_, '_> {
                     spread.extend(held.into_iter().map(|item| self.session.identity(item)));
                 }
             }
+            // A resource that is also in a list would be declared twice.
             items.extend(singles.into_iter().filter(|(id, _)| !spread.contains(id)).map(|(_, item)| item));
         }
         let naming = if is_path(code) { "" } else { "declare `local NAME = …` at the top level, and " };

@@ -2,6 +2,8 @@
 //!
 //! Pkl suggests any member with a similar name. Some members only say what a reference points to, and a forma that
 //! reads one of those gets a constant in place of the resource's value, so they are never suggested.
+//!
+//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::scopes::{Holder, Kind, Reach};
 use super::{code_at, hinted, misspelt, noted, split_line, suggesting};
@@ -44,6 +46,7 @@ impl Walk<'_, '_, '_> {
         let Some(owner) = owner else { return self.unknown_name(error, name, place) };
         let class = &*owner.name;
         let code = code_at(place);
+        // The error covers only the name if a body sets the member. A read includes its receiver.
         let is_assigned = code.trim_matches('`') == name;
         if code.strip_prefix("module.") == Some(name) && self.is_local_of_module(name, place) {
             return Some(hinted(
@@ -61,6 +64,7 @@ impl Walk<'_, '_, '_> {
         let Some(role) = self.classes.role(self.session, class) else {
             return is_assigned.then(|| self.unknown_in_block(error, name, class)).flatten();
         };
+        // An instance with nothing set, whose members can be listed.
         let blank = self.session.blank(class);
         self.note_secret_inputs(blank);
         match role {
@@ -100,6 +104,7 @@ impl Walk<'_, '_, '_> {
         all.iter().filter(|name| is_offered(name)).cloned().collect()
     }
 
+    /// Whether a name is declared as a `local` at the top level of the module that a place is in.
     fn is_local_of_module(&mut self, name: &str, place: &SourcePlace) -> bool {
         let Some(module) = self.module_at(place) else { return false };
         let bindings = module.bindings(name, module.offset(place.line, place.column));
@@ -323,10 +328,12 @@ pub(super) fn contains(names: &[Arc<str>], name: &str) -> bool {
     names.iter().any(|other| &**other == name)
 }
 
+/// Formats names as the note `title: a, b`.
 pub(super) fn list(title: &str, names: &[Arc<str>]) -> String {
     format!("{title}: {}", names.join(", "))
 }
 
+/// Whether a method, as Pkl displays it, is one that should not be suggested for a reference.
 fn is_internal_method(shown: &str) -> bool {
     [
         "envelope(",

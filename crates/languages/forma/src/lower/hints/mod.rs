@@ -1,7 +1,9 @@
-//! Explains the mistakes of a forma's author, and finds those that evaluate without an error.
+//! Explains the mistakes in a forma, and finds those that evaluate without an error.
 //!
 //! Following a hint must lead to the intended result or to another error, never to a wrong value or to silence.
 //! Each hint has a case in `tests/hints/`, which follows it; a test fails for a hint that has none.
+//!
+//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 mod blocks;
 mod calls;
@@ -78,6 +80,7 @@ impl Walk<'_, '_, '_> {
         if self.hints.explained.len() >= MAX_EXPLAINED {
             return error.clone();
         }
+        // Each explainer returns `None` unless it recognises the mistake. The first that does wins.
         let explained = self
             .self_reference(error)
             .or_else(|| self.unknown_member(error, place))

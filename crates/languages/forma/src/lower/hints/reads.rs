@@ -1,4 +1,6 @@
 //! Reports the reads of a property that give a constant or null, where the author meant a value of the resource.
+//!
+//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::members::contains;
 use crate::lower::Walk;
@@ -31,11 +33,11 @@ impl Walk<'_, '_, '_> {
                 Some(role @ (ClassRole::Resource | ClassRole::Reference))
                     if &*read.name == VALUE_PROPERTY =>
                 {
-                    self.value_property(read.receiver, &role)
+                    self.check_value_property(read.receiver, &role)
                 }
-                Some(ClassRole::Reference) => self.bookkeeping(&read, code),
+                Some(ClassRole::Reference) => self.check_reference_member(&read, code),
                 Some(ClassRole::Resource) if read.is_null && code.contains('.') => {
-                    self.unset(&read, is_interpolated)
+                    self.check_unset(&read, is_interpolated)
                 }
                 _ => None,
             };
@@ -59,7 +61,8 @@ impl Walk<'_, '_, '_> {
         }
     }
 
-    fn value_property(&mut self, class: ClassHandle, role: &ClassRole) -> Option<Diagnostic> {
+    /// The error for reading `valueProperty`, which names the property that holds a secret and is not the secret.
+    fn check_value_property(&mut self, class: ClassHandle, role: &ClassRole) -> Option<Diagnostic> {
         let blank = self.session.blank(class);
         // A type may have a real property of this name.
         let value = self.session.probe_property(blank, VALUE_PROPERTY).ok();
@@ -79,7 +82,8 @@ impl Walk<'_, '_, '_> {
         Some(Diagnostic::error(DiagnosticCode::MisplacedExpression, Path::root(), message).hint(hint))
     }
 
-    fn bookkeeping(&mut self, read: &PropertyRead, code: &str) -> Option<Diagnostic> {
+    /// The warning for a read such as `.res.type`, which describes the reference and not its resource.
+    fn check_reference_member(&mut self, read: &PropertyRead, code: &str) -> Option<Diagnostic> {
         let name = &*read.name;
         if !WATCHED.contains(&name) || !code.contains(".res.") {
             return None;
@@ -98,7 +102,7 @@ impl Walk<'_, '_, '_> {
     }
 
     /// Warns of a property that the forma does not set, which is null even if the provider gives it a value.
-    fn unset(&mut self, read: &PropertyRead, is_interpolated: bool) -> Option<Diagnostic> {
+    fn check_unset(&mut self, read: &PropertyRead, is_interpolated: bool) -> Option<Diagnostic> {
         let name = &*read.name;
         // One resource may copy the settings of another of its type, unset ones too.
         let is_passed_on = read.is_whole_value && read.this != Some(read.receiver);
@@ -118,6 +122,7 @@ impl Walk<'_, '_, '_> {
         Some(Diagnostic::warning(DiagnosticCode::InvalidValue, Path::root(), message).hint(hint))
     }
 
+    /// Whether the schema says that the provider chooses a value for the property that is read.
     fn has_provider_default(&mut self, read: &PropertyRead) -> bool {
         let Ok(plan) = self.classes.plan(self.session, read.receiver) else { return false };
         let field = plan.fields.iter().find(|field| field.name == read.name);

@@ -67,6 +67,7 @@ pub(super) enum Reach {
     NotConst,
 }
 
+/// The names that one construct declares.
 enum Scope<'m> {
     Object(Vec<&'m Property>, Holder),
     Variables(&'m [Parameter], Variable),
@@ -78,6 +79,7 @@ impl Module {
         Self { text, ast, root }
     }
 
+    /// The text of a name, without backticks.
     pub(super) fn name(&self, name: Name) -> &str {
         name.span.text(&self.text).trim_matches('`')
     }
@@ -130,6 +132,7 @@ impl Module {
     /// The declarations of a name that are in scope at an offset. The first is the one that the name means there.
     pub(super) fn bindings(&self, name: &str, at: u32) -> Vec<Binding> {
         let mut found = Vec::new();
+        // The number of enclosing objects that have been passed, going outwards.
         let mut level = 0;
         let mut is_in_function = false;
         let mut is_in_class = false;
@@ -257,6 +260,7 @@ impl Module {
         scopes
     }
 
+    /// Adds the properties of a body to `found`, including those in the branches of `when`.
     fn collect_properties<'m>(&'m self, body: &Body, found: &mut Vec<&'m Property>) {
         for member in &self.ast[body.members] {
             match member.kind {

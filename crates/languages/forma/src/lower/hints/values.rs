@@ -1,4 +1,6 @@
 //! Explains a resource or a reference that is used where another kind of value is needed.
+//!
+//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::conversions::is_listed;
 use super::members::{contains, list};
@@ -40,6 +42,7 @@ impl Walk<'_, '_, '_> {
         Some(hinted(error, &hint))
     }
 
+    /// Whether the class of this name is a reference, or a string with embedded references.
     fn is_reference(&mut self, class: &str) -> bool {
         matches!(self.role_named(class), Some(ClassRole::Reference | ClassRole::Embedded))
     }
@@ -60,10 +63,12 @@ impl Walk<'_, '_, '_> {
         format!("{hint}\n{LOOKUP}")
     }
 
+    /// The hint for a resource, reference or secret of the class `given`, where the type `wanted` is declared.
     fn mismatch(&mut self, error: &DetailedError, wanted: &str, given: &str) -> Option<String> {
         let takes_reference = wanted.contains(".Resolvable") || wanted.contains("#Resolvable");
         let role = self.role_named(given)?;
         let addition = if matches!(role, ClassRole::Value) { "formae.Value" } else { "formae.Resolvable" };
+        // If the type is the author's own, it can be changed to accept the value.
         let widened = self.widened(error, wanted, addition);
         match role {
             ClassRole::Reference | ClassRole::Embedded if widened.is_some() => {
@@ -97,6 +102,7 @@ impl Walk<'_, '_, '_> {
             return;
         }
         let is_null = |name| matches!(self.optional(value, name), Ok(View::Null));
+        // A reference with a label and no property stands for the resource's id.
         if ["label", "property"].map(is_null) != [false, true] {
             return;
         }

@@ -1,4 +1,4 @@
-//! The places where a module uses each name.
+//! Finds the places where a Pkl module uses each name, so that declarations without a use can be reported.
 
 use crate::lower::hints::members::contains;
 use crate::lower::hints::scopes::Module;
@@ -34,7 +34,9 @@ impl Mention {
 /// The uses of each name in one module.
 pub(super) type Mentions = HashMap<Arc<str>, Vec<Mention>>;
 
+/// Indexes every name and member access of a module by its name.
 pub(super) fn mentions_in(module: &Module) -> Mentions {
+    // For each receiver's span, the property that is read from it.
     let mut reads = HashMap::new();
     for expr in module.ast.exprs() {
         if let ExprKind::Member { receiver, name, args: None, .. } = expr.kind {

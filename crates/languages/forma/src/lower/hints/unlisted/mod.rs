@@ -1,8 +1,10 @@
 //! Warns of resources, stacks, targets and policies that a forma declares but does not list in `forma { }`.
 //!
-//! Pkl never evaluates such a declaration, so it is probed. One that other code uses is left alone: it may be a
-//! template, be listed under a condition, or stand for a resource of another stack. A reference to an unlisted resource
-//! is reported where it is resolved.
+//! Pkl never evaluates such a declaration, so it is probed: evaluated within tight limits, ignoring errors. One that
+//! other code uses is left alone: it may be a template, be listed under a condition, or stand for a resource of another
+//! stack. A reference to an unlisted resource is reported where it is resolved.
+//!
+//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 mod mentions;
 mod nested;
@@ -98,6 +100,7 @@ impl Walk<'_, '_, '_> {
             members: 0,
             holds_listed: false,
         };
+        // Collect the other objects before the probes below create more.
         let nested = self.nested(&search);
         let checked = definitions.iter().map(|definition| definition.code).collect();
         definitions.retain(|definition| {
@@ -196,6 +199,7 @@ impl Walk<'_, '_, '_> {
         self.has_modifier(definition, "local")
     }
 
+    /// Whether a modifier such as `local` precedes a member's name in the source.
     fn has_modifier(&mut self, definition: &Definition, modifier: &str) -> bool {
         let code = definition.code;
         let (_, text) = self.session.source(code.source);
@@ -203,6 +207,7 @@ impl Walk<'_, '_, '_> {
         before.and_then(|before| before.lines().last()).is_some_and(|modifiers| modifiers.contains(modifier))
     }
 
+    /// Whether this very object is an item of `forma { }`.
     fn is_listed(&self, value: Handle, search: &Search) -> bool {
         self.session.identity(value).is_some_and(|identity| search.listed.contains(&identity))
     }
@@ -349,6 +354,7 @@ impl Walk<'_, '_, '_> {
     }
 }
 
+/// The noun for a role in a warning; `None` if objects of that role are not declarations.
 fn kind_of(role: &ClassRole) -> Option<&'static str> {
     match role {
         ClassRole::Resource => Some("resource"),

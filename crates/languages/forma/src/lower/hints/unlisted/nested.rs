@@ -1,7 +1,10 @@
-//! The unlisted declarations of classes, imported modules, functions and nested objects.
+//! Warns of declarations in classes, imported modules, functions and nested objects that are not listed in `forma { }`,
+//! and are therefore ignored.
 //!
 //! Nothing outside its scope can list a `local`, so one without a use there is always reported. Another forma may list
 //! any other member, so such a member is reported only if its object shows that it was forgotten.
+//!
+//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::mentions::Receiver;
 use super::{MAX_MEMBERS, Search, UnlistedDeclaration, kind_of};
@@ -69,6 +72,7 @@ impl Walk<'_, '_, '_> {
         nested
     }
 
+    /// Whether a module is the author's, and not built in or from a package.
     fn is_own(&mut self, source: SourceId) -> bool {
         !is_foreign(&self.session.source(source).0)
     }
@@ -110,6 +114,7 @@ impl Walk<'_, '_, '_> {
                 }
             }
         }
+        // Spend the remaining lookups on declarations that are bound by `let`.
         for (value, body) in nested.unlisted.iter().take(lookups) {
             if let Some(declared) = self.unused_variable(*value, *body, search) {
                 self.report_unlisted(&declared, "the list that this code returns");
@@ -117,6 +122,7 @@ impl Walk<'_, '_, '_> {
         }
     }
 
+    /// Determines whether an object contributes to `forma { }`: through a list, through single members, or not at all.
     fn part(&mut self, owner: Handle, definitions: &[Definition], search: &mut Search) -> Participation {
         if self.lists_any(owner, search) {
             return Participation::List("the list that it is declared in".to_owned());
@@ -158,8 +164,8 @@ impl Walk<'_, '_, '_> {
         self.parsed(&uri, &text)
     }
 
-    /// The reads that are no use of a declaration. An error about a reference to it does not say where to list it, so
-    /// that reference does not hide the warning.
+    /// The properties whose reads do not count as a use of a declaration. `res` is among them if a reference to the
+    /// declaration has failed, because that error does not say where to list it.
     fn idle_reads(&mut self, value: Handle) -> Vec<Arc<str>> {
         let mut names = self.passive_reads(value);
         let label = self.session.probe_property(value, "label").and_then(|label| self.session.view(label));
@@ -215,6 +221,7 @@ impl Walk<'_, '_, '_> {
         if !is_expected {
             return false;
         }
+        // The member counts as forgotten only if its name occurs nowhere outside its own definition.
         let sources: Vec<SourceId> = search.sources.iter().copied().collect();
         sources.into_iter().all(|source| {
             let mentions = self.mentions(source, &definition.name, search);
