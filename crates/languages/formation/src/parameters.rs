@@ -72,7 +72,7 @@ pub fn invalid_parameters(template: &Template, supplied: &Supplied) -> Vec<Diagn
     let mut found = Vec::new();
     for (name, value) in &supplied.values {
         if !value.is_string() {
-            found.push(no_string(template, name, value));
+            found.push(not_a_string_error(template, name, value));
         } else if let Some(parameter) = template.parameters.get(name.as_str())
             && let Source::Text(text) = source(name, parameter, supplied)
         {
@@ -83,7 +83,7 @@ pub fn invalid_parameters(template: &Template, supplied: &Supplied) -> Vec<Diagn
 }
 
 /// The error for a supplied value that is not a string.
-fn no_string(template: &Template, name: &str, value: &Json) -> Diagnostic {
+fn not_a_string_error(template: &Template, name: &str, value: &Json) -> Diagnostic {
     let message = format!("Parameter '{name}' must be a string");
     let diagnostic = parameter_error(template, DiagnosticCode::WrongType, name, message);
     match value {

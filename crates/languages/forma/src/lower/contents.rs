@@ -51,7 +51,7 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
             nodes: Nodes::default(),
             hints: Hints::default(),
         };
-        let forma = walk.forma().map_err(|stop| walk.explained_stop(stop))?;
+        let forma = walk.forma().map_err(|stop| walk.explain_stop(stop))?;
         // After an error, secret inputs may never have been read, so mask them in the sources by name.
         let secrets = walk.unread_secrets();
         let files =
@@ -97,8 +97,8 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
         }
         self.add_sources(sources, &mut forma)?;
         let has_outputs = self.outputs(&mut forma)?;
-        self.silent_mistakes(&forma)?;
-        self.unknown_members(has_outputs)?;
+        self.check_silent_mistakes(&forma)?;
+        self.check_unknown_members(has_outputs)?;
         self.check(&forma);
         Ok(forma)
     }
@@ -132,7 +132,7 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
                 let stack = self.stack(value, span, forma.stacks.len());
                 forma.stacks.extend(self.recovered(stack, span)?);
             }
-            ClassRole::Target => self.pending_target(value, span, forma)?,
+            ClassRole::Target => self.add_pending_target(value, span, forma)?,
             ClassRole::Policy => {
                 let policy = self.policy(value, span, forma.policies.len());
                 forma.policies.extend(self.recovered(policy, span)?.flatten());

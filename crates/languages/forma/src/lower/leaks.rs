@@ -324,7 +324,7 @@ impl Walk<'_, '_, '_> {
     }
 
     /// The message for a name that holds a reference, if it does.
-    pub(super) fn referring_name(&self, what: &str, name: &str) -> Option<String> {
+    pub(super) fn reference_in_name_error(&self, what: &str, name: &str) -> Option<String> {
         let has_reference = self.leaks.is_in(name);
         has_reference
             .then(|| format!("{what} can't contain a reference, because it must be known before the apply"))
@@ -356,7 +356,7 @@ impl Walk<'_, '_, '_> {
             names.push(("An `importId`", id, &resource.path, "import"));
         }
         for (what, name, path, key) in names {
-            if let Some(message) = name.and_then(|name| self.referring_name(what, name)) {
+            if let Some(message) = name.and_then(|name| self.reference_in_name_error(what, name)) {
                 self.push_at(Diagnostic::error(DiagnosticCode::MisplacedExpression, path.key(key), message));
             }
         }

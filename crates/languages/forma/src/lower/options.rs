@@ -151,7 +151,7 @@ impl Walk<'_, '_, '_> {
     }
 
     /// Warns of top-level members that Formwork does not read: a misspelt `forma` would declare nothing.
-    pub(super) fn unknown_members(&mut self, has_outputs: bool) -> Result<(), Stop> {
+    pub(super) fn check_unknown_members(&mut self, has_outputs: bool) -> Result<(), Stop> {
         let View::Object(module) = self.session.view(self.session.module())? else { return Ok(()) };
         for member in &module.members {
             let Key::Property(name) = &member.key else { continue };

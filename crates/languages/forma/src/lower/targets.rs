@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 impl Walk<'_, '_, '_> {
     /// The first pass: reads a target without its configuration.
-    pub(super) fn pending_target(
+    pub(super) fn add_pending_target(
         &mut self,
         value: Handle,
         span: Span,

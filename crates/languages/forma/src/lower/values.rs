@@ -144,7 +144,7 @@ impl Walk<'_, '_, '_> {
             View::String(text) => (text, true),
             _ => (self.session.text_of(key)?.into(), false),
         };
-        if let Some(message) = self.referring_name("A key", &text) {
+        if let Some(message) = self.reference_in_name_error("A key", &text) {
             self.report(at.span, DiagnosticCode::MisplacedExpression, message);
         } else if is_string {
             return Ok(Some(text));

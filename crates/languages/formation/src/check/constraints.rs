@@ -107,7 +107,7 @@ impl Checker<'_> {
     }
 
     /// Reports the constraints that a default violates. No message quotes the default, which may be secret.
-    pub(super) fn default_fits(
+    pub(super) fn check_default(
         &mut self,
         name: &str,
         default: Item<'_>,

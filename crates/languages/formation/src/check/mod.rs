@@ -113,7 +113,7 @@ impl Checker<'_> {
         }
         if let Some(parameters) = parameters {
             // This comes last, when every use of a parameter has been seen.
-            self.settle_parameters(parameters);
+            self.check_parameter_uses(parameters);
         }
         Some(declared)
     }
@@ -143,7 +143,7 @@ impl Checker<'_> {
     }
 
     /// Checks the name of a parameter, resource or output. Any case and any script is allowed.
-    fn chosen_name(&mut self, what: &str, name: &Name<'_>, member: Item<'_>, path: &Path) {
+    fn check_chosen_name(&mut self, what: &str, name: &Name<'_>, member: Item<'_>, path: &Path) {
         let text = name.as_str();
         let message = if text.trim().is_empty() {
             format!("The name of {what} must not be empty")

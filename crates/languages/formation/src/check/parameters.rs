@@ -29,7 +29,7 @@ impl Checker<'_> {
             return self.error(section.span(), code, path, "`parameters` must be an object");
         };
         for (name, item) in members {
-            self.chosen_name("a parameter", &name, item, &parameter_path(name.as_str()));
+            self.check_chosen_name("a parameter", &name, item, &parameter_path(name.as_str()));
             let name = name.to_arc();
             let parameter = self.parameter(&name, item);
             if parameter.default.is_none() && item.value.get("default").is_none() {
@@ -74,7 +74,7 @@ impl Checker<'_> {
             used: false,
         };
         if let Some(default) = default {
-            self.default_fits(name, default, &parameter.constraints, parameter.no_echo, &path);
+            self.check_default(name, default, &parameter.constraints, parameter.no_echo, &path);
         }
         parameter
     }
@@ -126,7 +126,7 @@ impl Checker<'_> {
     }
 
     /// Notes which parameters are used, and warns of those that are not and of sensitive defaults.
-    pub(super) fn settle_parameters(&mut self, section: Item<'_>) {
+    pub(super) fn check_parameter_uses(&mut self, section: Item<'_>) {
         for ((name, parameter), used) in self.parameters.iter_mut().zip(&self.used) {
             parameter.used = *used;
             let Some(item) = section.get(name) else { continue };

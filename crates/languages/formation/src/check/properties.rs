@@ -171,7 +171,7 @@ impl Check<'_, '_, '_> {
         if let KnownValue::Data(value) = value
             && !is_allowed(property, value)
         {
-            self.not_allowed(index, name, property, value);
+            self.report_not_allowed(index, name, property, value);
         }
     }
 
@@ -209,7 +209,7 @@ impl Check<'_, '_, '_> {
     }
 
     /// Reports a value that is not among the allowed ones.
-    fn not_allowed(&mut self, index: usize, name: &str, property: &PropertySchema, value: &Json) {
+    fn report_not_allowed(&mut self, index: usize, name: &str, property: &PropertySchema, value: &Json) {
         let texts: Vec<String> = property.allowed.iter().map(formwork_core_model::as_text).collect();
         let message = format!("`{name}` must be one of: {}", texts.join(", "));
         let code = DiagnosticCode::InvalidValue;

@@ -96,7 +96,7 @@ impl Walk<'_, '_, '_> {
     }
 
     /// Explains the error that ends a walk.
-    pub(super) fn explained_stop(&mut self, stop: Stop) -> Stop {
+    pub(super) fn explain_stop(&mut self, stop: Stop) -> Stop {
         match stop {
             Stop::Evaluate(error) => self.explained(&error).into(),
             refused @ Stop::Refused(_) => refused,
@@ -105,7 +105,7 @@ impl Walk<'_, '_, '_> {
 
     /// Reports the mistakes that evaluate without an error. It probes unread members, so it must run after the forma's
     /// own values are read.
-    pub(super) fn silent_mistakes(&mut self, forma: &Forma) -> Result<(), Stop> {
+    pub(super) fn check_silent_mistakes(&mut self, forma: &Forma) -> Result<(), Stop> {
         self.check_reads();
         self.check_literals();
         self.check_sensitive();
