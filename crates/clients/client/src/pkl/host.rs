@@ -18,7 +18,7 @@ use crate::settings::user_settings::UserSettings;
 use crate::settings::{EvalOptions, ProjectOptions};
 use crate::{addresses, packages};
 use formwork_forma::Drafts;
-use formwork_forma::library::{self, Drawn};
+use formwork_forma::library::{self, RandomValues};
 use formwork_forma::package::PackageReader;
 use formwork_forma::tfvars::TfvarsReader;
 use formwork_forma::variables::Secrecy;
@@ -46,7 +46,7 @@ pub struct Host {
     /// The project that modules are evaluated in.
     pub project: Option<Project>,
     /// The random values that modules generated.
-    pub(crate) drawn: Drawn,
+    pub(crate) drawn: RandomValues,
     /// The lookups that modules made.
     pub(crate) lookups: LookupReader,
     /// The protection of a forma's secret variables.
@@ -243,7 +243,7 @@ impl Host {
             .limits(limits.clone())
             .trace_mode(settings.trace_mode);
         let secrecy = Secrecy::new(move |line| observer.notice(Notice::Trace(line)));
-        let drawn = Drawn::default();
+        let drawn = RandomValues::default();
         let mut builder = builder.module_reader(PackageReader);
         if let Some(trees) = &trees {
             builder = builder.keep(trees.text());

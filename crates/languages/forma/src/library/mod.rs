@@ -39,20 +39,20 @@ pub fn add_to(builder: EvaluatorBuilder) -> EvaluatorBuilder {
 }
 
 /// Like [`add_to`], and records the generated random values in `drawn`.
-pub fn add_noting(builder: EvaluatorBuilder, drawn: &Drawn) -> EvaluatorBuilder {
+pub fn add_noting(builder: EvaluatorBuilder, drawn: &RandomValues) -> EvaluatorBuilder {
     builder.volatile_resource_reader(LibraryReader { drawn: Some(drawn.clone()) })
 }
 
 /// The random values that functions have generated, which will differ in the next evaluation.
 #[derive(Clone, Default)]
-pub struct Drawn(Arc<Mutex<Vec<Secret<String>>>>);
+pub struct RandomValues(Arc<Mutex<Vec<Secret<String>>>>);
 
 /// The shortest value that is recorded. A shorter one could occur in other strings by coincidence.
 const MIN_RECORDED_LENGTH: usize = 6;
 /// The maximum number of values that are recorded.
 const MAX_RECORDED: usize = 10_000;
 
-impl Drawn {
+impl RandomValues {
     /// Records each string in a function's result that is long enough.
     fn note(&self, answer: &Value) {
         match answer {
@@ -79,16 +79,16 @@ impl Drawn {
     }
 }
 
-impl fmt::Debug for Drawn {
+impl fmt::Debug for RandomValues {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Drawn").finish_non_exhaustive()
+        f.debug_struct("RandomValues").finish_non_exhaustive()
     }
 }
 
 /// A resource reader that runs the calls.
 #[derive(Clone, Debug, Default)]
 pub struct LibraryReader {
-    drawn: Option<Drawn>,
+    drawn: Option<RandomValues>,
 }
 
 impl ResourceReader for LibraryReader {

@@ -3,7 +3,7 @@
 //! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::{ResourceHead, Walk};
-use crate::library::Drawn;
+use crate::library::RandomValues;
 use crate::{Forma, Named};
 use formwork_core_model::{
     Diagnostic, DiagnosticCode, DiagnosticDetail, ErrorCode, Expr, ExprLeaf, Json, Part, Path, Ref,
@@ -364,7 +364,7 @@ fn sorted<'a>(names: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
 }
 
 /// Collects the paths of the random values that are not marked `setOnce`.
-fn find_random(value: &Expr, path: &mut Path, drawn: &Drawn, found: &mut Vec<Path>) {
+fn find_random(value: &Expr, path: &mut Path, drawn: &RandomValues, found: &mut Vec<Path>) {
     match value {
         Expr::Plain(plain) => find_random_in_json(plain, path, drawn, found),
         Expr::Leaf(ExprLeaf::Secret(secret)) => find_random_in_json(secret.expose(), path, drawn, found),
@@ -400,7 +400,7 @@ fn find_random(value: &Expr, path: &mut Path, drawn: &Drawn, found: &mut Vec<Pat
 }
 
 /// Collects the paths of the strings in plain data that contain a recorded random value.
-fn find_random_in_json(value: &Json, path: &mut Path, drawn: &Drawn, found: &mut Vec<Path>) {
+fn find_random_in_json(value: &Json, path: &mut Path, drawn: &RandomValues, found: &mut Vec<Path>) {
     match value {
         Json::String(text) if drawn.is_in(text) => found.push(path.clone()),
         Json::Array(items) => {

@@ -26,7 +26,7 @@ pub use report::detail_of;
 pub use stopped::syntax_diagnostic;
 pub(crate) use values::KEEP_STORED;
 
-use crate::library::Drawn;
+use crate::library::RandomValues;
 use crate::{Expander, Forma};
 use classes::Classes;
 use formwork_core_model::{
@@ -53,7 +53,7 @@ pub struct FormaRequest<'a> {
     /// The project that references are within.
     pub project: &'a ProjectId,
     /// The record of the random values that host functions generated, if one is kept.
-    pub drawn: Option<&'a Drawn>,
+    pub drawn: Option<&'a RandomValues>,
     /// The expander that turns its sources into resources. Without it, a source is an error.
     pub expander: Option<&'a dyn Expander>,
 }
@@ -189,7 +189,7 @@ type StackAssignment = (Option<Arc<str>>, bool);
 struct Walk<'w, 's, 'ir> {
     session: &'w mut DetailedSession<'s, 'ir>,
     project: &'w ProjectId,
-    drawn: Option<&'w Drawn>,
+    drawn: Option<&'w RandomValues>,
     expander: Option<&'w dyn Expander>,
     contents: Handle,
     classes: Classes,

@@ -5,7 +5,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use formwork_core_model::ProjectId;
-use formwork_forma::library::Drawn;
+use formwork_forma::library::RandomValues;
 use formwork_forma::package::PackageReader;
 use formwork_forma::{FormaError, FormaRequest, Invalid, evaluate};
 use formwork_formation::{Color, render_human};
@@ -29,7 +29,7 @@ fn cases() -> Vec<PathBuf> {
 /// The rendered diagnostics of a forma.
 fn told(case: &Path) -> String {
     let builder = Evaluator::builder().files(FileReader::new()).module_reader(PackageReader);
-    let drawn = Drawn::default();
+    let drawn = RandomValues::default();
     let evaluator = formwork_forma::library::add_noting(builder, &drawn).build();
     let directory = directory();
     let project = ProjectId::from("p");
