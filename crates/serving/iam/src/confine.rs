@@ -1,4 +1,5 @@
-//! Documents that are derived instead of parsed, for permissions that hold in one project only.
+//! Builds policy documents in code: one that allows everything, and a copy of a document that is confined to one
+//! project.
 
 use crate::document::{ActionPattern, Statement};
 use crate::{Effect, PolicyDocument, SrnPattern};
@@ -23,6 +24,7 @@ impl PolicyDocument {
     /// The same document for the resources of one project. It neither allows nor denies anything elsewhere.
     #[must_use]
     pub fn within(&self, only: &ProjectId) -> Self {
+        // Pin each resource pattern to the project, and drop those that cannot match it.
         let confined = |pattern: &SrnPattern| {
             let (type_name, id) = match pattern {
                 SrnPattern::All => ("*".to_owned(), "*".to_owned()),

@@ -13,7 +13,7 @@ pub(crate) const RESOURCE_TAG: &str = "soat:ResourceTag/";
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Context {
     tags: BTreeMap<String, Tag>,
-    /// Whether it may have any tags beside those.
+    /// Whether the resource may have further tags, which are unknown.
     open: bool,
 }
 
@@ -50,8 +50,8 @@ impl Context {
         Self { tags: BTreeMap::new(), open: true }
     }
 
-    /// The tags in a resource's properties: the members of `tags` that are texts. Any other form
-    /// of tags has no names for conditions to ask by.
+    /// Reads the tags from a resource's properties: the string members of `tags`. Tags in any other form, such as a
+    /// list, cannot be tested by conditions.
     pub fn of_properties(properties: &Json) -> Self {
         let tags = properties.get("tags").and_then(Json::as_object);
         let texts = tags
@@ -81,7 +81,7 @@ pub(crate) fn asks_for_tag(key: &str) -> bool {
     key.starts_with(RESOURCE_TAG)
 }
 
-/// Whether there is such a key.
+/// Whether a condition may use this key.
 pub(crate) fn is_known_key(key: &str) -> bool {
     key == RESOURCE_TYPE || key.strip_prefix(RESOURCE_TAG).is_some_and(|tag| !tag.is_empty())
 }

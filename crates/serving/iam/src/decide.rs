@@ -1,4 +1,8 @@
 //! Access decisions: an explicit deny wins, and anything that no statement allows is denied.
+//!
+//! An SRN is a resource's name, and a [`Context`] holds its tags. An explicit action is one, such as
+//! `stacks:EmergencyApply`, that only a statement with its exact name allows; neither a wildcard nor the admin role
+//! does.
 
 use crate::document::Statement;
 use crate::fit::Fit;
@@ -19,7 +23,7 @@ pub struct Subject {
     admin_policies: Option<Layer>,
 }
 
-/// One ceiling of what a subject may do.
+/// One limit on a subject's permissions. An action must be allowed by every layer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Layer {
     /// The admin role: everything but the actions that a statement must spell out.
@@ -96,19 +100,19 @@ impl Subject {
         self
     }
 
-    /// The same subject under one more ceiling.
+    /// Adds a layer, which restricts the subject further.
     #[must_use]
     pub fn under(mut self, layer: Layer) -> Self {
         self.layers.push(layer);
         self
     }
 
-    /// Whether nothing limits it.
+    /// Whether every layer is the admin role, so that no policy restricts the subject.
     pub fn is_unlimited(&self) -> bool {
         !self.layers.is_empty() && self.layers.iter().all(|layer| *layer == Layer::Admin)
     }
 
-    /// The ids of the policies of each layer below the owner's.
+    /// The policy ids of each layer that restricts the owner's permissions, which are the first layer.
     pub fn ceilings(&self) -> BTreeSet<BTreeSet<String>> {
         let ids = |layer: &Layer| match layer {
             Layer::Admin => None,
@@ -117,8 +121,10 @@ impl Subject {
         self.layers.iter().skip(1).filter_map(ids).collect()
     }
 
-    /// Whether it certainly allows all that another one does. Statements are compared as they are written.
+    /// Whether this subject certainly allows everything that `other` does. Statements are compared literally, so
+    /// equivalent policies can give `false`.
     pub fn includes(&self, other: &Self) -> bool {
+        // `other` allows no more than any one of its layers, so each own layer need only include one of them.
         let is_implied = |own: &Layer| other.layers.iter().any(|layer| own.includes(layer));
         let keeps_explicit_actions = (other.admin_policies.as_ref())
             .is_none_or(|earlier| self.admin_policies.as_ref().is_some_and(|own| own.includes(earlier)));
@@ -159,6 +165,7 @@ impl Subject {
 pub fn decide(subject: &Subject, action: &str, srn: &Srn, context: &Context) -> Decision {
     let mut by = Reason::Nothing;
     for layer in &subject.layers {
+        // The admin role does not allow an explicit action, so the admin's own policies decide on it.
         let layer = match (layer, &subject.admin_policies) {
             (Layer::Admin, Some(policies)) if EXPLICIT_ACTIONS.contains(&action) => policies,
             _ => layer,
@@ -167,13 +174,14 @@ pub fn decide(subject: &Subject, action: &str, srn: &Srn, context: &Context) -> 
         if !decision.allowed {
             return decision;
         }
-        // The narrowest layer that had something to say is the one to name.
+        // An allowed action is attributed to the last layer, which is the narrowest.
         by = decision.by;
     }
     Decision { allowed: !subject.layers.is_empty(), by }
 }
 
 impl Layer {
+    /// The layer's policy documents, without those that cannot be read.
     fn documents(&self) -> impl Iterator<Item = &PolicyDocument> {
         let policies = match self {
             Self::Admin => &[],
@@ -188,10 +196,13 @@ impl Layer {
             .filter(move |statement| statement.effect == effect)
     }
 
+    /// The layer's `Allow` statements.
     pub(crate) fn allowing(&self) -> impl Iterator<Item = &Statement> {
         self.statements(Effect::Allow)
     }
 
+    /// Whether this layer certainly allows everything that `other` does: it has all of the other's `Allow` statements,
+    /// no further `Deny`, and no unreadable policy.
     fn includes(&self, other: &Self) -> bool {
         let has_all = |whole: &Self, part: &Self, effect| {
             part.statements(effect)
@@ -209,6 +220,7 @@ impl Layer {
         }
     }
 
+    /// Decides for this layer alone. A deny that may match wins, and an allow counts only if it certainly matches.
     fn decide(&self, action: &str, srn: &Srn, context: &Context) -> Decision {
         let mut decision = Decision { allowed: false, by: Reason::Nothing };
         let policies = match self {

@@ -1,4 +1,7 @@
 //! Policy documents, in the form in which they are evaluated.
+//!
+//! An explicit action is one that only a statement with its exact name can allow. A [`Fit`] is a match that may be
+//! undecided, because a resource's id or tags are not known yet.
 
 use crate::context::{ConditionValue, asks_for_tag};
 use crate::fit::{Fit, all, any};
@@ -60,7 +63,7 @@ impl PolicyDocument {
 }
 
 impl Statement {
-    /// Whether it covers an action other than by `*`.
+    /// Whether the statement matches an action by its name or its module, and not only by `*`.
     pub(crate) fn names(&self, action: &str) -> bool {
         self.actions.iter().any(|pattern| *pattern != ActionPattern::All && pattern.matches(action))
     }

@@ -1,11 +1,10 @@
-//! Who may do what: the permission catalogue, resource names, policy documents, decisions.
+//! Access control: the catalogue of permissions, resource names, policy documents and decisions.
 //!
-//! A decision is a function of a [`Subject`], an action, a resource name and what is known of the
-//! resource. Whoever asks has looked the subject's policies up; what follows from a refusal is
-//! theirs to say.
+//! A decision is a pure function of a [`Subject`] (a caller's policies), an action, a resource name and the resource's
+//! known tags. The code that asks loads the policies, and acts on a denial.
 //!
-//! **Architecture invariant:** nothing here looks anything up, reads a clock or knows of projects,
-//! users or routes beyond their names.
+//! **Architecture invariant:** nothing here looks anything up, reads a clock or knows of projects, users or routes
+//! beyond their names.
 
 mod confine;
 mod context;

@@ -3,9 +3,9 @@
 
 use formwork_model::Json;
 
-/// A value as the reader of documents sees it.
+/// A read-only view of a JSON-like value, for the policy parser.
 pub trait Look<'a>: Copy {
-    /// Whether it is not known yet. Nothing is said of such a value.
+    /// Whether the value is an unresolved expression. The parser reports no error for one.
     fn is_unknown(self) -> bool;
 
     /// The members of an object, nulls included; `None` of anything else.

@@ -1,4 +1,7 @@
-//! From a value to a policy document, or to everything that is wrong with it.
+//! Parses and validates policy documents, and reports all their errors at once.
+//!
+//! The input is a [`Look`]: JSON, or a declaration in which a value may be an unresolved expression. Such an unknown
+//! value is skipped without an error.
 
 use crate::context::{RESOURCE_TAG, RESOURCE_TYPE, is_known_key};
 use crate::document::{ActionPattern, Condition, Operator, Statement};
@@ -42,16 +45,16 @@ impl std::fmt::Display for Violation {
     }
 }
 
-/// A document that is no policy: all that is wrong with it, in order.
+/// The errors of an invalid policy document, in order.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("Policy document is invalid: {}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
 pub struct InvalidPolicy(pub Vec<Violation>);
 
 impl PolicyDocument {
-    /// The policy that a document spells.
+    /// Parses a policy document.
     ///
-    /// A member that statements do not have is refused: passed over, a misspelt `condition` would
-    /// allow more than its author meant. So is a null, which says neither "none" nor "all".
+    /// An unknown member is refused, because ignoring a misspelt `condition` would allow more than its author meant. A
+    /// null is refused too, because it could mean either "none" or "all".
     ///
     /// # Errors
     /// Every violation in the document.
@@ -74,6 +77,7 @@ pub fn check_document<'a>(document: impl Look<'a>) -> Vec<Violation> {
 struct PolicyParser {
     found: Vec<Violation>,
     suggest: Suggest,
+    /// Whether to also reject misspelt resource types in a `Deny`, which stored documents may have.
     is_strict: bool,
 }
 
@@ -96,17 +100,19 @@ impl Location {
         Self { path: self.path.index(index) }
     }
 
+    /// The location as messages name it.
     fn place(&self) -> String {
         if self.path.is_root() { "document".to_owned() } else { self.path.to_string() }
     }
 }
 
 impl PolicyParser {
+    /// Records a violation at a location, without a hint.
     fn report(&mut self, at: &Location, problem: impl Into<String>) {
         self.report_in(at, at, problem, None);
     }
 
-    /// Reports what is wrong at `exact`, which belongs to `part`.
+    /// Records a violation at the path `exact`. Its message names the enclosing `part`.
     fn report_in(
         &mut self,
         part: &Location,
@@ -123,6 +129,7 @@ impl PolicyParser {
         });
     }
 
+    /// Reports each member whose name is not in `known`, with a spelling suggestion.
     fn refuse_unknown<'a, L: Look<'a>>(&mut self, at: &Location, members: &[(&str, L)], known: &[&str]) {
         for (name, _) in members.iter().filter(|(name, _)| !known.contains(name)) {
             let problem = format!("has unknown field \"{name}\"; known are {}", known.join(", "));
@@ -131,6 +138,7 @@ impl PolicyParser {
         }
     }
 
+    /// Parses the top-level object into its statements. Like the methods below, it records errors and carries on.
     fn document<'a>(&mut self, document: impl Look<'a>) -> Vec<Statement> {
         let at = Location::root();
         if document.is_unknown() {
@@ -154,6 +162,7 @@ impl PolicyParser {
         statements.filter_map(|(index, statement)| self.statement(&at.index(index), statement)).collect()
     }
 
+    /// Parses one statement. Returns `None` if it is not an object, or has no valid effect.
     fn statement<'a>(&mut self, at: &Location, statement: impl Look<'a>) -> Option<Statement> {
         if statement.is_unknown() {
             return None;
@@ -173,6 +182,7 @@ impl PolicyParser {
         Some(Statement { effect: effect?, actions, resources, conditions })
     }
 
+    /// Parses `effect`, which must be `Allow` or `Deny`.
     fn effect<'a>(&mut self, at: &Location, effect: Option<impl Look<'a>>) -> Option<Effect> {
         match effect.and_then(Look::text) {
             Some("Allow") => return Some(Effect::Allow),
@@ -186,6 +196,7 @@ impl PolicyParser {
         None
     }
 
+    /// Parses `action`, which must be a non-empty list.
     fn actions<'a>(&mut self, at: &Location, actions: Option<impl Look<'a>>) -> Vec<ActionPattern> {
         if actions.is_some_and(Look::is_unknown) {
             return Vec::new();
@@ -198,6 +209,7 @@ impl PolicyParser {
         actions.filter_map(|(index, action)| self.action(at, &at.index(index), action)).collect()
     }
 
+    /// Parses one action pattern of the list at `part`, and reports it if the catalogue has no such action.
     fn action<'a>(&mut self, part: &Location, at: &Location, action: impl Look<'a>) -> Option<ActionPattern> {
         if action.is_unknown() {
             return None;
@@ -224,6 +236,7 @@ impl PolicyParser {
         pattern
     }
 
+    /// Parses `resource`. A statement without it applies to all resources.
     fn resources<'a>(&mut self, at: &Location, resources: Option<impl Look<'a>>) -> Vec<SrnPattern> {
         let Some(resources) = resources else { return vec![SrnPattern::All] };
         if resources.is_unknown() {
@@ -246,7 +259,8 @@ impl PolicyParser {
         patterns
     }
 
-    /// Types are an open set, so only the plurals and other cases of the guarded ones count as misspelt.
+    /// Reports a resource type in a `Deny` that misspells one of [`GUARDED_TYPES`]. Any type name is valid, so only
+    /// plurals, other cases and `_` for `-` count as misspellings.
     fn refuse_misspelt_types<'a>(&mut self, at: &Location, resources: Option<impl Look<'a>>) {
         for (index, resource) in resources.and_then(Look::items).into_iter().flatten().enumerate() {
             let Some(written) = resource.text().and_then(|srn| srn.split(':').nth(2)) else { continue };
@@ -259,6 +273,7 @@ impl PolicyParser {
         }
     }
 
+    /// Parses `condition`, an object of the form `{operator: {key: value}}`.
     fn conditions<'a>(&mut self, at: &Location, conditions: Option<impl Look<'a>>) -> Vec<Condition> {
         let Some(conditions) = conditions.filter(|conditions| !conditions.is_unknown()) else {
             return Vec::new();
@@ -282,6 +297,7 @@ impl PolicyParser {
         tests
     }
 
+    /// Parses the keys and values under one operator.
     fn keys<'a>(&mut self, at: &Location, operator: Operator, keys: impl Look<'a>) -> Vec<Condition> {
         if keys.is_unknown() {
             return Vec::new();
@@ -293,6 +309,7 @@ impl PolicyParser {
         keys.into_iter().filter_map(|(key, value)| self.test(at, operator, key, value)).collect()
     }
 
+    /// Parses one key and its value into a condition.
     fn test<'a>(
         &mut self,
         at: &Location,
@@ -325,7 +342,7 @@ fn member<'a, L: Look<'a>>(members: &[(&str, L)], name: &str) -> Option<L> {
     members.iter().find(|(found, _)| *found == name).map(|(_, member)| *member)
 }
 
-/// The key that was meant: the tag's name stays as it was written.
+/// Suggests the condition key that was probably meant, keeping the tag's name as it was written.
 fn near_key(suggest: &mut Suggest, wrong: &str) -> Option<String> {
     let tag_key = RESOURCE_TAG.trim_end_matches('/');
     let spelled = if wrong.starts_with("soat:") { wrong.to_owned() } else { format!("soat:{wrong}") };
@@ -336,7 +353,7 @@ fn near_key(suggest: &mut Suggest, wrong: &str) -> Option<String> {
     (key != wrong).then(|| format!("did you mean `{key}`?"))
 }
 
-/// The action that was meant: one of the same module, or the same of another.
+/// Suggests the most similar known action or `module:*` pattern.
 fn near_action(suggest: &mut Suggest, wrong: &str) -> Option<String> {
     let mut known: Vec<String> = actions().collect();
     let modules: BTreeSet<String> =
@@ -345,6 +362,7 @@ fn near_action(suggest: &mut Suggest, wrong: &str) -> Option<String> {
     suggest.hint(wrong, known.iter().map(String::as_str))
 }
 
+/// Parses `*`, `module:*` or `module:Operation`, without checking that the action exists.
 fn action_pattern(text: &str) -> Option<ActionPattern> {
     if text == "*" {
         return Some(ActionPattern::All);

@@ -1,4 +1,4 @@
-//! Whether a subject may do anything at all in a project.
+//! Decides whether a subject (a caller's policies) may do anything at all in a project.
 
 use crate::fit::Fit;
 use crate::{Context, Effect, Layer, Srn, SrnPattern, Subject};
@@ -18,10 +18,10 @@ pub struct ProjectAction {
 }
 
 impl Subject {
-    /// Whether it may perform one of these actions on some resource that a project may have.
+    /// Whether the subject may perform one of these actions on some resource that the project could have.
     ///
-    /// Each pattern of an allowing statement stands in for the resources that it matches. So a deny counts only if it
-    /// matches the pattern's own text, and thereby all of them.
+    /// Each resource pattern of an `Allow` is tried as if it were a resource's name. A `Deny` therefore counts only if
+    /// it matches the pattern's own text, and with it every resource that the pattern matches.
     pub fn is_allowed_anything(&self, project: &ProjectId, actions: &[ProjectAction]) -> bool {
         if self.is_unlimited() {
             return true;
@@ -42,6 +42,8 @@ impl Subject {
         false
     }
 
+    /// Whether every layer may allow the action on this type, and none certainly denies it for all ids that match the
+    /// pattern.
     fn is_allowed_on(&self, action: &str, project: &ProjectId, type_name: &str, id_pattern: &str) -> bool {
         let context = Context::unknown();
         let sample = Srn::new(project, type_name, id_pattern);

@@ -16,7 +16,7 @@ const ANY: &str = "*";
 pub struct Srn {
     project: String,
     type_name: String,
-    /// `None`: it is one that is there, but not known which.
+    /// `None` for a particular resource whose id is not known yet.
     id: Option<String>,
 }
 
@@ -26,12 +26,12 @@ impl Srn {
         Self { project: project.to_string(), type_name: type_name.to_owned(), id: Some(id.to_owned()) }
     }
 
-    /// One of a project's resources of which it is not known yet which.
+    /// A resource of a project whose id is not known yet.
     pub fn unknown(project: &ProjectId, type_name: &str) -> Self {
         Self { project: project.to_string(), type_name: type_name.to_owned(), id: None }
     }
 
-    /// All resources of a type in a project: what creating and listing are decided on.
+    /// All resources of a type in a project. Creating and listing are authorised on this name.
     pub fn any(project: &ProjectId, type_name: &str) -> Self {
         Self::new(project, type_name, ANY)
     }
@@ -76,7 +76,7 @@ pub enum SrnPattern {
 }
 
 impl SrnPattern {
-    /// The pattern that a text spells: `*`, or `srn:` and three segments that are not empty.
+    /// Parses `*`, or `srn:` followed by three non-empty segments.
     pub fn parse(text: &str) -> Option<Self> {
         if text == ANY {
             return Some(Self::All);
@@ -94,11 +94,12 @@ impl SrnPattern {
         })
     }
 
-    /// Whether it certainly means this resource.
+    /// Whether the pattern certainly matches this resource.
     pub fn matches(&self, srn: &Srn) -> bool {
         self.fits(srn) == Fit::Yes
     }
 
+    /// Matches the pattern against a resource. An unknown id gives at best `Maybe`, unless the pattern accepts any id.
     pub(crate) fn fits(&self, srn: &Srn) -> Fit {
         let Self::Segments { project, type_name, id } = self else { return Fit::Yes };
         let is_meant = match &srn.id {

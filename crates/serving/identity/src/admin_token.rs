@@ -1,5 +1,7 @@
 //! The admin tokens of data directories. A directory registers its token whenever it opens the store, so deleting the
 //! record would not revoke it. A revoked token therefore leaves a mark, and its id is never used again.
+//!
+//! A data directory is where a machine keeps its database, instance key and plugins. Several can share one store.
 
 use crate::tokens::{self, TokenDoc, TokenRecord, digest_key, is_admin_id};
 use crate::{Authenticator, IdentityError};
@@ -119,9 +121,13 @@ impl AdminToken {
             return Ok(Registration::Accepted { id, replaced: Vec::new() });
         }
         let all = admin_tokens(tx)?;
+        // A `predecessor` is an earlier directory in the same place; `replaced` are this directory's own earlier
+        // tokens.
         let predecessor = all.iter().rev().find(|other| is_new_directory && other.doc.home == doc.home);
         let replaced: Vec<_> =
             all.iter().filter(|other| other.doc.directory_id == doc.directory_id).collect();
+        // Keys name their creator by id, so reusing the predecessor's id keeps them working. Only a store's very first
+        // token gets the plain id.
         let id = if let Some(predecessor) = predecessor {
             predecessor.id.clone()
         } else if !all.is_empty() || tx.list(&RevocationMark::query().page(1, 0))?.total > 0 {
@@ -153,6 +159,7 @@ pub fn revoke(tx: &mut dyn DomainTx, id: &str) -> Result<bool, DomainError> {
     tx.delete(id)
 }
 
+/// The id of the revocation mark for the token with this digest.
 fn mark_id(digest: &Digest) -> String {
     format!("revoked_{}", digest.hex())
 }

@@ -1,4 +1,7 @@
 //! Rate limits for login attempts.
+//!
+//! A source is the address that an attempt comes from. Failures are counted for each source, and for each pair of a
+//! source and an account.
 
 use crate::IdentityError;
 use formwork_model::{InstanceKey, Timestamp};
@@ -7,15 +10,15 @@ use std::sync::{Mutex, PoisonError};
 
 /// How long a failure counts.
 const WINDOW_MILLIS: i64 = 15 * 60 * 1_000;
-/// The most failures of one source with one account within that.
+/// The most failures of one source with one account, within the window.
 const MOST_OF_PAIR: u32 = 10;
-/// The most failures of one source within that, whichever accounts it tries.
+/// The most failures of one source within the window, whichever accounts it tries.
 const MOST_OF_SOURCE: u32 = 50;
-/// The most sources, with and without accounts, that are remembered to have failed.
+/// The most failure counters that are kept in memory.
 const MOST_REMEMBERED: usize = 20_000;
-/// How long a source is known to be where somebody logs in from.
+/// How long a successful login exempts its pair from the limit on the whole source.
 const KNOWN_MILLIS: i64 = 30 * 24 * 60 * 60 * 1_000;
-/// The most that are known.
+/// The most successful pairs that are remembered.
 const MOST_KNOWN: usize = 20_000;
 
 /// Counts the failed logins of each source.
@@ -31,12 +34,10 @@ impl Attempts {
         Self { limiter: Mutex::default(), places: key.clone() }
     }
 
-    /// Counts an attempt as a failure before it is known to be none, so that attempts at the same
-    /// time count too.
+    /// Counts an attempt as a failure before its password is checked, so that concurrent attempts count too.
     ///
-    /// Failures count for where they come from, never for an account alone: whoever tries passwords
-    /// elsewhere can't lock its owner out. Where somebody logged in before, only their own failures
-    /// count against them, not what others at the same source do with other accounts.
+    /// Failures never count against an account alone, so an attacker elsewhere cannot lock its owner out. At a source
+    /// from which the account has logged in before, failures with other accounts do not count against it.
     ///
     /// # Errors
     /// There were too many already.
@@ -51,8 +52,7 @@ impl Attempts {
         refuse_for(self.locked(|limiter| limiter.wait(pair, source, now)))
     }
 
-    /// Takes an attempt that succeeded back, with the failures of that source with that account, and
-    /// knows the source from then on.
+    /// Takes back the count of a successful attempt, clears the pair's failures, and remembers the pair as known.
     pub(crate) fn succeeded(&self, username: &str, source: &str, now: Timestamp) {
         let (pair, source) = self.places(username, source);
         self.locked(|limiter| {
@@ -81,6 +81,7 @@ impl Attempts {
     }
 }
 
+/// Fails with `TooManyAttempts` if there is a time to wait, rounded up to seconds.
 fn refuse_for(millis: Option<i64>) -> Result<(), IdentityError> {
     millis.map_or(Ok(()), |millis| {
         Err(IdentityError::TooManyAttempts { seconds: millis.div_euclid(1_000) + 1 })
@@ -97,7 +98,7 @@ struct AttemptKey([u8; 16]);
 struct Window {
     since: Timestamp,
     count: u32,
-    /// As many as there may be.
+    /// The limit on `count`.
     most: u32,
 }
 
@@ -114,8 +115,8 @@ impl Window {
 #[derive(Debug, Default)]
 struct Limiter {
     failures: HashMap<AttemptKey, Window>,
-    /// The pairs of sources and accounts that logins came from, with the last one. Only who has a
-    /// password gets in here, so nobody can crowd others out.
+    /// The time of the last successful login of each pair. An entry needs a valid password, so an unauthenticated
+    /// client cannot evict others.
     known: HashMap<AttemptKey, Timestamp>,
 }
 
@@ -135,7 +136,7 @@ impl Limiter {
         None
     }
 
-    /// Counts an attempt everywhere, or answers for how many milliseconds there may be none.
+    /// Counts an attempt on both counters, or returns the milliseconds to wait if a limit is exhausted.
     fn attempt(&mut self, pair: AttemptKey, source: AttemptKey, now: Timestamp) -> Option<i64> {
         if let Some(millis) = self.wait(pair, source, now) {
             return Some(millis);
@@ -152,7 +153,7 @@ impl Limiter {
         None
     }
 
-    /// Remembers that a login came from there; if there are too many, the older half is forgotten.
+    /// Remembers a pair's successful login. If too many are known, the older half is forgotten.
     fn remember_login(&mut self, pair: AttemptKey, now: Timestamp) {
         if self.known.len() >= MOST_KNOWN && !self.known.contains_key(&pair) {
             let mut ages: Vec<_> = self.known.values().map(|last| last.0).collect();

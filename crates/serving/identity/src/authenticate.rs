@@ -1,4 +1,7 @@
 //! Turns a bearer token into a principal. The token is a login, a Formwork token or an API key.
+//!
+//! A principal is the authenticated caller with its permissions. A sign-on rule grants permissions to the claims of an
+//! identity provider's users or CI jobs. A data directory's token is the local admin credential.
 
 use crate::IdentityError::{self, InvalidToken};
 use crate::attempts::Attempts;
@@ -60,7 +63,7 @@ pub struct Authenticator {
     pub(crate) limits: Attempts,
     pub(crate) directory: Arc<dyn Directory>,
     own_login_key: Secret<Vec<u8>>,
-    /// In place of the own key, where the deployment has one for all its processes.
+    /// A configured key that replaces `own_login_key`, so that all processes of a deployment share one.
     given_login_key: OnceLock<Secret<Vec<u8>>>,
     accepts_passwords: AtomicBool,
 }
@@ -85,6 +88,7 @@ impl Authenticator {
         let _ = self.given_login_key.set(key);
     }
 
+    /// The key for logins: the configured one, or else the derived one.
     pub(crate) fn login_key(&self) -> &[u8] {
         self.given_login_key.get().unwrap_or(&self.own_login_key).expose()
     }
@@ -115,6 +119,7 @@ impl Authenticator {
         }
         let principal = if bearer.expose().starts_with(logins::PREFIX) {
             let login = self.login_of(bearer).await?.ok_or(InvalidToken)?;
+            // A console link made with a data directory's token gets the default project, as that token does.
             let is_of_directory = login.proof == Proof::Link { from: None };
             let principal = self.stored_login(login, now).await?;
             if principal.via.signed_on.is_none() && !is_of_directory {
@@ -138,6 +143,7 @@ impl Authenticator {
     /// [`InvalidToken`] if the actor or one of its creators is gone or has expired; faults of the store.
     pub async fn resume(&self, actor: &ActorId, now: Timestamp) -> Result<Principal, IdentityError> {
         let object = self.reader.object(actor.as_str()).await?.ok_or(InvalidToken)?;
+        // The id can name a key or token, a user, or the sign-on rule of a CI job.
         if let Some(credential) = self.credential(&object)? {
             return Ok(self.principal_of(credential, now).await?);
         }
@@ -145,6 +151,7 @@ impl Authenticator {
             return Ok(self.principal_of_user(user, Limits::default(), now).await?);
         }
         let rule = RuleDoc::decode_found(Some(object))?.ok_or(InvalidToken)?;
+        // The job's claims are gone, so the denies of every rule that might have matched it still apply.
         let layers = self.denies_beside(&rule).await?.into_iter().collect();
         let grant = self.grant_of_rule(rule).await?;
         let mut principal = granted(actor, grant, None, Limits { layers, ..Limits::default() })?;
@@ -163,7 +170,7 @@ impl Authenticator {
             return Err(InvalidToken);
         }
         let moment = |seconds: i64| Timestamp(seconds.saturating_mul(1_000));
-        // It must name a user: whoever else has the key that signs logins must not be able to name a token.
+        // The subject must be a user, so that another holder of the signing key cannot act as a token.
         let user = self.user(&claims.sub).await?;
         if !user.accepts_signed_login(moment(claims.iat)) {
             return Err(InvalidToken);
@@ -176,9 +183,11 @@ impl Authenticator {
     async fn stored_login(&self, login: LoginRecord, now: Timestamp) -> Result<Principal, IdentityError> {
         let limits = Limits { expires_at: Some(login.expires_at), ..Limits::default() };
         let id = login.id.clone();
+        // A login from a console link takes its permissions from the login that made the link.
         let login = self.proving_login(login, now).await?.ok_or(InvalidToken)?;
         let actor = &login.actor;
         let mut principal = match login.proof {
+            // Only a link made with a data directory's token is left here. That token must still exist.
             Proof::Link { .. } => {
                 let token = TokenDoc::load(&*self.reader, actor.as_str()).await?;
                 token.map(TokenRecord::from).filter(TokenRecord::is_local_admin).ok_or(InvalidToken)?;
@@ -191,6 +200,7 @@ impl Authenticator {
                 with_aliases(granted(actor, grant, Some(signed_on), limits)?, user.aliases())
             }
             Proof::Job(signed_on) => {
+                // A job acts as one rule, which must still match its claims.
                 let has_its_rule =
                     |grant: &Grant| grant.rules.iter().any(|rule| rule.id.as_str() == actor.as_str());
                 let grant = self.grant(&signed_on).await?.filter(has_its_rule).ok_or(InvalidToken)?;
@@ -203,6 +213,7 @@ impl Authenticator {
         Ok(principal)
     }
 
+    /// Loads a user. A missing one makes the credential invalid.
     async fn user(&self, id: &ActorId) -> Result<UserRecord, IdentityError> {
         UserRecord::load(&*self.reader, id.as_str()).await?.ok_or(InvalidToken)
     }
@@ -298,11 +309,13 @@ fn granted(
     Ok(principal)
 }
 
+/// Attaches the names by which the user may appear in a CI job's token.
 fn with_aliases(mut principal: Principal, aliases: Aliases) -> Principal {
     principal.via.aliases = Some(Arc::new(aliases));
     principal
 }
 
+/// Attaches an admin's policies, which decide the actions that the admin role does not grant.
 fn add_admin_policies(principal: &mut Principal, policies: Vec<Policy>) {
     if !policies.is_empty() {
         principal.subject = Arc::new(Subject::clone(&principal.subject).with_admin_policies(policies));

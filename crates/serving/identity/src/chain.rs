@@ -8,8 +8,8 @@ use formwork_model::{ActorId, ProjectId, Timestamp};
 use formwork_store_core::{ListQuery, StoreError, StoredObject, UnreadableRecord};
 use std::collections::HashMap;
 
-/// How many keys and tokens may have made each other. A key that a formation mints is owned by the
-/// key that deployed it, so each is under the ceiling of the one before.
+/// The longest chain of keys and tokens that created each other. For example, a key that a deployment creates is owned
+/// by the key that deployed it, and is limited by that key's permissions.
 const MOST_CREDENTIALS: usize = 8;
 /// How many credentials are read at a time.
 const BATCH: usize = 500;
@@ -39,7 +39,7 @@ impl Standing {
     }
 }
 
-/// Why a credential has no principal.
+/// The reason why a credential has no principal: it does not work (`Dead`), or checking it failed (`Fault`).
 pub(crate) enum Rejection {
     Dead(Standing),
     Fault(IdentityError),
@@ -132,7 +132,7 @@ impl Limits {
         Ok(())
     }
 
-    /// Ends the credential no later than a moment. Returns whether that is still to come.
+    /// Lowers the expiry to `end`, unless it is earlier already. Returns whether `end` is still in the future.
     pub(crate) fn end_by(&mut self, end: Timestamp, now: Timestamp) -> bool {
         self.expires_at = Some(self.expires_at.map_or(end, |earlier| earlier.min(end)));
         now < end
@@ -140,7 +140,7 @@ impl Limits {
 }
 
 impl Authenticator {
-    /// The credential that an object is; `None` if it is none.
+    /// Decodes an object as a key or token, or returns `None` if it is neither.
     pub(crate) fn credential(&self, object: &StoredObject) -> Result<Option<Credential>, UnreadableRecord> {
         if object.type_name == tokens::TYPE {
             return Ok(Some(Credential::Token(TokenRecord::decode(object.clone())?)));
@@ -148,7 +148,7 @@ impl Authenticator {
         Ok(self.directory.api_key(object)?.map(Credential::Key))
     }
 
-    /// Follows the creators of a credential to its owner.
+    /// Follows the creators of a credential to its owner, and collects the project, expiry and policies of each link.
     pub(crate) async fn follow(
         &self,
         mut credential: Credential,
@@ -180,6 +180,7 @@ impl Authenticator {
                 None => return Ok((Owner::Other(object), limits)),
             }
         }
+        // The chain is too long, or is a cycle.
         Err(ORPHANED)
     }
 
@@ -227,6 +228,7 @@ impl Authenticator {
                 query.offset += BATCH;
             }
         }
+        // Collect breadth first. Each creator's entry is removed when it is visited, so a cycle ends.
         let mut found = by_creator.remove(id).unwrap_or_default();
         let mut next = 0;
         while let Some(creator) = found.get(next) {

@@ -1,4 +1,4 @@
-//! The page of the commit that a request was made from.
+//! Builds and validates the link to the git commit that a request was made from.
 
 use crate::sign_on::SignedOn;
 use crate::{ClientReport, Via};
@@ -38,10 +38,11 @@ impl Via {
     }
 }
 
-/// `None` unless the token is GitHub's or GitLab's.
+/// The commit's URL, from the claims of a CI job's token. `None` unless the token is GitHub's or GitLab's.
 fn url_of_job(token: &SignedOn) -> Option<String> {
     let issuer = token.first_of(&["iss"])?.trim_end_matches('/');
     let commit = token.first_of(&["sha"])?;
+    // Only GitLab's tokens have `project_path`.
     let url = match token.first_of(&["project_path"]) {
         Some(project) => format!("{issuer}/{project}/-/commit/{commit}"),
         None => format!("{}/{}/commit/{commit}", github_site(issuer)?, token.first_of(&["repository"])?),
@@ -49,6 +50,7 @@ fn url_of_job(token: &SignedOn) -> Option<String> {
     ClientReport::is_commit_url(&url).then_some(url)
 }
 
+/// The web address of the GitHub installation that has this token issuer.
 fn github_site(issuer: &str) -> Option<String> {
     if let Some(site) = issuer.strip_suffix(GITHUB_SERVER_ISSUER) {
         return Some(site.to_owned());

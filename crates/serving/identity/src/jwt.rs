@@ -10,14 +10,14 @@ use sha2::Sha256;
 
 /// The claims of a login token.
 ///
-/// A token with a claim that a login does not have is no login: whoever signs others with the same
-/// key confines them by such claims (`prj`, to one project), which must not be passed over.
+/// A token with any other claim is rejected. Other issuers with the same key use such claims to restrict a token (`prj`
+/// confines it to one project), so ignoring them would grant too much.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Claims {
     /// The user.
     pub(crate) sub: ActorId,
-    /// The user's role when they logged in, for people; what counts is the user's record.
+    /// The user's role at login. It is informative only: the user's record decides.
     pub(crate) role: crate::Role,
     /// When it was made, in seconds.
     pub(crate) iat: i64,
@@ -32,7 +32,7 @@ struct Header {
     typ: String,
 }
 
-/// Whether a bearer has the form of a token; those of ours without it have no dots.
+/// Whether a bearer token has a JWT's three parts. Formwork's other tokens contain no dots.
 pub(crate) fn looks_like_jwt(bearer: &str) -> bool {
     bearer.bytes().filter(|byte| *byte == b'.').count() == 2
 }
@@ -49,7 +49,7 @@ pub(crate) fn sign(key: &[u8], claims: &Claims) -> String {
 /// The claims of a token, if it is signed under this key and valid at this moment.
 pub(crate) fn verify(key: &[u8], token: &str, now: Timestamp) -> Option<Claims> {
     let (signed, signature) = token.rsplit_once('.')?;
-    // In constant time, and before anything else is believed.
+    // Verify the signature first, in constant time, before any content is parsed.
     mac(key, signed).verify_slice(&BASE64.decode(signature).ok()?).ok()?;
     let (header, claims) = signed.split_once('.')?;
     let header: Header = read(header)?;
@@ -63,6 +63,7 @@ pub(crate) fn verify(key: &[u8], token: &str, now: Timestamp) -> Option<Claims> 
 /// How far the clocks of two processes may be apart, in seconds.
 const LEEWAY: i64 = 60;
 
+/// The HMAC-SHA-256 of a text, ready to finalise or verify.
 pub(crate) fn mac(key: &[u8], signed: &str) -> Hmac<Sha256> {
     let mut mac = Hmac::<Sha256>::new_from_slice(key).expect("HMAC takes a key of any length");
     mac.update(signed.as_bytes());
@@ -75,6 +76,7 @@ fn part(value: &impl Serialize) -> String {
     BASE64.encode(serde_json::to_vec(value).unwrap_or_default())
 }
 
+/// Decodes a base64url part of a token as JSON.
 fn read<T: serde::de::DeserializeOwned>(part: &str) -> Option<T> {
     serde_json::from_slice(&BASE64.decode(part).ok()?).ok()
 }

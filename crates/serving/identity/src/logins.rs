@@ -1,4 +1,6 @@
 //! The records of logins. A login is a random token, stored as a keyed digest with an expiry.
+//!
+//! A login's holder is a user, the sign-on rule that a CI job acts as, or a data directory's admin token.
 
 use crate::sign_on::SignedOn;
 use crate::{Authenticator, IdentityError, jwt};
@@ -108,6 +110,7 @@ impl PendingLogin {
     ) -> Result<LoginRecord, DomainError> {
         let Self { id, digest, key, source, now } = self;
         prune(tx, now, PRUNED_BY_EACH, 0)?;
+        // At the holder's limit, the oldest login makes room.
         let held = tx.list(&query(Some(&actor), 1, 0))?;
         if held.total >= MOST_OF_HOLDER
             && let Some(oldest) = held.items.first()
@@ -115,6 +118,7 @@ impl PendingLogin {
             tx.delete(&oldest.id)?;
         }
         let mut expires_at = now.plus(proof.lifetime_millis());
+        // A login from a console link ends no later than the login that made the link.
         if let Proof::Link { from: Some(origin) } = &proof {
             let origin = LoginRecord::load_in(tx, origin)?;
             expires_at = expires_at.min(origin.map_or(now, |origin| origin.doc.expires_at));
@@ -167,7 +171,8 @@ impl Authenticator {
         Ok(found.map(|login| login.doc))
     }
 
-    /// Unlike the digests of tokens and keys, this changes with the instance key, so a rotation ends all logins.
+    /// The key under which a login's token is stored. Unlike the digests of tokens and API keys, it changes with the
+    /// instance key, so a rotation ends all logins.
     fn login_digest(&self, token: &str) -> UniqueKey {
         UniqueKey {
             key: "digest".to_owned(),
@@ -175,6 +180,7 @@ impl Authenticator {
         }
     }
 
+    /// A fingerprint of the current login key, by which logins under an earlier key are recognised.
     fn login_key_id(&self) -> String {
         hex(&jwt::mac(self.login_key(), "key id").finalize().into_bytes()[..8])
     }

@@ -10,7 +10,7 @@ use tokio::sync::Semaphore;
 
 /// The fewest characters of a password.
 const MIN_CHARACTERS: usize = 8;
-/// The most bytes of one: hashing takes time in proportion.
+/// The most bytes of a password, since hashing time grows with its length.
 const MOST: usize = 1024;
 /// How many are hashed at once: each takes 19 MiB and a core.
 const AT_ONCE: usize = 2;
@@ -53,7 +53,7 @@ pub(crate) fn check(username: &str, password: &Secret<String>) -> Result<(), Ide
 }
 
 impl Passwords {
-    /// The hash to keep of a password.
+    /// Hashes a password for storage, with a random salt.
     ///
     /// # Errors
     /// The operating system has no random source.
@@ -61,7 +61,8 @@ impl Passwords {
         self.work(move || hash(&password)).await?.ok_or(IdentityError::Hashing)
     }
 
-    /// Whether this is the password of a hash; `None`: of nobody's, which takes as long to tell.
+    /// Checks a password against a stored hash. Without one it checks a dummy hash, to take as long, and returns
+    /// `false`.
     ///
     /// # Errors
     /// As [`hash`](Self::hash).
@@ -79,6 +80,7 @@ impl Passwords {
         Ok(known && same)
     }
 
+    /// The hash of a random password, computed on first use.
     async fn dummy(&self) -> Result<Arc<str>, IdentityError> {
         if let Some(dummy) = self.dummy.get() {
             return Ok(dummy.clone());
@@ -88,7 +90,7 @@ impl Passwords {
         Ok(self.dummy.get_or_init(|| made).clone())
     }
 
-    /// Runs what takes a core for a while, away from the threads that serve requests.
+    /// Runs a CPU-heavy job on a blocking thread, with at most [`AT_ONCE`] at a time.
     async fn work<T: Send + 'static>(
         &self,
         job: impl FnOnce() -> T + Send + 'static,

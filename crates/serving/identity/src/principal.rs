@@ -27,9 +27,9 @@ impl Role {
     }
 }
 
-/// The actions that give somebody a way to authenticate later. A CI job is refused them, whatever its rule grants:
-/// its access must end with its login. A trigger counts too: it acts as whoever last set what it does, for whoever has its
-/// secret.
+/// The actions that create a way to authenticate later. A CI job is refused them, whatever its rule grants, because its
+/// access must end with its login. Triggers count too: anyone with a trigger's secret can fire it, and it then acts as
+/// the caller who last changed it.
 pub const CREDENTIAL_ACTIONS: [&str; 15] = [
     "api-keys:CreateApiKey",
     "api-keys:UpdateApiKey",
@@ -100,7 +100,7 @@ pub struct ClientReport {
     pub commit_url: Option<String>,
     /// Whether the working tree differed from that commit.
     pub dirty: Option<bool>,
-    /// The forma or the template.
+    /// The source file: a forma (a Pkl file that declares resources) or a template.
     pub file: Option<String>,
     /// The user's description of the change.
     pub message: Option<String>,
@@ -148,7 +148,8 @@ impl Via {
         self.is_job && CREDENTIAL_ACTIONS.contains(&action)
     }
 
-    /// Adds a CI job's repository, commit and run, and the name of an MCP client, to the details of an audit entry.
+    /// Adds the request's origin to the details of an audit entry: the triggers that caused it, the name of an MCP
+    /// client, and a CI job's repository, commit, run and ref.
     pub fn annotate(&self, detail: &mut Json) {
         if !self.causes.is_empty()
             && let Some(members) = detail.as_object_mut()

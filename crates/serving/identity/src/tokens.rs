@@ -1,4 +1,6 @@
 //! The records of bearer tokens. A token is stored and looked up as a keyed digest; its plaintext is shown once.
+//!
+//! A data directory's token is the local admin credential, which each directory registers for itself.
 
 use crate::Authenticator;
 use crate::admin_token::ADMIN;
@@ -12,7 +14,7 @@ use serde::{Deserialize, Serialize};
 pub const TYPE: &str = "token";
 /// The link of a token to the project that it is confined to.
 const SCOPE: &str = "scope";
-/// How many tokens of a project are revoked before it is looked for more.
+/// How many tokens of a project are revoked in one batch.
 const REVOKED_AT_ONCE: usize = 500;
 
 /// A request to create a token.
@@ -37,8 +39,8 @@ pub struct TokenRecord {
     pub name: String,
     /// The one project it is confined to.
     pub project_id: Option<ProjectId>,
-    /// Its service account, or who made it (a user, a key, a token): without them it is void, and it can do no more than
-    /// they can. `None` for the data directory's.
+    /// Its service account, or the user, key or token that created it. The token is void without them, and can do no
+    /// more than they can. `None` for a data directory's token.
     pub made_by: Option<ActorId>,
     /// When it was made.
     pub created_at: Timestamp,
@@ -122,6 +124,7 @@ impl Authenticator {
         self.key.digest(token.expose().as_bytes())
     }
 
+    /// The document to store for a token, with the digest of its plaintext.
     pub(crate) fn token_doc(&self, record: &TokenRecord, token: &Secret<String>) -> TokenDoc {
         TokenDoc {
             name: record.name.clone(),

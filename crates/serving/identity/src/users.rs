@@ -232,7 +232,7 @@ impl UserRecord {
         self.doc.password == earlier.doc.password
     }
 
-    /// Whether a signed login that was issued at this time still counts.
+    /// Whether a signed login (a JWT from an earlier release) that was issued at this time is still valid.
     pub(crate) fn accepts_signed_login(&self, issued_at: Timestamp) -> bool {
         self.doc.password.is_some() && self.doc.signed_logins_ended_at.is_none_or(|ended| ended < issued_at)
     }
@@ -300,6 +300,7 @@ pub fn record_sign_in(
         doc.insert(tx, &new_id, None)?;
         return Ok(new_id.into());
     };
+    // A sign-in replaces the record, except for the CI accounts that an admin has set.
     UserDoc { ci_accounts: known.doc.ci_accounts, ..doc }.update(tx, &known.original)?;
     Ok(known.id.into())
 }
@@ -355,6 +356,7 @@ impl Authenticator {
         if !self.accepts_passwords() {
             return Err(IdentityError::PasswordsOff);
         }
+        // The attempt counts as a failure until it succeeds. The hash check runs for an unknown user too.
         self.limits.attempt(username, source, now)?;
         let found = self.reader.find_object(None, TYPE, &name_key(username)).await?;
         let user = UserRecord::decode_found(found)?;
@@ -374,7 +376,7 @@ fn name_key(username: &str) -> UniqueKey {
     UniqueKey { key: "username".to_owned(), value: username.to_owned() }
 }
 
-/// It is a hash, so that its length is fixed.
+/// The key by which an external user is found: a hash of issuer and subject, so that its length is fixed.
 fn identity_key(issuer: &str, subject: &str) -> UniqueKey {
     let hash = Sha256::digest(serde_json::json!([issuer, subject]).to_string());
     UniqueKey { key: "identity".to_owned(), value: formwork_secret::hex(&hash) }

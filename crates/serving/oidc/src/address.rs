@@ -1,4 +1,4 @@
-//! The server's own address, and the addresses at which a provider may be reached.
+//! The server's own public URL, and the checks on the URLs of OpenID Connect providers.
 
 use formwork_http::{Url, parse_url};
 use std::net::IpAddr;
@@ -52,6 +52,7 @@ pub(crate) fn endpoint_of(issuer: &str, text: &str) -> Option<Url> {
     parse_url(text).filter(|url| url.scheme() == "https" || is_local(url))
 }
 
+/// Parses a URL that has no login, query or fragment.
 fn plain_url(text: &str) -> Option<Url> {
     let has_login = |url: &Url| !url.username().is_empty() || url.password().is_some();
     parse_url(text).filter(|url| !has_login(url) && url.query().is_none() && url.fragment().is_none())

@@ -71,6 +71,8 @@ impl Registration {
             ("redirect_uri", callback),
             ("code_verifier", attempt.verifier.expose()),
         ];
+        // Prefer HTTP Basic authentication. A public client, and one whose provider requires it, identifies itself in
+        // the body.
         match self.client_secret.as_ref().map(|secret| secret.expose().as_str()) {
             Some(secret) if !discovery.secret_in_body => {
                 let login = STANDARD.encode(format!("{}:{}", escaped(&self.client_id), escaped(secret)));
@@ -96,8 +98,8 @@ pub(crate) struct Tokens {
     pub(crate) access: Option<Secret<String>>,
 }
 
-/// The tokens in the answer to a code, or the provider's error code. Its description may quote the request, and is
-/// dropped. So is any refresh token.
+/// Parses the token endpoint's response into its tokens, or the provider's error code. The error's description may
+/// quote the request, and is dropped, as is any refresh token.
 pub(crate) fn tokens_of(is_success: bool, body: &[u8]) -> Result<Tokens, String> {
     let answer: Json = serde_json::from_slice(body).unwrap_or_default();
     match (answer["id_token"].as_str(), answer["error"].as_str()) {
@@ -121,6 +123,7 @@ pub(crate) fn user_info_request(endpoint: Url, access_token: &Secret<String>) ->
     Some(request)
 }
 
+/// The PKCE `S256` challenge for a verifier.
 fn challenge(verifier: &str) -> String {
     URL_SAFE_NO_PAD.encode(Sha256::digest(verifier.as_bytes()))
 }

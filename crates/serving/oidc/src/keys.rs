@@ -46,6 +46,7 @@ impl Keys {
 }
 
 impl Key {
+    /// Parses one JSON Web Key. `None` if it cannot be used to verify signatures.
     fn parse(key: &Json) -> Option<Self> {
         if key["use"].as_str().is_some_and(|purpose| purpose != "sig") {
             return None;

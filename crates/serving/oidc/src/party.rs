@@ -1,4 +1,5 @@
-//! The four requests to a provider (discovery, keys, code exchange, `UserInfo`), and the cache of the first two.
+//! The client of OpenID Connect providers: its four requests (discovery, keys, code exchange, `UserInfo`), and the
+//! cache of the first two.
 
 use crate::address::endpoint_of;
 use crate::discovery::Discovery;
@@ -26,7 +27,7 @@ const FRESH_MILLIS: i64 = 15 * 60 * 1_000;
 /// How long keys are used at most while the provider cannot be reached.
 const STALE_MILLIS: i64 = 24 * 60 * 60 * 1_000;
 
-/// Why nobody is signed in.
+/// The reason why a sign-in failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OidcError {
     /// The token failed a check.
@@ -114,6 +115,7 @@ impl RelyingParty {
         Box::pin(async move {
             let issuer = registration.issuer.as_str();
             let published = self.published(issuer, None, now).await?;
+            // The callback must name this issuer, and may omit it only if the provider does not promise to send it.
             if named_issuer.map_or(published.discovery.names_itself, |named| named != issuer) {
                 return Err(Refusal::Issuer.into());
             }
@@ -183,6 +185,7 @@ impl RelyingParty {
         })
     }
 
+    /// Verifies a token with its issuer's keys, which are fetched if necessary.
     async fn verify(
         &self,
         token: Unverified<'_>,
@@ -193,7 +196,8 @@ impl RelyingParty {
         Ok(token.verify(&published.keys, expected, now)?)
     }
 
-    /// An issuer's documents. They are fetched again if they are old or lack the key, at most once a minute.
+    /// Returns an issuer's discovery document and keys. Cached ones are fetched again, at most once a minute, if they
+    /// are old or lack `key_id`.
     async fn published(
         &self,
         issuer: &str,
@@ -205,6 +209,7 @@ impl RelyingParty {
             let mut issuers = self.issuers.lock().unwrap_or_else(PoisonError::into_inner);
             Arc::clone(issuers.entry(issuer.to_owned()).or_default())
         };
+        // The lock is held during the fetch, so concurrent requests for one issuer wait for a single fetch.
         let mut cache = shared.lock().await;
         let is_within = |since: Timestamp, millis: i64| (now.0 - since.0).abs() < millis;
         let has_key = |known: &IssuerDocuments| key_id.is_none_or(|id| known.keys.has(id));
@@ -216,6 +221,7 @@ impl RelyingParty {
             }
             cache.refetched = Some(now);
         } else if let Some((_, reason)) = cache.failure.as_ref().filter(|(ended, _)| *ended > asked) {
+            // A fetch failed while this request waited for the lock, so share its error.
             return Err(OidcError::Unavailable(reason.clone()));
         }
         match self.fetch(issuer, now).await {
@@ -223,11 +229,13 @@ impl RelyingParty {
             Err(reason) => {
                 tracing::warn!(issuer, reason, "cannot fetch the keys of an identity provider");
                 cache.failure = Some((Instant::now(), reason.clone()));
+                // While the provider is unreachable, cached keys stay usable for up to `STALE_MILLIS`.
                 known.filter(|known| has_key(known)).ok_or(OidcError::Unavailable(reason))
             }
         }
     }
 
+    /// Downloads an issuer's discovery document and then its keys, within one deadline.
     async fn fetch(&self, issuer: &str, now: Timestamp) -> Result<IssuerDocuments, String> {
         let deadline = Instant::now() + TIMEOUT;
         let address = if is_acceptable_issuer(issuer) { Discovery::address(issuer) } else { None };
@@ -252,6 +260,7 @@ impl RelyingParty {
     }
 }
 
+/// The error for a provider that has no authorisation or token endpoint.
 fn not_for_people() -> OidcError {
     OidcError::Unavailable("its discovery document has no endpoints for signing in people".to_owned())
 }

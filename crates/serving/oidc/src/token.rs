@@ -1,4 +1,5 @@
-//! Checking a token: its algorithm, signature, issuer, audience, times and nonce.
+//! Verifies an OpenID Connect token, of a person or a CI job: its algorithm, signature, issuer, audience, times and
+//! nonce.
 
 use crate::keys::Keys;
 use formwork_model::{Json, Timestamp};
@@ -105,6 +106,7 @@ impl<'a> Unverified<'a> {
             return Err(Refusal::Audience(expected.audience.to_owned()));
         }
         self.check_times(now.0.div_euclid(1_000))?;
+        // Only a person's sign-in has a nonce, and only there is the subject checked.
         if let Some(nonce) = expected.nonce {
             if self.asserted("nonce") != Some(nonce) {
                 return Err(Refusal::Nonce);
@@ -117,8 +119,8 @@ impl<'a> Unverified<'a> {
         Ok(self.claims)
     }
 
-    /// The library checks only the header and the signature: it would read the system's clock, and accept a list of
-    /// issuers.
+    /// Verifies the signature with each candidate key. The library's checks of claims are turned off, because it would
+    /// read the system's clock and accept a list of issuers.
     fn check_signature(&self, keys: &Keys) -> Result<(), Refusal> {
         let mut validation = Validation::new(self.algorithm);
         validation.required_spec_claims.clear();
@@ -135,8 +137,8 @@ impl<'a> Unverified<'a> {
         Err(refusal)
     }
 
-    /// A person's token must also have been issued to us, and not merely list us (OpenID Connect Core 1.0, section
-    /// 3.1.3.7). A job's audience is a URL, which may end in a slash.
+    /// Checks the audience. A person's token must also have been issued to this client (`azp`), and not merely list it
+    /// (OpenID Connect Core 1.0, section 3.1.3.7). A job's audience is a URL, which may end in a slash.
     fn is_for(&self, expected: &Expected<'_>) -> bool {
         let audiences = match self.claims.get("aud") {
             Some(Json::Array(several)) => several.as_slice(),
@@ -151,6 +153,7 @@ impl<'a> Unverified<'a> {
         is_ours && named.any(|audience| audience == expected.audience)
     }
 
+    /// Checks `exp`, which is required, and `nbf` and `iat` against `now`, in seconds.
     fn check_times(&self, now: i64) -> Result<(), Refusal> {
         #[expect(clippy::cast_possible_truncation, reason = "a time may have a fraction; the cast saturates")]
         let seconds = |value: &Json| value.as_f64().map(|seconds| seconds as i64);

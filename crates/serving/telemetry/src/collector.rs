@@ -42,6 +42,7 @@ impl Outage {
         Self { is_known: AtomicBool::new(false), warn }
     }
 
+    /// Warns of an outage, unless one has been reported since the last successful export.
     pub(crate) fn report(&self, reason: &str) {
         if !self.is_known.swap(true, Ordering::Relaxed) {
             (self.warn)(&format!("cannot send traces to the OTLP collector: {reason}"));
@@ -79,7 +80,8 @@ impl Collector {
         })
     }
 
-    /// Blocks the exporter's own thread, which has no runtime. The process's runtime may be gone by the last export.
+    /// Sends one export on a temporary Tokio runtime, blocking the exporter's own thread. The process's runtime may be
+    /// gone by the last export.
     fn send(&self, request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let response = runtime.block_on(self.exchange(request));
@@ -88,6 +90,7 @@ impl Collector {
         response
     }
 
+    /// Sends the request over gRPC or HTTP, within the time limit.
     async fn exchange(&self, request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
         let deadline = tokio::time::Instant::now() + self.timeout;
         if let Some(roots) = &self.grpc {
@@ -108,6 +111,7 @@ impl Collector {
 
 #[async_trait]
 impl HttpClient for Collector {
+    /// Sends an export, and records whether the collector is reachable.
     async fn send_bytes(&self, request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
         let response = self.send(request);
         match &response {

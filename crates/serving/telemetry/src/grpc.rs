@@ -22,7 +22,7 @@ pub(crate) async fn export(
     most: usize,
 ) -> Result<(), HttpError> {
     let (head, message) = export.into_parts();
-    // The first byte says that the message is not compressed.
+    // A gRPC frame: a zero byte for "not compressed", the length in four bytes, and the message.
     let body = [&[0][..], &u32::try_from(message.len())?.to_be_bytes()[..], &message[..]].concat();
     let target = format!("{}{METHOD}", url.origin().ascii_serialization());
     let mut request = Request::post(target).body(Full::from(body))?;
@@ -38,6 +38,7 @@ pub(crate) async fn export(
     call(TlsConnector::from(Arc::new(tls)).connect(name, stream).await?, request, most).await
 }
 
+/// Adapts the headers of an OTLP/HTTP request to gRPC.
 fn metadata(mut headers: HeaderMap) -> HeaderMap {
     headers.remove(CONTENT_LENGTH);
     headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
@@ -45,6 +46,7 @@ fn metadata(mut headers: HeaderMap) -> HeaderMap {
     headers
 }
 
+/// Makes the call over a connected stream, and checks its gRPC status.
 async fn call(
     stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
     request: Request<Full<Bytes>>,

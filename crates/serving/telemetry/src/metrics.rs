@@ -1,4 +1,6 @@
-//! Every metric, and their text.
+//! Defines every Prometheus metric, and renders them as text.
+//!
+//! An operation is one execution of a plan, and consists of steps. The ledger is the state database.
 
 use formwork_control::{DriftChecks, Vitals};
 use formwork_engine::WaitsFor;
@@ -38,12 +40,14 @@ pub(crate) struct Metrics {
     pub(crate) throttled: Counters<1>,
 }
 
+/// Registers a family of counters with `N` labels.
 fn counters<const N: usize>(registry: &mut Registry, name: &str, help: &str) -> Counters<N> {
     let family = Counters::default();
     registry.register(name, help, family.clone());
     family
 }
 
+/// Registers a family of duration histograms with `N` labels.
 fn histograms<const N: usize>(registry: &mut Registry, name: &str, help: &str) -> Histograms<N> {
     let family = Histograms::<N>::new_with_constructor(|| Histogram::new(BUCKETS));
     registry.register(name, help, family.clone());

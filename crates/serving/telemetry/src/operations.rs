@@ -1,4 +1,6 @@
 //! Metrics and spans of operations and their steps.
+//!
+//! An operation is one execution of a plan. A step is its work on one resource.
 
 use crate::metrics::label;
 use crate::plugin::Monitored;
@@ -36,7 +38,7 @@ struct Step {
 }
 
 impl Operations {
-    /// Notes a call. Returns the trace context of its step, or else of its operation.
+    /// Records which plugin a step calls. Returns the trace context of that step, or else of its operation.
     pub(crate) fn calling(&self, context: &CallContext, plugin: &Arc<str>) -> Option<String> {
         let id = context.operation.as_ref()?;
         let mut all = self.lock();
@@ -51,6 +53,7 @@ impl Operations {
         span.as_ref().map(Span::traceparent)
     }
 
+    /// Forgets all operations, which ends their open spans.
     pub(crate) fn clear(&self) {
         self.lock().clear();
     }
@@ -61,10 +64,12 @@ impl Operations {
 }
 
 impl Monitor for Telemetry {
+    /// Wraps a plugin so that its calls are recorded.
     fn wrap(&self, plugin: Arc<dyn ResourcePlugin>) -> Arc<dyn ResourcePlugin> {
         Arc::new(Monitored::new(plugin, Arc::clone(&self.0)))
     }
 
+    /// Starts the timer and span of an operation. `trace` is the W3C trace context of its request.
     fn began(&self, operation: &OperationId, plan: &Plan, trace: Option<&str>) {
         let span = self.0.traces.as_ref().map(|traces| {
             let stacks: Vec<&str> = plan.stacks.iter().map(|stack| &*stack.key.name).collect();
@@ -78,6 +83,7 @@ impl Monitor for Telemetry {
         self.0.operations.lock().insert(operation.clone(), running);
     }
 
+    /// Starts and ends the steps that newly stored events report.
     fn committed(&self, events: &[Event]) {
         let mut all = self.0.operations.lock();
         for event in events {
@@ -87,6 +93,7 @@ impl Monitor for Telemetry {
         }
     }
 
+    /// Records the outcome and duration of an operation that leaves this process, and ends its span.
     fn ended(&self, operation: &OperationId, finished: &Finished) {
         let Some(Operation { began, span, .. }) = self.0.operations.lock().remove(operation) else { return };
         let status = match finished {
@@ -108,6 +115,7 @@ impl Monitor for Telemetry {
 }
 
 impl Operation {
+    /// Applies one event to its step: starts the timer and span, or records the duration and outcome.
     fn follow(&mut self, event: &Event, subject: &EventSubject, recorder: &Recorder) {
         let action = name_of(event.action);
         let start = || Step {
@@ -147,11 +155,12 @@ impl Operation {
     }
 }
 
-/// A failure's code, if it is one of ours. A provider's own is text from outside.
+/// A failure's code if it is one of Formwork's, and else `_OTHER`. A provider's own code is arbitrary text.
 fn code_of(failure: Option<&Failure>) -> &'static str {
     failure.and_then(|failure| WireCode::parse(&failure.code)).map_or("_OTHER", WireCode::as_str)
 }
 
+/// The value of the `action` label.
 fn name_of(action: EventAction) -> &'static str {
     match action {
         EventAction::Create => "create",

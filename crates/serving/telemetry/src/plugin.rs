@@ -1,4 +1,4 @@
-//! Metrics and spans of the calls of a plugin.
+//! Wraps a resource plugin to record a metric and a span for each call. Every method forwards to the plugin unchanged.
 
 use crate::metrics::label;
 use crate::{Recorder, Span};
@@ -43,6 +43,7 @@ struct Call<'a> {
 
 impl Monitored {
     pub(crate) fn new(inner: Arc<dyn ResourcePlugin>, recorder: Arc<Recorder>) -> Self {
+        // Create the series at zero, so that `increase()` sees its first event.
         drop(recorder.metrics.throttled.get_or_create(&[label("plugin", inner.namespace().to_owned())]));
         Self { namespace: inner.namespace().into(), inner, recorder }
     }
@@ -54,6 +55,7 @@ impl Monitored {
         context: &'c CallContext,
         resource_type: Option<&TypeName>,
     ) -> (Call<'_>, Cow<'c, CallContext>) {
+        // The parent span is that of the step or operation, or else that of the request.
         let within = self.recorder.operations.calling(context, &self.namespace);
         let parent = within.as_ref().or(context.trace.as_ref());
         let span = self.recorder.traces.as_ref().zip(parent).map(|(traces, parent)| {
@@ -76,12 +78,14 @@ impl Monitored {
             Some(span) => Cow::Owned(CallContext { trace: Some(span.traceparent()), ..context.clone() }),
             None => Cow::Borrowed(context),
         };
+        // The outcome stays `timeout` if the call is dropped before it ends.
         (Call { plugin: self, name, outcome: TIMEOUT, began: Instant::now(), span }, context)
     }
 }
 
 impl Call<'_> {
-    /// `problem` names what the provider reports in an answer, if anything.
+    /// Records the call's outcome, and returns its result unchanged. `problem` finds a failure that the provider
+    /// reports inside an `Ok` result.
     fn end<T>(
         mut self,
         answer: Result<T, PluginError>,
@@ -119,6 +123,7 @@ impl Drop for Call<'_> {
     }
 }
 
+/// The value of the `outcome` label for a provider's error code.
 fn name_of(code: OperationErrorCode) -> &'static str {
     match code {
         OperationErrorCode::NotFound => NOT_FOUND,
@@ -130,10 +135,12 @@ fn name_of(code: OperationErrorCode) -> &'static str {
     }
 }
 
+/// The outcome label if a write or status check reports a failure.
 fn progress(result: &ProgressResult) -> Option<&'static str> {
     result.error_code.map(name_of).or((result.operation_status == OperationStatus::Failure).then_some(ERROR))
 }
 
+/// The outcome label if a read reports an error.
 fn found(result: &ReadResult) -> Option<&'static str> {
     result.error_code.map(name_of)
 }
@@ -170,6 +177,7 @@ impl ResourcePlugin for Monitored {
         self.inner.discovery_filters()
     }
 
+    /// Passes on a secret for the plugin to redact from its output.
     fn conceal(&self, secret: &Secret<Json>) {
         self.inner.conceal(secret);
     }

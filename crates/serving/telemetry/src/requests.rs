@@ -23,6 +23,7 @@ struct Request {
 }
 
 impl RequestMonitor for Telemetry {
+    /// Starts the timer and span of a request. `route` is the matched route's pattern, or empty if none matched.
     fn arrived(&self, method: &str, route: &str, traceparent: Option<&str>) -> Box<dyn OpenRequest> {
         let method = METHODS.into_iter().find(|known| *known == method).unwrap_or("_OTHER");
         let route = if route.is_empty() { "unmatched" } else { route };
@@ -38,6 +39,7 @@ impl RequestMonitor for Telemetry {
         Box::new(Request { recorder, method, route: route.to_owned(), began: Instant::now(), span })
     }
 
+    /// Renders all metrics in Prometheus's text format.
     fn metrics(&self, vitals: &Vitals) -> String {
         self.0.metrics.text(vitals)
     }
@@ -48,6 +50,7 @@ impl OpenRequest for Request {
         self.span.as_ref().map(Span::traceparent)
     }
 
+    /// Counts the request with its response status, records its duration, and ends its span.
     fn answered(self: Box<Self>, status: u16) {
         let Self { recorder, method, route, began, span } = *self;
         let method = label("method", method);

@@ -22,7 +22,7 @@ const LAST_EXPORT: Duration = Duration::from_secs(1);
 pub enum Lifetime {
     /// One command: somebody waits for it to exit.
     Command,
-    /// The agent.
+    /// A long-running server.
     Agent,
 }
 
@@ -83,6 +83,7 @@ impl Traces {
         Span(builder.start_with_context(&self.tracer, &parent))
     }
 
+    /// Exports the queued spans and stops the exporter, within a time limit.
     pub(crate) fn finish(&self) {
         if self.provider.shutdown_with_timeout(self.last_export).is_err() {
             self.outage.report(&format!("it did not respond within {} ms", self.last_export.as_millis()));

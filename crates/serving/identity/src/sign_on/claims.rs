@@ -1,4 +1,4 @@
-//! The claims that are stored at sign-in, in the form in which rules test them.
+//! The claims of an identity provider's token, as they are stored at sign-in and tested by sign-on rules.
 
 use super::conditions::MOST_BYTES;
 use formwork_model::Json;
@@ -84,6 +84,8 @@ impl SignedOn {
         for source in user_info.into_iter().chain([token]) {
             let found = strings(source);
             let is = |name: &str, value: &str| found.get(name).is_some_and(|values| *values == [value]);
+            // Both forms say that the groups were left out. With an incomplete list, a rule that denies could be
+            // missed.
             let is_elsewhere =
                 source.get("_claim_names").is_some_and(|names| names.get(groups_claim).is_some());
             if is_elsewhere || (groups_claim == GROUPS && is("hasgroups", "true")) {
@@ -118,7 +120,8 @@ impl SignedOn {
     }
 }
 
-/// Numbers and truth values become strings. The members of an object are named by their paths, as in `realm_access.roles`.
+/// Flattens a token into claims whose values are strings. Nested members are named by their paths, as in
+/// `realm_access.roles`.
 fn strings(token: &serde_json::Map<String, Json>) -> Claims {
     let text = |value: &Json| match value {
         Json::String(text) => Some(text.clone()),

@@ -1,4 +1,4 @@
-//! The conditions of a sign-on rule.
+//! The conditions of a sign-on rule, which grants permissions to the people or CI jobs whose token claims meet them.
 
 use super::SignedOn;
 use formwork_rules::Wildcards;
@@ -83,7 +83,8 @@ impl Conditions {
         }
     }
 
-    /// Whether all hold. One on a list holds if any element matches, and one on a missing claim does not.
+    /// Whether the claims meet all conditions. A list claim matches if any element does, and a missing claim never
+    /// matches.
     pub fn hold_for(&self, signed_on: &SignedOn) -> bool {
         self.0.iter().all(|(operator, tests)| {
             tests.iter().all(|(claim, wanted)| {
@@ -97,6 +98,8 @@ impl Conditions {
         self.fix_a_value_rejected_by(other) || other.fix_a_value_rejected_by(self)
     }
 
+    /// Whether `self` requires a claim to equal a value that fails one of `other`'s conditions. List claims are
+    /// skipped, since they can meet both.
     fn fix_a_value_rejected_by(&self, other: &Self) -> bool {
         let fixed = self.0.get(EQUALS).into_iter().flatten();
         fixed.filter(|(claim, _)| !LISTS.contains(&claim.as_str())).any(|(claim, value)| {

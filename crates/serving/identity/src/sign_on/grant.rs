@@ -1,4 +1,4 @@
-//! Turns the rules that match into permissions.
+//! Turns the sign-on rules that match a person's or CI job's claims into permissions.
 
 use super::{MOST_RULES, Rule, RuleDoc, SignedOn, rules_of};
 use crate::{Authenticator, IdentityError, Role};
@@ -57,8 +57,9 @@ impl Authenticator {
         self.combine(vec![rule]).await
     }
 
-    /// The limit that the denies of other rules put on the work of a rule's job; `None` if there is none. That work no
-    /// longer has the job's claims, so every rule that may have matched the job counts.
+    /// A layer with the `Deny` statements of other rules, for work that continues after a CI job's login has ended.
+    /// `None` if there are none. The job's claims are not available then, so every rule that might have matched it
+    /// counts.
     pub(crate) async fn denies_beside(&self, rule: &Rule) -> Result<Option<Layer>, IdentityError> {
         let mut policies = Vec::new();
         for other in self.rules(&rule.doc.provider).await? {
@@ -73,6 +74,7 @@ impl Authenticator {
         if policies.is_empty() {
             return Ok(None);
         }
+        // A layer must also allow an action, so allow everything and leave only the denies to act.
         policies.insert(0, allowing_all(rule));
         Ok(Some(Layer::Policies(policies)))
     }
@@ -81,9 +83,13 @@ impl Authenticator {
         Ok(RuleDoc::list(&*self.reader, &rules_of(provider, MOST_RULES)).await?.items)
     }
 
-    /// A rule with a project counts only there. The admin role is a policy that allows everything if it has to give way
-    /// to another rule's deny, or holds in only one of the caller's projects.
+    /// Merges the roles and policies of the matching rules.
+    ///
+    /// A rule with a project counts only there. The admin role becomes a policy that allows everything if another
+    /// rule's deny must override it, or if it holds in only one of the caller's projects.
     async fn combine(&self, rules: Vec<Rule>) -> Result<Grant, IdentityError> {
+        // If all rules name the same project, the whole grant is scoped to it. Otherwise each rule's policies are
+        // confined.
         let first = rules.first().and_then(|rule| rule.doc.project.clone());
         let scope = first.filter(|first| rules.iter().all(|rule| rule.doc.project.as_ref() == Some(first)));
         let mut role = Role::User;
@@ -113,6 +119,7 @@ fn allowing_all(rule: &Rule) -> Policy {
     Policy { id: rule.id.clone(), document: Some(Arc::new(PolicyDocument::allowing_all())) }
 }
 
+/// Whether a policy has a `Deny`, or cannot be read and so denies everything.
 fn may_deny(policy: &Policy) -> bool {
     policy.document.as_ref().is_none_or(|document| document.has_deny())
 }

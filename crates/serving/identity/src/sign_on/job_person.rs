@@ -32,6 +32,7 @@ impl JobPerson {
         })
     }
 
+    /// Whether `name` is the person's login or email address, ignoring case.
     fn has_name(&self, name: &str) -> bool {
         let mut own = std::iter::once(&self.name).chain(&self.email);
         own.any(|own| own.eq_ignore_ascii_case(name))

@@ -1,6 +1,7 @@
-//! Limits failed sign-ins as for passwords, with counters of their own.
+//! Rate-limits failed sign-ins through identity providers, like password logins but with separate counters.
 //!
-//! An attempt is counted after its outcome, unlike a password: thirty jobs of one repository may sign in at once.
+//! Unlike a password attempt, a sign-in is counted only after it has failed: thirty jobs of one repository may sign in
+//! at once.
 
 use crate::{Authenticator, IdentityError};
 use formwork_model::Timestamp;
@@ -21,6 +22,7 @@ impl Authenticator {
     }
 }
 
+/// The name under which a source's failures are counted, apart from its password failures.
 fn counted(source: &str) -> String {
     format!("sign-on from {source}")
 }
