@@ -1,5 +1,8 @@
 //! The caller on whose behalf work runs, and the checks of that caller's current permissions. A caller's lineage
 //! records the trigger, run or generation that caused the work, and the policies that restrict it.
+//!
+//! A generation is one run of an agent, a trace is the record of its steps, and a run is one execution of an
+//! orchestration. An SRN is the name by which access policies refer to a resource.
 
 use crate::{Error, Record, Result, Runtime};
 use formwork_control::Principal;
@@ -16,9 +19,9 @@ use std::sync::Arc;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Lineage {
-    /// Policies that narrow the caller, each as a ceiling of its own.
+    /// The ids of policies that restrict the caller. Each must allow an action, as well as the caller's own policies.
     pub policy_ids: Vec<String>,
-    /// The `boundary_policy` of each agent whose built-in tool started the work, each also a ceiling.
+    /// The `boundary_policy` of each agent whose built-in tool started the work. These restrict in the same way.
     pub boundaries: Vec<Json>,
     /// The trigger whose firing this is part of.
     pub trigger_id: Option<String>,
@@ -38,7 +41,7 @@ pub struct Lineage {
     pub generation_id: Option<String>,
     /// The trace of that generation.
     pub parent_trace_id: Option<String>,
-    /// The first trace above it.
+    /// The root of that trace's tree.
     pub root_trace_id: Option<String>,
     /// How many more levels of work may be started; `None` for a request from outside.
     pub depth_left: Option<u32>,
@@ -67,7 +70,8 @@ pub struct Caller {
     pub tool_context: BTreeMap<String, String>,
 }
 
-/// An allowed decision, for [`Tx::audit`](crate::Tx::audit) in the transaction of its effect.
+/// Proof that an action was allowed: the audit entry to write with [`Tx::audit`](crate::Tx::audit), in the transaction
+/// that performs the action.
 #[derive(Clone, Debug)]
 pub struct Permit(pub(crate) AuditRecord);
 
@@ -116,7 +120,7 @@ impl Caller {
         }
     }
 
-    /// Whether the credential reaches a project at all.
+    /// Whether the credential is valid for a project: it is confined to that one, or to none.
     pub fn sees(&self, project: &ProjectId) -> bool {
         self.principal.scope.as_ref().is_none_or(|scope| scope == project)
     }
@@ -139,7 +143,8 @@ impl Caller {
         self.sees(project) && decide(&self.principal.subject, action, &srn, &Context::new()).allowed
     }
 
-    /// The same caller within an agent's `boundary_policy`, which may be null. One that cannot be read denies all.
+    /// The same caller, restricted by an agent's `boundary_policy`, which may be null. An invalid policy denies
+    /// everything.
     #[must_use]
     pub fn bounded(&self, boundary: &Json) -> Self {
         let mut bounded = self.clone();
@@ -149,8 +154,10 @@ impl Caller {
         bounded
     }
 
+    /// The resource name and the tags against which policies are evaluated for a record.
     fn srn_and_context(&self, record: &Record) -> (Srn, Context) {
         let type_name = record.type_name.as_str().into();
+        // Some types are authorised under the id of their parent object instead of their own.
         let parent = Platform::srn_parent(&type_name).map(|parent| record.text(parent).unwrap_or("*"));
         let srn_type = Platform::srn_type(&type_name).unwrap_or(&record.type_name);
         let context = if self.principal.subject.asks_for_tags() {
@@ -175,7 +182,7 @@ fn narrow(principal: &mut Principal, id: &str, document: Option<&Json>) {
 }
 
 impl Runtime {
-    /// A stored caller with the permissions of this moment, confined to its project.
+    /// Rebuilds a stored caller with its current permissions, confined to its project and restricted by its lineage.
     ///
     /// # Errors
     /// 401 `UNAUTHORIZED` if the user, token or key is gone.
@@ -206,13 +213,14 @@ impl Runtime {
         Ok(Caller { principal, lineage: stored.lineage.clone(), tool_context: BTreeMap::new() })
     }
 
-    /// The same caller with the permissions of this moment, confined to a project.
+    /// Reloads a caller's current permissions, confined to a project. The tool context is kept.
     pub async fn refresh(&self, caller: &Caller, project: &ProjectId) -> Result<Caller> {
         let restored = self.restore(&caller.stored(project)).await?;
         Ok(Caller { tool_context: caller.tool_context.clone(), ..restored })
     }
 
-    /// The object that a request names, or 404 if the credential does not reach its project. No action is checked.
+    /// Loads the object that a request names, or fails with 404 if the credential does not reach its project. No action
+    /// is checked.
     pub async fn named(&self, caller: &Caller, type_name: &str, id: &str) -> Result<Record> {
         let found = self.reader.object(id).await?.and_then(Record::of);
         let found = found.filter(|found| found.type_name == type_name && caller.sees(&found.project));
@@ -242,6 +250,8 @@ impl Runtime {
         self.decide(caller, action, project, "", &Srn::any(project, srn_type), &Context::new()).await
     }
 
+    /// Evaluates the caller's policies. A denial is audited at once; an allowed action's audit entry is returned as the
+    /// permit. `subject` is the id of the object, or empty.
     async fn decide(
         &self,
         caller: &Caller,
@@ -261,6 +271,7 @@ impl Runtime {
             allowed: decision.allowed && caller.sees(project),
             detail: json!({ "srn": srn.to_string(), "by": decision.by.to_string() }),
         };
+        // Add the triggers, CI job or MCP client behind the request to the audit entry.
         caller.principal.via.annotate(&mut record.detail);
         if record.allowed {
             return Ok(Permit(record));

@@ -5,12 +5,12 @@ tokio::task_local! {
     static CAUSES: Vec<String>;
 }
 
-/// The triggers, the first cause first.
+/// The ids of the triggers that caused the current task's work, earliest first.
 pub(crate) fn current() -> Vec<String> {
     CAUSES.try_with(Clone::clone).unwrap_or_default()
 }
 
-/// Runs work that these triggers have caused.
+/// Runs `work` with `triggers` as the causes that [`current`] returns.
 pub(crate) fn scope<F: Future>(triggers: Vec<String>, work: F) -> impl Future<Output = F::Output> {
     CAUSES.scope(triggers, work)
 }

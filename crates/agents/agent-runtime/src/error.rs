@@ -1,4 +1,4 @@
-//! How a call of the runtime fails.
+//! The agent runtime's error type, and its conversions from the errors of other crates.
 
 use crate::Code;
 use formwork_control::ControlError;
@@ -24,7 +24,7 @@ pub struct Error {
     pub code: String,
     /// Says what failed, then what to do.
     pub message: String,
-    /// Facts: an object, or null.
+    /// Machine-readable details: an object, or null.
     pub meta: Json,
     /// Whether the same call may succeed later: a 5xx or 429 answer, a timeout or a network fault.
     #[serde(default)]
@@ -82,7 +82,7 @@ impl Error {
         Self::wire(WireCode::InternalError, message)
     }
 
-    /// Adds a fact.
+    /// Sets one member of `meta`.
     #[must_use]
     pub fn with(mut self, name: &str, value: impl Into<Json>) -> Self {
         if !self.meta.is_object() {
@@ -92,7 +92,7 @@ impl Error {
         self
     }
 
-    /// Says whether the same call may succeed later.
+    /// Sets whether the same call may succeed later.
     #[must_use]
     pub fn transient(mut self, transient: bool) -> Self {
         self.transient = transient;
@@ -127,6 +127,7 @@ impl From<ControlError> for Error {
             return Self::internal(formwork_http::with_causes(&error)).transient(true);
         }
         let mut meta = error.meta.unwrap_or_default();
+        // A wire code can cover several errors, so the more specific code is passed on in `meta`.
         if let Some(precise) = error.registered
             && (meta.is_null() || meta.is_object())
         {
@@ -136,6 +137,7 @@ impl From<ControlError> for Error {
     }
 }
 
+/// Implements `From` for error types by converting them to a `ControlError` first.
 macro_rules! through_control {
     ($($source:ty),+) => {$(
         impl From<$source> for Error {

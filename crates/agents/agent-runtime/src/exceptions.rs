@@ -47,7 +47,7 @@ enum Severity {
     Critical,
 }
 
-/// Where something happened, as far as its event says.
+/// The run, node and agent in which a failure happened, as far as its event names them.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 #[expect(clippy::struct_field_names, reason = "the names that the API shows")]
@@ -72,6 +72,7 @@ pub(crate) struct Occurrence {
     pub(crate) place: Place,
 }
 
+/// The stored document of an exception.
 #[derive(Serialize, Deserialize)]
 struct Exception {
     #[serde(flatten)]
@@ -115,11 +116,12 @@ impl Occurrence {
         Some(Self { kind, title, detail, guardrail_version, place })
     }
 
+    /// The unique key by which a repeated occurrence finds its open exception.
     fn key(&self) -> UniqueKey {
         UniqueKey { key: "open".to_owned(), value: json!([self.kind, self.title, self.place]).to_string() }
     }
 
-    /// Counts it in its open exception, or creates one and returns that.
+    /// Records the occurrence. Returns the new exception, or `None` if an open one had its count increased instead.
     pub(crate) fn file(self, tx: &mut Tx<'_>, project: &ProjectId) -> Result<Option<StoredObject>> {
         let key = self.key();
         let now = iso(tx.now()?);
@@ -155,6 +157,7 @@ impl Occurrence {
     }
 }
 
+/// Applies a change to an exception and stores it. Fails if the exception is resolved.
 fn change(tx: &mut Tx<'_>, record: &Record, change: impl FnOnce(&mut Exception)) -> Result<StoredObject> {
     let mut exception: Exception = record.decode()?;
     if exception.status == Status::Resolved {
@@ -166,6 +169,7 @@ fn change(tx: &mut Tx<'_>, record: &Record, change: impl FnOnce(&mut Exception))
     Ok(tx.raw.update(ObjectChange {
         id: record.id.clone(),
         expected_version: Some(record.version),
+        // Only an open exception keeps its key, so an occurrence after an acknowledgement creates a new one.
         keys: (exception.status == Status::Open).then(|| exception.first.key()).into_iter().collect(),
         doc: encode_over(&exception, &record.doc),
         links: Vec::new(),
@@ -181,7 +185,7 @@ async fn get(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     Ok(Reply::Json(200, shown(&record)))
 }
 
-/// Changes the exception that a request names. `decide` gets who asks.
+/// Authorises `action`, and applies `decide` to the exception that the request names. `decide` gets the caller's id.
 async fn settle(
     runtime: &Runtime,
     call: &Call,

@@ -14,7 +14,7 @@ pub(crate) fn query(type_name: &str, projects: Vec<ProjectId>, linked: Option<(&
     ListQuery { type_name: type_name.to_owned(), projects, linked, limit: 500, offset: 0 }
 }
 
-/// Visits everything that a query means, oldest first, with one page in memory.
+/// Visits every object that matches a query, oldest first, with one page in memory.
 pub(crate) async fn scan(
     runtime: &Runtime,
     mut query: ListQuery,
@@ -77,7 +77,7 @@ impl Listing {
             .answers(200)
     }
 
-    /// The page that a request asks for.
+    /// Responds with the requested page of the matching objects, from the projects in which the caller may list them.
     pub(crate) async fn page(&self, runtime: &Runtime, call: &Call) -> Result<Reply> {
         let (limit, offset) = paging(call)?;
         let caller = call.caller()?;
@@ -88,10 +88,12 @@ impl Listing {
         projects.retain(|project| caller.may_any(self.permission.0, project, self.permission.1));
         let filters: Vec<(&str, &str)> =
             self.filters.iter().filter_map(|name| Some((*name, call.query(name)?))).collect();
+        // The store can apply one indexed filter. All filters are checked during the scan.
         let linked = filters.iter().copied().find(|(name, _)| self.indexed.contains(name));
         // The store lists oldest first, so the newest are those left at the end.
         let mut newest = VecDeque::new();
         let mut total = 0_usize;
+        // A query without projects would list the objects of all projects.
         if !projects.is_empty() {
             let keep = |object: StoredObject| {
                 if filters.iter().all(|(name, value)| object.doc[*name] == *value) {

@@ -5,6 +5,7 @@ use formwork_model::Json;
 use formwork_platform::records;
 use serde_json::Map;
 
+/// Converts an evaluation problem to `EXPRESSION_FAILED`.
 fn evaluated(value: Result<Json, String>) -> Result<Json> {
     value.map_err(|problem| {
         Error::new(Code::ExpressionFailed, format!("An expression cannot be evaluated: {problem}"))
@@ -53,7 +54,7 @@ pub fn members_in_run(members: &Map<String, Json>, data: &Json) -> Result<Json> 
     by_key(members, |values| in_run(values, data)).map(Json::Object)
 }
 
-/// The members are evaluated as one list, so that they share a budget.
+/// Evaluates each member with `how`. They are passed as one list, so that they share one evaluation budget.
 fn by_key(members: &Map<String, Json>, how: impl FnOnce(&Json) -> Result<Json>) -> Result<Map<String, Json>> {
     let mut values = how(&members.values().cloned().collect())?;
     let values = values.as_array_mut().into_iter().flatten().map(Json::take);

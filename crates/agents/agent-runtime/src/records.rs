@@ -35,6 +35,7 @@ impl Record {
         Some(Self { project: object.project.clone()?, object })
     }
 
+    /// The record of an object, if it has this project and type.
     fn within(object: Option<StoredObject>, project: &ProjectId, type_name: &str) -> Option<Self> {
         object.and_then(Self::of).filter(|found| found.type_name == type_name && found.project == *project)
     }
@@ -92,6 +93,7 @@ pub(crate) fn merge(object: &mut Map<String, Json>, members: &impl serde::Serial
     }
 }
 
+/// Wraps an object that the runtime has just written, which must be in a project.
 fn written(object: StoredObject) -> Result<Record> {
     Record::of(object).ok_or_else(|| Error::internal("the runtime wrote an object without a project"))
 }
@@ -147,7 +149,7 @@ impl Tx<'_> {
         written(records::rewrite(self.raw, self.key, record, change)?)
     }
 
-    /// Deletes an object with what its type takes along.
+    /// Deletes an object, and the dependent objects that its type deletes with it.
     pub fn delete(&mut self, record: &Record) -> Result<()> {
         Ok(records::delete(self.raw, self.key, record, false)?)
     }
@@ -170,6 +172,7 @@ impl Runtime {
         job: impl FnOnce(&mut Tx<'_>) -> Result<T> + Send + 'static,
     ) -> Result<T> {
         let key = self.key.clone();
+        // The store's job can return only JSON, so the typed outcome comes back through a channel.
         let (sender, mut receiver) = oneshot::channel();
         let causes = crate::causes::current();
         let committed = self.store.domain(
@@ -178,6 +181,7 @@ impl Runtime {
             Box::new(move |raw| {
                 let mut tx = Tx { raw, key: &key, wakes: false };
                 let outcome = formwork_platform::work::caused_by(causes, || job(&mut tx));
+                // Any error rolls the transaction back.
                 let verdict = match &outcome {
                     Ok(_) => Ok(Json::Null),
                     Err(error) if error.code == WireCode::InternalError.as_str() => {
@@ -191,6 +195,7 @@ impl Runtime {
                 verdict
             }),
         );
+        // The job's own error takes precedence over the store's version of it.
         match (committed.await, receiver.try_recv()) {
             (_, Ok((Err(error), _))) => Err(error),
             (Err(failure), _) => Err(failure.into()),
@@ -289,6 +294,7 @@ impl Runtime {
     }
 }
 
+/// The associated data that binds a ciphertext to one record.
 fn sealed_for(id: &str) -> Vec<u8> {
     format!("agent-runtime:{id}").into_bytes()
 }

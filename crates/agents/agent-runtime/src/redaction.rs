@@ -1,4 +1,5 @@
-//! Which values must not appear in what comes back from outside.
+//! Collects the secrets to redact from the responses of tools and providers, including the parts of a secret that a
+//! server might echo on their own.
 
 use crate::Record;
 use formwork_model::{Json, Path, Secret};
@@ -67,6 +68,7 @@ pub(crate) fn add_parts(secrets: &mut Redactor, value: &str) {
     }
 }
 
+/// Adds the parts of a secret URL: its login, long host labels, unusual path segments and query values.
 fn add_url(secrets: &mut Redactor, url: &str) {
     let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
     let (address, query) = rest.split_once(['?', '#']).unwrap_or((rest, ""));
@@ -87,6 +89,7 @@ fn add_url(secrets: &mut Redactor, url: &str) {
     query.split(['&', '#']).for_each(|pair| add_pair(secrets, pair));
 }
 
+/// Adds a `name=value` pair, and its value if that could be a secret. Version parameters are skipped.
 fn add_pair(secrets: &mut Redactor, pair: &str) {
     let (name, value) = pair.split_once('=').unwrap_or((pair, pair));
     if name.to_ascii_lowercase().ends_with("version") {
@@ -96,12 +99,13 @@ fn add_pair(secrets: &mut Redactor, pair: &str) {
     if name != pair {
         add_decoded(secrets, pair);
     }
-    // `k` and `sig` say too little to trust a word.
+    // A value that looks like a word still counts if its name suggests a credential, or is as short as `k` or `sig`.
     if !is_ordinary(value) || (name != pair && (is_credential(name) || name.len() <= 3)) {
         add_decoded(secrets, value);
     }
 }
 
+/// Adds a part as it is written, and in its percent-decoded forms.
 fn add_decoded(secrets: &mut Redactor, part: &str) {
     let decoded = |text: &str| percent_encoding::percent_decode_str(text).decode_utf8_lossy().into_owned();
     for text in [part.to_owned(), decoded(part), decoded(&part.replace('+', " "))] {
@@ -115,6 +119,7 @@ fn is_ordinary(text: &str) -> bool {
     text.len() < 16 && letters.next().is_none_or(char::is_alphabetic) && letters.all(char::is_lowercase)
 }
 
+/// Whether a header, such as `accept`, is known to hold no secret.
 pub(crate) fn is_plain_header(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     PLAIN_HEADERS.split(' ').any(|plain| plain == name) || name.ends_with("-version")

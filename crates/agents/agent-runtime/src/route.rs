@@ -1,4 +1,4 @@
-//! How a topic declares a route, and the request that its handler gets.
+//! The builder with which each module of the runtime declares its HTTP routes, and the request that a handler gets.
 
 use crate::{Caller, Error, Result, Runtime};
 use formwork_http::Method;
@@ -109,7 +109,7 @@ impl Route {
         self
     }
 
-    /// Serves the route outside `/api/v1` and without a token. The handler reads `request.raw`.
+    /// Serves the route outside `/api/v1`, to unauthenticated clients. The handler reads `request.raw`.
     #[must_use]
     pub fn for_strangers(mut self) -> Self {
         self.spec.admission = Admission::Stranger;

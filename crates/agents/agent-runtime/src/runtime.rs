@@ -1,4 +1,5 @@
-//! The runtime of one process: what it is made of, how it starts and stops.
+//! [`Runtime`], the shared context of everything that runs agents in one process: the store, the key, outbound HTTP and
+//! background tasks.
 
 use crate::egress;
 use formwork_control::{Control, PlatformDirectory};
@@ -77,6 +78,7 @@ impl Drop for Counted {
 }
 
 impl Runtime {
+    /// Builds the runtime from its dependencies and the API that built-in tools call.
     pub(crate) fn assemble(parts: RuntimeParts, api: Api) -> Arc<Self> {
         let RuntimeParts { control, store, key, owner, http, variables } = parts;
         let reader = store.reader();
@@ -107,13 +109,14 @@ impl Runtime {
         self.this.upgrade().expect("a runtime exists only inside its Arc")
     }
 
-    /// A topic's state in memory, created at its first use.
+    /// The runtime's single value of type `T`, created on first use. Modules keep their in-memory state this way.
     pub(crate) fn state<T: Any + Default + Send + Sync>(&self) -> &T {
         let state = self.states.insert_with(TypeId::of::<T>(), || Box::new(T::default()));
         state.downcast_ref().expect("a state is stored under its own type")
     }
 
-    /// The whole API, for built-in tools. A request through it is not the data directory owner's.
+    /// The router of the whole API, for built-in tools. Requests through it do not get the rights of the data
+    /// directory's owner.
     pub fn router(&self) -> axum::Router {
         self.router
             .get_or_init(|| formwork_server::router(self.control.clone(), (self.api.options)(self)))

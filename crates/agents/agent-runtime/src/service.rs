@@ -1,4 +1,4 @@
-//! Joins the topics: the table of routes, from which the server and its OpenAPI document are made, and the background work.
+//! Plugs the runtime into the server: collects the routes of all modules, and starts the background work.
 
 use crate::route::{Call, Handler, Reply, RouteSpec};
 use crate::runtime::Api;
@@ -10,6 +10,7 @@ use formwork_server::{Extension, Extensions, Refusal, ServerOptions};
 use futures_util::future::BoxFuture;
 use std::sync::{Arc, LazyLock, Weak};
 
+/// The specification of each route and, at the same index, its handler.
 static TABLE: LazyLock<(Vec<RouteSpec>, Vec<Handler>)> = LazyLock::new(|| {
     let topics = [
         generation::routes(),
@@ -92,6 +93,7 @@ impl Runtime {
 struct Served(Weak<Runtime>);
 
 impl Served {
+    /// The runtime, or an error if it has been dropped.
     fn runtime(&self) -> Result<Arc<Runtime>> {
         self.0.upgrade().ok_or_else(|| Error::wire(WireCode::ShuttingDown, "The server is shutting down."))
     }
@@ -106,10 +108,12 @@ impl Extension for Served {
         specs()
     }
 
+    /// The operation ids of the writing routes that stay allowed on the objects of a stack that requires approval.
     fn harmless_routes(&self) -> &'static [&'static str] {
         HARMLESS_ROUTES
     }
 
+    /// Counts a request against the caller's request quotas, and refuses it if one is exhausted.
     fn admit<'a>(&'a self, principal: &'a Principal) -> BoxFuture<'a, Result<(), Refusal>> {
         Box::pin(async move {
             let Some(runtime) = self.0.upgrade() else { return Ok(()) };
@@ -117,6 +121,7 @@ impl Extension for Served {
         })
     }
 
+    /// Adds the current usage to a quota in one of the server's responses. Other types are unchanged.
     fn complete<'a>(&'a self, type_name: &'a str, shown: &'a mut Json) -> BoxFuture<'a, Result<(), Refusal>> {
         Box::pin(async move {
             if type_name != "quota" {
@@ -127,6 +132,7 @@ impl Extension for Served {
         })
     }
 
+    /// Runs the handler at index `route`. Its events inherit the triggers that caused the request.
     fn answer(
         &self,
         route: usize,

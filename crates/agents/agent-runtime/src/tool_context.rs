@@ -51,7 +51,7 @@ pub(crate) fn refuse_reserved(given: &Json) -> Result<()> {
     }
 }
 
-/// The part of a context that a tool's `context_keys` let it be sent; all of it if there are none.
+/// The entries of a context that a tool's `context_keys` allow it to receive. All of them, if `keys` is `None`.
 pub(super) fn narrowed(
     context: &BTreeMap<String, String>,
     keys: Option<&[String]>,

@@ -1,4 +1,4 @@
-//! A count in stored properties.
+//! [`Whole`], a non-negative integer in stored properties.
 
 use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
 

@@ -9,10 +9,12 @@ use crate::tools::{Tool, check_arguments};
 use crate::{Code, Error, Permit, Record, Result, Runtime, Tx, conversations};
 use serde::Deserialize;
 
+/// The error for a decision on an approval that has expired.
 pub(super) fn expired(approval: &Record) -> Error {
     Error::new(Code::ApprovalExpired, format!("Approval '{}' has expired. Ask for it again.", approval.id))
 }
 
+/// Fails if the approval is already approved, rejected or expired.
 pub(super) fn ensure_pending(approval: &Record) -> Result<()> {
     match approval.properties::<Approval>()?.status {
         Status::Pending => Ok(()),
@@ -24,11 +26,13 @@ pub(super) fn ensure_pending(approval: &Record) -> Result<()> {
     }
 }
 
+/// The one property of an agent that a decision needs.
 #[derive(Deserialize)]
 struct Agent {
     on_approval_expiry: Option<OnExpiry>,
 }
 
+/// Whether an agent stops when its approval expires (`Terminate`), or continues and is told of the expiry (`React`).
 #[derive(Deserialize, PartialEq)]
 #[serde(rename_all = "snake_case")]
 enum OnExpiry {
@@ -41,17 +45,19 @@ enum OnExpiry {
 pub(super) struct Decision {
     pub(super) approval: Record,
     pub(super) resolution: Resolution,
+    /// The authorisation to write to the audit log. An expiry has none.
     pub(super) permit: Option<Permit>,
 }
 
 impl Decision {
-    /// Stores it, unless another decision came first. An agent's call is approved only if the call can start. A
-    /// refusal stands even if the agent cannot be told of it.
+    /// Stores the decision, unless another came first. An agent's call is approved only if its follow-up generation can
+    /// start. A rejection or expiry is stored even if the agent cannot be told of it.
     pub(super) async fn store(self, runtime: &Runtime) -> Result<Record> {
         let approval: Approval = self.approval.properties()?;
         if let ApprovalSubject::ToolCall { agent_id, .. } = &approval.subject
             && let Some(decided) = self.for_agent(runtime, &approval, agent_id).await?
         {
+            // This stores the decision too, in the transaction that creates the follow-up generation.
             match Box::pin(self.clone().follow_up(runtime, decided)).await {
                 Err(error) if self.resolution.status != Status::Approved => {
                     tracing::warn!(approval = self.approval.id, %error, "the agent is not told of a decision");
@@ -62,7 +68,8 @@ impl Decision {
         runtime.write(move |tx| self.write(tx)).await
     }
 
-    /// Refuses to approve a call whose tool leads elsewhere by now, or with edited arguments that do not fit the tool.
+    /// Refuses to approve a call whose tool's destination has changed since the approval was filed, or whose edited
+    /// arguments do not match the tool's schema.
     pub(super) async fn check_call(&self, runtime: &Runtime) -> Result<()> {
         let Approval { subject, proposed_action: Some(proposed), .. } = self.approval.properties()? else {
             return Ok(());
@@ -78,10 +85,11 @@ impl Decision {
             tool = Some(found);
         }
         let Some(edited) = &self.resolution.edited_arguments else { return Ok(()) };
-        // Of an inline tool and of an action, only the agent's state has the schema.
+        // The schema of an inline tool, or of one action of a tool, is stored only in the agent's paused state.
         if matches!(subject, ApprovalSubject::ToolCall { .. })
             && (tool.is_none() || proposed.action.is_some())
         {
+            // `held` is the tool call that waits for this approval.
             let held = self.sealed(runtime)?.held;
             return check_arguments(&held.call.tool_name, &held.parameters, edited);
         }
@@ -125,8 +133,10 @@ impl Decision {
         ))))
     }
 
+    /// Starts the agent's follow-up generation, and stores the decision in the same transaction.
     async fn follow_up(mut self, runtime: &Runtime, decided: Decided) -> Result<Record> {
         let mut follow_up = self.sealed(runtime)?;
+        // The conversation may have gained messages while the call waited.
         conversations::catch_up(runtime, &mut follow_up).await?;
         generation::follow_up(runtime, follow_up, decided, move |tx, id| {
             self.resolution.follow_up_generation_id = Some(id.to_owned());
@@ -135,7 +145,9 @@ impl Decision {
         .await
     }
 
+    /// Stores and audits the decision, and passes it to the run or task that waits for it.
     fn write(self, tx: &mut Tx<'_>) -> Result<Record> {
+        // Read again inside the transaction, so that only one of two concurrent decisions is stored.
         let approval = tx.get(&self.approval.project, APPROVAL, &self.approval.id)?;
         ensure_pending(&approval)?;
         self.permit.map_or(Ok(()), |permit| tx.audit(permit))?;

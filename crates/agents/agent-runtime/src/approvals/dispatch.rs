@@ -8,6 +8,7 @@ use crate::{Record, Result, Tx};
 pub(super) fn decided(tx: &mut Tx<'_>, record: &Record) -> Result<()> {
     let approval: Approval = record.properties()?;
     match &approval.subject {
+        // No run waits for this call; only the agent's follow-up generation does.
         ApprovalSubject::ToolCall { orchestration_run_id: None, .. } => Ok(()),
         ApprovalSubject::ToolCall { orchestration_run_id: Some(run), .. }
         | ApprovalSubject::Node { orchestration_run_id: run, .. } => crate::jobs::wake_run(
@@ -20,7 +21,7 @@ pub(super) fn decided(tx: &mut Tx<'_>, record: &Record) -> Result<()> {
     }
 }
 
-/// After a decision is stored: continues the run that waits for it, so that this needs no agent process.
+/// Continues the orchestration run that waits for a stored decision. It runs in this process, so no worker is needed.
 pub(super) async fn afterwards(runtime: &crate::Runtime, record: &Record) -> Result<()> {
     if let ApprovalSubject::ToolCall { orchestration_run_id: Some(run), .. }
     | ApprovalSubject::Node { orchestration_run_id: run, .. } = record.properties::<Approval>()?.subject

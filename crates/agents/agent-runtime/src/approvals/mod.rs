@@ -1,4 +1,7 @@
-//! Decisions on approvals: their routes and their expiry. `guardrails` files them.
+//! The routes that approve or reject an approval, and the sweep that expires approvals.
+//!
+//! An approval is a record that holds a tool call, an orchestration node or a task's transition until a person decides
+//! on it. The `guardrails` module creates these records.
 
 mod decision;
 mod dispatch;
@@ -20,13 +23,16 @@ const RESOLVE: &str = "approvals:ResolveApproval";
 /// How often expired approvals are looked for.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(15);
 
+/// Whether the approval's expiry time has passed.
 fn is_due(approval: &Record, now: Timestamp) -> bool {
     approval
         .system_part::<Waiting>()
         .is_ok_and(|waiting| waiting.expires_ms.is_some_and(|expires| expires <= now.0))
 }
 
+/// Stores the decision "expired" on an approval.
 async fn expire(runtime: &Runtime, approval: Record) -> Result<Record> {
+    // Events of the expiry count as caused by the event triggers that led to the approval.
     let causes = approval.system_part::<Waiting>()?.causes;
     let decision = Decision { approval, resolution: Resolution::of(Status::Expired), permit: None };
     crate::causes::scope(causes, decision.store(runtime)).await
@@ -34,6 +40,7 @@ async fn expire(runtime: &Runtime, approval: Record) -> Result<Record> {
 
 /// Expires the pending approvals whose time is over at `now`, except those that a restore has paused.
 pub async fn expire_approvals(runtime: &Runtime, now: Timestamp) -> Result<()> {
+    // Every pending approval has the `PAUSED` mark. They are read 50 at a time.
     let mut query = marked(APPROVAL, PAUSED, 50);
     loop {
         let page = runtime.reader.objects(&query).await?.items;
@@ -41,7 +48,8 @@ pub async fn expire_approvals(runtime: &Runtime, now: Timestamp) -> Result<()> {
             return Ok(());
         }
         for approval in page.into_iter().filter_map(Record::of).collect::<Vec<_>>() {
-            // One that expires leaves the list. Another process may have been first.
+            // An expired approval drops out of the query, so the offset moves only past those that stay. Expiring fails
+            // if another process has decided first.
             let waits = !is_due(&approval, now) || restored::is_marked(&approval);
             if waits || expire(runtime, approval).await.is_err() {
                 query.offset += 1;
@@ -50,7 +58,7 @@ pub async fn expire_approvals(runtime: &Runtime, now: Timestamp) -> Result<()> {
     }
 }
 
-/// Expires approvals, for ever.
+/// Looks for expired approvals at a fixed interval. Never returns.
 pub(crate) async fn serve(runtime: &Runtime) {
     loop {
         if let Err(error) = Box::pin(expire_approvals(runtime, runtime.now())).await {
@@ -96,6 +104,7 @@ async fn prepare_decision(runtime: &Runtime, call: &Call, status: Status) -> Res
         return Err(Error::wire(WireCode::Forbidden, "A tool cannot decide on an approval."));
     }
     decision::ensure_pending(&approval)?;
+    // The sweep may not have reached this approval yet.
     if is_due(&approval, runtime.now()) {
         return Err(decision::expired(&expire(runtime, approval).await?));
     }
@@ -103,6 +112,7 @@ async fn prepare_decision(runtime: &Runtime, call: &Call, status: Status) -> Res
     Ok(Decision { approval, resolution, permit: Some(permit) })
 }
 
+/// Handles `POST /approvals/{id}/approve`, optionally with edited arguments for the tool call.
 async fn approve(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     #[derive(Deserialize)]
     struct Body {
@@ -115,7 +125,8 @@ async fn approve(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     }
     decision.resolution.edited_arguments = edited;
     Box::pin(decision.check_call(&runtime)).await?;
-    // A 401 would say that the approver's own token is not valid.
+    // A 401 here means that the caller who started the work has lost access. Passed on, it would tell the approver that
+    // their own token is invalid.
     let stored = decision.store(&runtime).await.map_err(|error| match error.status {
         401 => Error::new(Code::ApprovalCallerUnavailable, error.message),
         _ => error,
@@ -123,6 +134,7 @@ async fn approve(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     answer(&runtime, &stored?).await
 }
 
+/// Handles `POST /approvals/{id}/reject`, which requires a reason.
 async fn reject(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     #[derive(Deserialize)]
     struct Body {
@@ -135,6 +147,7 @@ async fn reject(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     answer(&runtime, &decision.store(&runtime).await?).await
 }
 
+/// Continues the run that waited for the decision, if any, and responds with the approval.
 async fn answer(runtime: &Runtime, decided: &Record) -> Result<Reply> {
     dispatch::afterwards(runtime, decided).await?;
     Ok(Reply::Json(200, decided.shown()?))

@@ -46,10 +46,12 @@ pub fn sign(
     let identity =
         Credentials::new(text(access_key_id), text(secret_access_key), token, None, "deployed").into();
     let mut settings = SigningSettings::default();
+    // S3 signs the path as it is sent: encoded once, and not normalised.
     if matches!(service, "s3" | "s3-outposts" | "s3-object-lambda") {
         settings.percent_encoding_mode = PercentEncodingMode::Single;
         settings.uri_path_normalization_mode = UriPathNormalizationMode::Disabled;
     }
+    // S3 and OpenSearch Serverless require the header `x-amz-content-sha256`.
     if service.starts_with("s3") || service == "aoss" {
         settings.payload_checksum_kind = PayloadChecksumKind::XAmzSha256;
     }

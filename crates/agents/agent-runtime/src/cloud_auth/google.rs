@@ -27,12 +27,13 @@ const MOST_CACHED: usize = 1024;
 
 type Cached = HashMap<[u8; 32], (Secret<String>, Timestamp)>;
 
-/// Tokens, and until when they are used. The private key is part of the digest that finds one, so that naming
-/// another's account is not enough to get its token.
+/// Access tokens with the time at which each must be renewed. The cache key is a digest that includes the private key,
+/// so knowing an account's name is not enough to get its token.
 #[derive(Default)]
 struct Cache(Mutex<Cached>);
 
 impl Cache {
+    /// Locks the runtime's token cache.
     fn of(runtime: &Runtime) -> MutexGuard<'_, Cached> {
         runtime.state::<Self>().0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -68,7 +69,8 @@ impl ServiceAccount {
         })
     }
 
-    /// Gives a request a token with these scopes, which spaces separate. Adds its credentials to `secrets`.
+    /// Sets a request's `authorization` header to a cached or new access token for the space-separated `scopes`. Adds
+    /// the credentials to `secrets`, for redaction.
     pub async fn authorise(
         &self,
         runtime: &Runtime,
@@ -78,6 +80,7 @@ impl ServiceAccount {
     ) -> Result<Outbound> {
         secrets.add(&self.private_key);
         let parts = [self.private_key.expose().as_str(), &self.client_email, self.token_uri(), scopes];
+        // Each part is hashed separately, so that the boundaries between parts are unambiguous.
         let digest = |all: Sha256, part: &str| all.chain_update(Sha256::digest(part));
         let key: [u8; 32] = parts.into_iter().fold(Sha256::new(), digest).finalize().into();
         let now = runtime.now();
@@ -95,6 +98,7 @@ impl ServiceAccount {
                 .min(MAX_LIFETIME_SECONDS)
                 .saturating_sub(RENEWAL_MARGIN_SECONDS);
             let mut cache = Cache::of(runtime);
+            // Evict expired tokens. If the cache is still full, the new token is used without being cached.
             cache.retain(|_, (_, until)| now < *until);
             if cache.len() < MOST_CACHED {
                 cache.insert(key, (copy(&access_token), now.plus(seconds * 1000)));
@@ -109,6 +113,7 @@ impl ServiceAccount {
         self.token_uri.as_deref().filter(|uri| !uri.is_empty()).unwrap_or(TOKEN_URI)
     }
 
+    /// Signs the JWT that is exchanged for an access token. `None` if the private key is unusable.
     fn assertion(&self, scopes: &str, now: Timestamp) -> Option<Secret<String>> {
         let pem = self.private_key.expose();
         let lines = pem.lines().map(str::trim).filter(|line| !line.starts_with("-----"));
@@ -126,6 +131,7 @@ impl ServiceAccount {
         jsonwebtoken::encode(&header, &claims, &key).ok().map(Secret::new)
     }
 
+    /// Requests an access token from the account's token endpoint.
     async fn exchange(
         &self,
         runtime: &Runtime,

@@ -72,10 +72,12 @@ fn failed(message: impl Into<String>) -> Error {
     Error::new(Code::CloudAuthFailed, message)
 }
 
+/// Deserialises a string as a [`Secret`].
 fn secret<'de, D: Deserializer<'de>>(from: D) -> Result<Secret<String>, D::Error> {
     String::deserialize(from).map(Secret::new)
 }
 
+/// Deserialises an optional string as a [`Secret`]. An empty string counts as absent.
 fn optional_secret<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Secret<String>>, D::Error> {
     Ok(Option::<String>::deserialize(from)?.filter(|text| !text.is_empty()).map(Secret::new))
 }

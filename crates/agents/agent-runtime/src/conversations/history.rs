@@ -1,4 +1,7 @@
-//! A conversation's stored messages as a model's turns.
+//! Converts the stored messages of a conversation into the turns that are sent to a model.
+//!
+//! A generation is one run of an agent. If one of its tool calls waits for a person's approval, the decision starts
+//! another generation, called a follow-up.
 
 use crate::generation::{self, FollowUp, MessageMetadata, Origin, Role, SessionState};
 use crate::guardrails::approvals::APPROVAL;
@@ -23,7 +26,7 @@ pub(super) enum Speakers {
     Named,
 }
 
-/// The actor that a session or conversation is with.
+/// An actor: the record of the end user with whom a session or conversation is held.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Actor {
@@ -63,7 +66,7 @@ pub(super) async fn read(
     Ok(turns)
 }
 
-/// Lets the generation after an approval start from its session or conversation as that is now.
+/// Replaces a follow-up's history with the current messages of its session or conversation. Fails if that was deleted.
 pub(crate) async fn catch_up(runtime: &Runtime, follow_up: &mut FollowUp) -> Result<()> {
     let attribution = &follow_up.settings.attribution;
     let conversation = &follow_up.settings.conversation_id;
@@ -88,6 +91,7 @@ pub(crate) async fn catch_up(runtime: &Runtime, follow_up: &mut FollowUp) -> Res
     };
     let Some(conversation) = conversation else { return Ok(()) };
     let Some(agent) = &attribution.agent_id else { return Ok(()) };
+    // Documents in the history are read with the current permissions of whoever started the first generation.
     let caller = runtime.restore(&attribution.caller).await?;
     let agent = runtime.get(project, "agent", agent).await?;
     let turns = turns(runtime, &caller, &agent, &conversation, speakers).await?;
@@ -97,6 +101,7 @@ pub(crate) async fn catch_up(runtime: &Runtime, follow_up: &mut FollowUp) -> Res
     Ok(())
 }
 
+/// Loads the latest messages of a conversation as turns, from this agent's point of view. The result may be empty.
 async fn turns(
     runtime: &Runtime,
     caller: &Caller,
@@ -112,6 +117,7 @@ async fn turns(
         offset: 0,
     };
     let mut page = runtime.reader.objects(&query).await?;
+    // The list is oldest first, so the latest messages are on its last page.
     if page.total > query.limit {
         query.offset = page.total - query.limit;
         page = runtime.reader.objects(&query).await?;
@@ -124,7 +130,8 @@ async fn turns(
     }
     let mut replied = HashSet::new();
     for (said, _) in messages.iter_mut().rev() {
-        // A reply that went on after its calls were added has added them again, with what came of them.
+        // A generation can add its tool calls while it runs, and again with their results when it ends. Keep only the
+        // steps of each generation's last message.
         if said.generation_id.clone().is_some_and(|id| !replied.insert(id)) {
             said.steps.clear();
         }
@@ -133,6 +140,7 @@ async fn turns(
         let content = text(runtime, caller, &message).await?;
         let is_own =
             speakers == Speakers::Two || said.agent_id.as_ref().is_none_or(|author| *author == agent.id);
+        // The agent's own replies become assistant turns, with their tool calls. All others become user turns.
         if said.role == Role::Assistant && is_own {
             for step in &mut said.steps {
                 update_pending_result(
@@ -150,6 +158,7 @@ async fn turns(
             }
             continue;
         }
+        // Another agent's message without text holds only tool calls, which this agent is not shown.
         if content.is_empty() && said.agent_id.is_some() {
             continue;
         }
@@ -168,7 +177,8 @@ async fn turns(
     Ok(turns)
 }
 
-/// Replaces a result that says "pending" if its approval has ended, and no follow-up has `replied` or still can.
+/// Replaces a "pending approval" tool result with the approval's outcome, unless a follow-up has reported it or still
+/// can. `replied` holds the ids of the generations that have a message in the history.
 async fn update_pending_result(
     runtime: &Runtime,
     project: &ProjectId,
@@ -186,10 +196,12 @@ async fn update_pending_result(
     let Some(approval) = runtime.find(project, APPROVAL, &approval_id).await? else { return Ok(()) };
     let Approval { subject, status, resolution_reason, follow_up_generation_id, .. } =
         approval.properties()?;
+    // A tool could return a result of the same shape, so the approval must belong to this generation.
     let is_own = matches!(&subject, ApprovalSubject::ToolCall { generation_id, .. } if generation_id.as_deref() == generation);
     if !is_own || status == Status::Pending {
         return Ok(());
     }
+    // Continue only if the follow-up failed without adding a message.
     if let Some(id) = follow_up_generation_id {
         let follow_up =
             if replied.contains(&id) { None } else { runtime.find(project, "generation", &id).await? };

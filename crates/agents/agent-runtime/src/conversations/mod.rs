@@ -1,5 +1,7 @@
 //! The routes that let a model reply. A conversation is a stored list of messages, a session ties one to a single
 //! agent, and a chat is a stored model configuration for one-off completions.
+//!
+//! A generation is one run of an agent, which produces one reply.
 
 mod chats;
 mod history;
@@ -63,6 +65,8 @@ enum Delivery {
 }
 
 impl Delivery {
+    /// Chooses the delivery from the request. A call from a built-in tool always waits. `accepted` is the body of a
+    /// 202.
     fn of(call: &Call, body: &Body, accepted: Json) -> Result<Self> {
         Ok(match (body.stream, call.flag("wait")? || call.is_from_tool()) {
             (true, _) => Self::Stream,
@@ -101,7 +105,7 @@ impl Delivery {
     }
 }
 
-/// The part of an answer that sessions and conversations share.
+/// The response fields that sessions and conversations share. Fails if the reply could not be added.
 fn summary(outcome: &Outcome) -> Result<Json> {
     if outcome.pending.is_empty() && outcome.added == Added::Nothing {
         let error = Error::wire(WireCode::ResourceNotFound, "The conversation was deleted during the reply.");
@@ -115,6 +119,7 @@ fn summary(outcome: &Outcome) -> Result<Json> {
     Ok(summary)
 }
 
+/// Handles `POST /conversations/{id}/generate`: runs the given agent on the conversation, and adds its reply.
 async fn generate(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let mut caller = call.caller()?;
     let conversation = runtime.named(&caller, "conversation", call.id(0)).await?;
@@ -130,6 +135,7 @@ async fn generate(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let agent = runtime.get(&conversation.project, "agent", &body.agent_id).await?;
     // The request chooses the agent, so a conversation must not be a way around a ban on it.
     if caller.is_denied("agents:CreateAgentGeneration", &agent) {
+        // This audits the denial and returns its error.
         drop(runtime.authorise(&caller, "agents:CreateAgentGeneration", &agent).await?);
     }
     crate::tool_context::refuse_reserved(&body.tool_context)?;

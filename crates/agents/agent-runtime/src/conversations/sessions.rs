@@ -1,4 +1,7 @@
 //! Replies in sessions. A session prepares one reply at a time: a new request cancels the running one.
+//!
+//! A session is a conversation with one agent. A generation is the run of that agent which produces one reply. The tool
+//! context holds strings that are sent to tools as headers.
 
 use super::history::{self, Actor, Speakers};
 use super::{Body, Delivery, MODEL, STREAM, TOOL_CONTEXT, WAIT, summary};
@@ -22,6 +25,7 @@ const LONGEST_DELAY: u64 = 3600;
 /// How long a reply waits for the one that it cancels to store its calls.
 const HANDOVER: Duration = Duration::from_secs(5);
 
+/// The properties of a session.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Session {
@@ -44,8 +48,8 @@ impl Wipe for Session {
     }
 }
 
-/// Cancels the reply that this process is preparing for a session, and returns the signal of the next one, and that of
-/// the canceled one, which lives until that has ended.
+/// Cancels the reply that this process is preparing for a session. Returns the cancellation signal for the new reply,
+/// and a weak reference to the old reply's signal, which stays alive until that reply has ended.
 fn supersede(runtime: &Runtime, session_id: &str) -> (Arc<Shutdown>, Weak<Shutdown>) {
     let signal = Arc::new(Shutdown::new());
     let mut replies = runtime.state::<super::State>().replies.lock().unwrap_or_else(PoisonError::into_inner);
@@ -57,8 +61,8 @@ fn supersede(runtime: &Runtime, session_id: &str) -> (Arc<Shutdown>, Weak<Shutdo
     (signal, earlier)
 }
 
-/// The session's actor, and the caller with the session's tool context below the request's, and the keys that only the
-/// server sets.
+/// Loads the session's actor (its end user), and gives the caller the merged tool context. The request's values
+/// override the session's, and the keys that the server sets override both.
 async fn in_session(
     runtime: &Runtime,
     caller: &Caller,
@@ -95,11 +99,13 @@ async fn reply(
     let (caller, actor) = in_session(runtime, caller, session, opened.expose()).await?;
     let SessionState { conversation_id, generation_id, .. } = session.system_part()?;
     let conversation = conversation_id.unwrap_or_default();
+    // Cancel the running reply and wait briefly for it to end, so that the history includes its tool calls.
     let (signal, earlier) = supersede(runtime, &session.id);
     let deadline = tokio::time::Instant::now() + HANDOVER;
     while earlier.strong_count() > 0 && tokio::time::Instant::now() < deadline {
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
+    // The previous generation may be paused or in another process, in which case its calls are added from its record.
     if let Some(id) = generation_id {
         generation::add_calls_of_replaced(runtime, &session.project, &id).await?;
     }
@@ -114,7 +120,7 @@ async fn reply(
         ..request
     };
     let started = generation::begin(runtime, &caller, &agent, request).await?;
-    // A newer request can find the signal for as long as this holds it.
+    // The closure keeps the signal alive until the reply ends, so that a newer request can cancel it.
     let holding = move |outcome: &Outcome| {
         drop(signal);
         answer(outcome)
@@ -122,6 +128,7 @@ async fn reply(
     delivery.run(runtime, started, holding).await
 }
 
+/// The response for a reply that has ended or paused. Fails if a newer request has replaced the reply.
 fn answer(outcome: &Outcome) -> Result<Json> {
     if outcome.added == Added::Superseded {
         let error =
@@ -136,6 +143,7 @@ fn answer(outcome: &Outcome) -> Result<Json> {
     Ok(answer)
 }
 
+/// Handles `POST /sessions/{id}/generate`.
 async fn generate(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let mut caller = call.caller()?;
     let session = runtime.named(&caller, "session", call.id(0)).await?;
@@ -154,6 +162,7 @@ struct Submitted {
     tool_outputs: Json,
 }
 
+/// Handles `POST /sessions/{id}/tool-outputs`: resumes a paused generation with the results of the client's tools.
 async fn submit(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let caller = call.caller()?;
     let session = runtime.named(&caller, "session", call.id(0)).await?;
@@ -194,6 +203,7 @@ async fn send(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let made = runtime.control.resources().create(&caller.principal, &"message".into(), body.into()).await?;
     let mut shown = made.shown;
     let Session { auto_generate, message_delay_seconds: Whole(delay), .. } = session.properties()?;
+    // `existed` means that the idempotency key was seen before, so no second reply is started.
     if made.existed || !auto_generate {
         return Ok(Reply::Json(if made.existed { 200 } else { 201 }, shown));
     }
@@ -209,7 +219,8 @@ async fn send(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     Ok(Reply::Json(201, shown))
 }
 
-/// Starts a reply now and returns its generation's id, or after `delay` seconds without a message.
+/// Starts a reply and returns its generation's id. With a `delay`, returns null, and starts the reply after that many
+/// seconds unless another message or request comes first.
 async fn auto_reply(runtime: &Runtime, caller: Caller, session: Record, delay: u64) -> Result<Json> {
     if delay == 0 {
         return reply_now(runtime, &caller, &session).await;
@@ -222,7 +233,7 @@ async fn auto_reply(runtime: &Runtime, caller: Caller, session: Record, delay: u
             () = handle.stopping.triggered() => return,
             () = tokio::time::sleep(Duration::from_secs(delay)) => {}
         }
-        // The reply would wait for its holder.
+        // `reply` waits until the previous signal is released, so release this one first.
         drop(signal);
         let later =
             async { reply_now(&handle, &handle.refresh(&caller, &session.project).await?, &session).await };
@@ -233,6 +244,7 @@ async fn auto_reply(runtime: &Runtime, caller: Caller, session: Record, delay: u
     Ok(Json::Null)
 }
 
+/// Reloads the session, authorises the caller, starts a reply in the background and returns its generation's id.
 async fn reply_now(runtime: &Runtime, caller: &Caller, session: &Record) -> Result<Json> {
     let session = runtime.get(&session.project, "session", &session.id).await?;
     let request =

@@ -7,6 +7,7 @@ use std::time::Duration;
 pub(crate) struct Events {
     line: Vec<u8>,
     data: Option<String>,
+    /// Whether the last byte was a carriage return, which a line feed may follow in the next piece.
     after_return: bool,
     /// The id of the event that is arriving.
     id: Option<String>,
@@ -17,7 +18,7 @@ pub(crate) struct Events {
 }
 
 impl Events {
-    /// The events that this piece completes.
+    /// Consumes the next piece of the body, and returns the data of each event that it completes.
     pub(crate) fn feed(&mut self, piece: &[u8]) -> Vec<String> {
         let mut complete = Vec::new();
         for &byte in piece {
@@ -36,6 +37,7 @@ impl Events {
         *self = Self { last_id: self.last_id.take(), retry: self.retry, ..Self::default() };
     }
 
+    /// Processes the buffered line. An empty line ends the event, whose data is then returned.
     fn end_line(&mut self) -> Option<String> {
         if self.line.is_empty() {
             if let Some(id) = self.id.take() {

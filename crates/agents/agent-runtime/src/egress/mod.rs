@@ -18,7 +18,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The variable that lists the exceptions.
+/// The environment variable that lists the non-public hosts that may be reached.
 pub const ALLOWED_HOSTS: &str = "TOOL_EGRESS_ALLOWED_HOSTS";
 
 const MOST_REDIRECTS: usize = 5;
@@ -142,6 +142,7 @@ impl Arriving {
         loop {
             let frame = tokio::time::timeout_at(self.deadline, self.body.frame()).await;
             let Some(frame) = frame.map_err(|_| timed_out(self.timeout))? else { return Ok(None) };
+            // Trailers are skipped.
             let Ok(data) = frame.map_err(|error| unreachable(&error))?.into_data() else { continue };
             self.read = self.read.saturating_add(data.len());
             if self.read > self.max_body {
@@ -152,7 +153,7 @@ impl Arriving {
         }
     }
 
-    /// Reads the rest.
+    /// Reads the rest of the body into memory.
     pub async fn whole(mut self) -> Result<HttpResponse> {
         let mut body = Vec::new();
         while let Some(piece) = self.next().await? {
@@ -186,7 +187,8 @@ impl Egress {
 
     /// Sends a request once and returns when the headers of the answer arrive.
     pub async fn open(&self, request: Outbound) -> Result<Arriving> {
-        // Work that was running during a rotation can store no result, and the next process repeats it.
+        // After a rotation of the instance key, this process cannot store results and its successor repeats the work.
+        // Sending the request would duplicate its effect.
         if matches!(self.control.instance().probe_store().await, Ok(false)) {
             return Err(Error::wire(
                 WireCode::ShuttingDown,
@@ -199,6 +201,7 @@ impl Egress {
         tokio::time::timeout_at(deadline, followed).await.map_err(|_| timed_out(timeout))?
     }
 
+    /// Sends a request and follows its redirects, checking the address of each hop.
     async fn follow(&self, mut request: Outbound, deadline: tokio::time::Instant) -> Result<Arriving> {
         for _ in 0..=MOST_REDIRECTS {
             let client =
@@ -245,6 +248,7 @@ impl Egress {
                 tokio::net::lookup_host((host, port)).await.map_err(|error| unreachable(&error))?.collect()
             }
         };
+        // The client is pinned to the checked addresses, so a second DNS lookup cannot lead elsewhere.
         if addresses.iter().all(|address| self.rule.allows(*address)) {
             return Ok(self.client.pinned(host, addresses));
         }
@@ -266,11 +270,12 @@ fn unreachable(error: &(dyn std::error::Error + 'static)) -> Error {
     Error::new(Code::UpstreamUnreachable, message).transient(true)
 }
 
-/// JSON from outside. Anything else, and JSON that is nested too deeply to be stored, is a text.
+/// Parses external text as JSON. Invalid JSON, and JSON that is nested too deeply to store, becomes a JSON string.
 pub fn json_or_text(text: &str) -> Json {
     let parsed =
         serde_json::from_str(text).ok().filter(|value| formwork_model::depth(value) <= MAX_JSON_DEPTH);
     let mut value = parsed.unwrap_or_else(|| text.into());
+    // With no secrets to redact, this only replaces U+0000.
     redact(&Redactor::new(), &mut value);
     value
 }
@@ -281,7 +286,7 @@ pub fn excerpt(text: &str, most: usize) -> &str {
     &text[..end.unwrap_or(0)]
 }
 
-/// A text from outside without known secrets, and without U+0000, for which the API's clients reject a whole response.
+/// Redacts known secrets from external text, and replaces U+0000, for which the API's clients reject a whole response.
 pub fn cleaned(secrets: &Redactor, text: &str) -> String {
     secrets.redact(text).replace('\0', "\u{fffd}")
 }

@@ -62,6 +62,7 @@ impl AllowList {
     }
 }
 
+/// Parses `host`, `*.suffix` or either with `:port` into a lower-case name and its port. `None` if it is malformed.
 fn name_of(entry: &str) -> Option<(String, Option<u16>)> {
     let (name, port) = match entry.split_once(':') {
         Some((name, port)) => (name, Some(port.parse().ok()?)),
@@ -74,12 +75,14 @@ fn name_of(entry: &str) -> Option<(String, Option<u16>)> {
     is_name.then(|| (name.to_ascii_lowercase(), port))
 }
 
+/// Whether an address is globally reachable unicast.
 fn is_public(address: IpAddr) -> bool {
     if let IpAddr::V6(address) = address {
         // NAT64 leads to the IPv4 address in the last four bytes.
         if let [0x64, 0xff9b, 0, 0, 0, 0, high, low] = address.segments() {
             return is_public(Ipv4Addr::from((u32::from(high) << 16) | u32::from(low)).into());
         }
+        // Only `2000::/3` is global unicast.
         if address.segments()[0] & 0xe000 != 0x2000 {
             return false;
         }

@@ -40,6 +40,7 @@ pub(super) struct Output {
     pub(super) object: Option<Json>,
 }
 
+/// The properties of a stored generation that this file reads.
 #[derive(Deserialize)]
 struct Generation {
     status: super::store::Status,
@@ -57,7 +58,7 @@ struct Failure {
     meta: Json,
 }
 
-/// Why an approved call has not done its work. It holds no content, so it outlasts a purge.
+/// The reason why an approved call did not succeed. It holds no message content, so a purge of content keeps it.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Unfulfilled {
@@ -95,7 +96,7 @@ pub(super) struct EndState {
     pub(super) unfulfilled: Option<Unfulfilled>,
 }
 
-/// The approvals that the agents which a generation called have left pending.
+/// The ids of the approvals left pending by the agents that a generation called as tools.
 pub(super) async fn of_callees(
     runtime: &Runtime,
     project: &ProjectId,
@@ -118,6 +119,7 @@ pub async fn after_approvals(
     ids: &[String],
 ) -> Result<ApprovalProgress> {
     use super::store::Status::{Completed, Failed, InProgress, RequiresAction};
+    // Visit the approvals breadth first, since each follow-up can add more.
     let mut open: VecDeque<String> = ids.iter().cloned().collect();
     let mut undecided = Vec::new();
     let mut refused = None;
@@ -151,10 +153,11 @@ pub async fn after_approvals(
                 ..Error::new(Code::GenerationInterrupted, "The approved call did not succeed.")
             },
             (Completed, _) => {
+                // The follow-up that ended last supplies the outcome.
                 last = last.into_iter().chain([record]).max_by_key(|record| record.updated_at);
                 continue;
             }
-            // The refusal says more than the failure to react to it.
+            // After a rejection or expiry, report that, and not the failure of the agent's reaction to it.
             _ if status != Status::Approved => continue,
             (RequiresAction, _) => Error::new(
                 Code::GenerationRequiresAction,
@@ -184,11 +187,13 @@ pub async fn after_approvals(
     }
 }
 
+/// Rebuilds the outcome of a completed generation from its record.
 fn outcome(runtime: &Runtime, record: &Record) -> Result<Outcome> {
     let generation: Generation = record.properties()?;
     let left: EndState = record.system_part()?;
     let Output { model, content, finish_reason, object } = match (generation.output, left.awaited) {
         (Some(output), _) => output,
+        // Where content is not stored, an encrypted copy is kept for the waiting run or task.
         (None, Some(sealed)) => record.parse(&runtime.unseal(&record.id, &sealed)?)?,
         (None, None) => {
             let message = format!("The content of generation '{}' was not kept.", record.id);

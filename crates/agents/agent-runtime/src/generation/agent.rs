@@ -1,4 +1,7 @@
 //! The settings of one version of an agent, and the rules of its loop. No I/O.
+//!
+//! A step is one model call with its tool calls. An offer is a tool as it is presented to the model. A follow-up
+//! generation is the run of the agent that starts after a person decides on an approval.
 
 use crate::models::{Binding, ToolChoice};
 use crate::tools::Offer;
@@ -67,6 +70,7 @@ enum Mode {
     Required,
 }
 
+/// Overrides the tool choice or the active tools for one step.
 #[derive(Deserialize)]
 struct StepRule {
     step: Whole,
@@ -83,13 +87,14 @@ enum StopCondition {
     MaxChainGenerations { max_generations: Whole },
 }
 
-/// The system part of an agent.
+/// An agent's current version and active release, from the server-maintained (`system`) part of its record.
 #[derive(Deserialize)]
 pub(super) struct Versions {
     pub(super) version: Option<u64>,
     pub(super) active_release: Option<Release>,
 }
 
+/// A canary release, which splits requests between two versions of an agent.
 #[derive(Deserialize)]
 pub(super) struct Release {
     stable_version: u64,
@@ -118,9 +123,9 @@ pub(crate) fn context_size(agent: &Record) -> Option<usize> {
     agent.properties::<Limit>().ok().map(|limit| limit.max_context_messages.size())
 }
 
-/// A version, decrypted.
+/// One version of an agent, with its properties decrypted.
 pub(super) struct Agent {
-    /// As it is stored, for `knowledge`.
+    /// The decrypted properties as JSON, which the `knowledge` module reads.
     pub(super) opened: Secret<Json>,
     properties: Secret<Properties>,
 }
@@ -134,6 +139,7 @@ impl Agent {
         self.properties.expose()
     }
 
+    /// The provider or route, and the model, to call. `model` overrides the agent's own.
     pub(super) fn binding(&self, model: Option<&String>) -> Binding {
         let own = self.properties();
         Binding {
@@ -143,6 +149,7 @@ impl Agent {
         }
     }
 
+    /// The id of the memory to which the agent writes facts, if it has one.
     pub(super) fn memory_id(&self) -> Option<String> {
         #[derive(Deserialize)]
         struct Knowledge {
@@ -157,11 +164,13 @@ impl Agent {
         self.properties().max_steps.map_or(20, Whole::size)
     }
 
+    /// How many follow-up generations one request may lead to.
     pub(super) fn follow_ups(&self) -> u64 {
         let limits = self.properties().stop_conditions.iter().filter_map(|condition| match condition {
             StopCondition::MaxChainGenerations { max_generations } => Some(max_generations.0),
             StopCondition::HasToolCall { .. } => None,
         });
+        // The declared limit includes the first generation.
         limits.min().map_or(FOLLOW_UPS, |generations| generations.saturating_sub(1))
     }
 
@@ -173,6 +182,7 @@ impl Agent {
         })
     }
 
+    /// Whether calling this tool ends the loop.
     pub(super) fn stops_at(&self, offer: &Offer) -> bool {
         self.stops().any(|name| offer.is(name))
     }
@@ -182,7 +192,8 @@ impl Agent {
         self.properties().step_rules.iter().filter(move |rule| rule.step.size() == step)
     }
 
-    /// Without a stop condition, the agent's own forced choice holds only for the first step, or it could never answer.
+    /// The tool choice for a step: that of a step rule, or else the agent's. Without a stop condition, the agent's
+    /// forced choice applies only to the first step; otherwise the model could never answer.
     fn declared_choice(&self, step: usize) -> Option<&Choice> {
         let holds = |choice: &&Choice| {
             matches!(choice, Choice::Mode(Mode::None)) || step == 1 || self.stops().next().is_some()
@@ -191,6 +202,8 @@ impl Agent {
         self.rules(step).find_map(|rule| rule.tool_choice.as_ref()).or(own)
     }
 
+    /// The tool choice to send to the model at a step. `none` becomes `Auto`, since [`Self::active`] then offers no
+    /// tools.
     pub(super) fn choice(&self, step: usize) -> ToolChoice {
         match self.declared_choice(step) {
             Some(Choice::Tool { tool_name }) => ToolChoice::Named(tool_name.clone()),
@@ -207,6 +220,7 @@ impl Agent {
         let ruled =
             self.rules(step).filter_map(|rule| rule.active_tool_ids.as_ref()).find(|ids| !ids.is_empty());
         let ids = ruled.unwrap_or(&self.properties().active_tool_ids);
+        // An empty list activates every tool. Inline tools have no id, and are always active.
         let is_active = |offer: &&Offer| ids.is_empty() || offer.tool_id().is_none_or(|id| ids.contains(id));
         offers.iter().filter(is_active).collect()
     }

@@ -13,7 +13,7 @@ pub(super) fn json_in(text: &str) -> Json {
     json_or_text(inner.or_else(|| between("<tool_call>", "</tool_call>")).unwrap_or(text))
 }
 
-/// The name of the tool that a text calls, where a model wrote its call instead of making it.
+/// The tool's name, if the model wrote a tool call as JSON text instead of making the call.
 pub(super) fn written_call(text: &str) -> Option<String> {
     let json = json_in(text);
     let call = json.as_array().and_then(|calls| calls.first()).unwrap_or(&json);
@@ -29,7 +29,7 @@ pub(super) fn read_schema(schema: &Json) -> Result<JsonSchema> {
         .map_err(|error| Error::wire(WireCode::InvalidOutputSchema, format!("The `output_schema` {error}")))
 }
 
-/// The object in an answer, if it follows the schema.
+/// Extracts the JSON object from an answer, and validates it against the schema.
 pub(super) fn object(schema: &Json, text: &str) -> Result<Json> {
     let schema = read_schema(schema)?;
     let object = json_in(text);

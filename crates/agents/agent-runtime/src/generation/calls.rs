@@ -22,6 +22,7 @@ const MOST_CALLS: usize = 32;
 const LARGEST_RESULT: usize = 256 << 10;
 const WRITE_MEMORY: &str = "write_memory";
 
+/// The outcome of handling one tool call.
 enum CallDisposition {
     Done(Json),
     /// The client must run it.
@@ -45,6 +46,7 @@ fn truncate_result(result: Json) -> Json {
         .into()
 }
 
+/// Converts a tool's result or error to its stored form, truncating a large result.
 fn returned(result: Result<Json>) -> CallResult {
     result.map_or_else(
         |error| CallResult::Error(error.to_json()),
@@ -57,6 +59,7 @@ impl Run {
     pub(super) async fn offers(&self) -> Result<(Vec<Offer>, Vec<String>)> {
         let runtime = &*self.runtime;
         let project = self.project();
+        // Listing tools calls none of them, so no guardrails are needed.
         let gate = Gate::default();
         let mut offers = Vec::new();
         let mut warnings = Vec::new();
@@ -73,11 +76,13 @@ impl Run {
             } else {
                 let id = self.state.settings.attribution.agent_id.as_deref().unwrap_or_default();
                 let agent = runtime.get(project, "agent", id).await?;
+                // An inline tool is part of the agent, so the agent's secrets are redacted from its output.
                 let secrets = crate::redaction::sealed_values(&agent, self.agent.opened.expose());
                 Tool::inline_with(&binding.tool, secrets)?
             };
             Offer::add(&mut offers, &mut warnings, &scope, tool).await?;
         }
+        // An agent with a memory also gets `write_memory`, which has no tool or action behind it.
         let Some(memory) = self.agent.memory_id() else { return Ok((offers, warnings)) };
         if runtime.find(project, "memory", &memory).await?.is_none() {
             warnings.push(gone("memory", &memory));
@@ -93,7 +98,8 @@ impl Run {
         Ok((offers, warnings))
     }
 
-    /// Gives the last step's calls what the client returned for them.
+    /// Stores the outputs that the client submitted as the results of the last step's calls, after each tool's
+    /// `output_mapping`.
     pub(super) fn take_submitted(&mut self, offers: &[Offer]) {
         let Some(step) = self.state.steps.last_mut() else { return };
         for (id, output) in std::mem::take(&mut self.submitted) {
@@ -108,7 +114,7 @@ impl Run {
         }
     }
 
-    /// Runs the calls of the last step that have no result, side by side, with the permissions of this moment.
+    /// Runs the last step's calls concurrently, with the caller's current permissions, unless all have results already.
     pub(super) async fn run_calls(&mut self, offers: &[Offer]) -> Result<()> {
         if self.state.unanswered().is_empty() {
             return Ok(());
@@ -121,6 +127,7 @@ impl Run {
             self.agent.active(self.rule_number(last), offers)
         };
         let handled = self.handle_all(&self.state.steps[last], &active).await?;
+        // `finished` matters only if the step is interrupted. From here on, results go into the step itself.
         self.finished.get_mut().unwrap_or_else(PoisonError::into_inner).clear();
         let mut failure = None;
         for (index, handled) in handled.into_iter().enumerate() {
@@ -132,7 +139,8 @@ impl Run {
             let offer = active.iter().find(|offer| offer.spec.name == call.tool_name);
             let result = match handled {
                 Ok(CallDisposition::Client) => {
-                    // The client runs it, so it must see the presets. The model must not.
+                    // The client runs the call, so it needs the preset arguments. They go into `pending` only, because
+                    // the model must not see them.
                     if let Some(tool) = offer.and_then(|offer| offer.tool.as_ref()) {
                         let args = tool.arguments(&self.caller, call.args)?.into();
                         self.pending.push(ToolCall { args, ..call });
@@ -147,10 +155,11 @@ impl Run {
                 Err(error) => Err(error),
             };
             let result = returned(result);
+            // Report the result to a streaming client, in the form that the model gets.
             self.tell(|| Progress::Result { call, output: result.told() });
             self.state.steps[last].calls[index].1 = Some(result);
         }
-        // The run or task does not go on, so its agent must not either.
+        // A failed approved call ends the run or task that waits for it, so the agent must stop too.
         match failure {
             Some(error) if self.is_awaited() => Err(error),
             _ => Ok(()),
@@ -175,7 +184,8 @@ impl Run {
         Some(error)
     }
 
-    /// If the error cut the generation off, gives each call that was running a result, so that a session remembers it.
+    /// After a cancellation, timeout or shutdown, gives every call of the last step a result, so that the session's
+    /// history keeps the calls. Returns the error to report.
     pub(super) fn cut_off(&mut self, error: Error) -> Error {
         let is_cut_off = error.is(Code::GenerationCanceled)
             || error.is(Code::GenerationTimeout)
@@ -190,14 +200,17 @@ impl Run {
         for (_, result) in &mut step.calls {
             result.get_or_insert_with(|| CallResult::interrupted(&error.code));
         }
+        // An approved call may have taken effect and is never sent twice, so it has an error of its own.
         let approved = if self.state.steps[0].approved { self.state.follows.as_ref() } else { None };
         let Some(error) = approved.map(|held| interrupted(&held.approval_id)) else { return error };
         self.unfulfilled.get_or_insert_with(|| Unfulfilled::Failed(error.code.clone()));
         error
     }
 
+    /// Handles all calls of a step concurrently, and returns their outcomes in order.
     async fn handle_all(&self, step: &Step, active: &[&Offer]) -> Result<Vec<Result<CallDisposition>>> {
         let mut caller = self.runtime.refresh(&self.caller, self.project()).await?;
+        // Work that a tool starts is recorded as a child of this generation and its trace.
         let lineage = &mut caller.lineage;
         lineage.generation_id = Some(self.state.generation_id.clone());
         lineage.parent_trace_id = Some(self.state.trace_id.clone());
@@ -222,7 +235,7 @@ impl Run {
                     let mut finished = self.finished.lock().unwrap_or_else(PoisonError::into_inner);
                     finished.push((index, returned(Ok(result.clone()))));
                 }
-                // The others may take long.
+                // Store this result at once, since the other calls may take long.
                 if step.calls.len() > 1 && matches!(handled, Ok(CallDisposition::Done(_))) {
                     self.keep_results().await;
                 }
@@ -232,6 +245,7 @@ impl Run {
         Ok(join_all(running).await)
     }
 
+    /// Validates one call, asks the guardrails, and runs the call if they allow it and it is not the client's to run.
     async fn handle(
         &self,
         scope: Scope<'_>,
@@ -245,6 +259,7 @@ impl Run {
             )));
         }
         let approved = if scope.approved { self.state.follows.as_ref() } else { None };
+        // An approved call of a stored tool is matched by id and action, since names may have changed while it waited.
         let offer = active.iter().find(|offer| match approved {
             Some(held @ Held { tool_id: Some(id), .. }) => {
                 offer.tool_id() == Some(id) && offer.action == held.action
@@ -269,6 +284,7 @@ impl Run {
             None => call.args.as_object().cloned().unwrap_or_default(),
         };
         let named = action.or(tool.is_none().then_some(WRITE_MEMORY));
+        // The id is chosen in advance, so that the guardrail's audit entry can name it.
         let approval_id = new_id("apr");
         let verdict = guardrails::judge(&scope, tool, named, &arguments, Some(&approval_id)).await?;
         match (verdict.decision, tool) {
@@ -284,6 +300,7 @@ impl Run {
             (Decision::Execute, Some(tool)) => {
                 tool.execute(&scope, action, arguments).await.map(CallDisposition::Done)
             }
+            // The only offer without a tool is `write_memory`.
             (Decision::Execute, None) => {
                 let content = call.args["content"].as_str();
                 let content = content.ok_or_else(|| Error::invalid("The argument `content` is missing"))?;
@@ -298,7 +315,8 @@ impl Run {
         }
     }
 
-    /// Keeps a call for an approval, and returns what the model is told.
+    /// Sets a call aside for approval, and returns the "pending" result for the model. The approval itself is stored
+    /// when the generation completes.
     fn hold(
         &mut self,
         call: &ToolCall,

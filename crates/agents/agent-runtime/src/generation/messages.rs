@@ -1,4 +1,5 @@
-//! The messages and tool outputs in a request.
+//! Parses the messages and tool outputs in a request to run an agent, and resolves the files, documents and tools that
+//! they name.
 
 use crate::models::{Image, Message, ToolCall, as_text};
 use crate::tools::{self, Invocation};
@@ -24,7 +25,7 @@ pub(crate) enum Role {
 }
 
 #[derive(Deserialize)]
-struct Given {
+struct RequestMessage {
     role: Role,
     #[serde(default)]
     content: Json,
@@ -63,7 +64,7 @@ enum Source {
 }
 
 impl Part {
-    /// A text needs no `type`.
+    /// Parses one part. A plain string, or an object with `text`, is a text part even without a `type`.
     fn of(part: &Json) -> Option<Self> {
         let text = part.as_str().or_else(|| part.get("text")?.as_str());
         text.map(|text| Self::Text { text: text.to_owned() }).or_else(|| Self::deserialize(part).ok())
@@ -72,7 +73,7 @@ impl Part {
 
 /// The role and the parts of the message at an index.
 fn parse(index: usize, message: &Json) -> Result<(Role, Vec<Part>)> {
-    let Given { role, content } = Given::deserialize(message)
+    let RequestMessage { role, content } = RequestMessage::deserialize(message)
         .map_err(|_| Error::invalid(format!("`messages[{index}].role` must be `user` or `assistant`")))?;
     if role == Role::System {
         let problem = "A message cannot have the role `system`. Put the system prompt in `instructions`.";
@@ -131,6 +132,7 @@ pub async fn read_messages(
     Ok(read)
 }
 
+/// Resolves the parts of messages with the caller's permissions.
 struct Reader<'a> {
     runtime: &'a Runtime,
     caller: &'a Caller,
@@ -149,6 +151,7 @@ impl Reader<'_> {
                 let image = match (image, file_id) {
                     (Some(Source::Text(url) | Source::Object { url }), None) => Image::parse(url),
                     (None, Some(id)) => {
+                        // The file must be in this project. The download checks the caller's permission.
                         self.runtime.get(self.project, "file", id).await?;
                         let resources = self.runtime.control.resources();
                         Image::of(&resources.download_file(&self.caller.principal, id).await?.bytes)
@@ -171,12 +174,14 @@ impl Reader<'_> {
         Ok(all)
     }
 
+    /// The text of a part, or `None` for an image. A document is loaded, and a `tool_output` part calls its tool.
     async fn text(&self, part: Part) -> Result<Option<String>> {
         let Self { runtime, caller, project } = *self;
         Ok(Some(match part {
             Part::Image { .. } => return Ok(None),
             Part::Text { text } => text,
             Part::Document { document_id: id } => {
+                // The document must be in this project. The second read checks the caller's permission.
                 runtime.get(project, "document", &id).await?;
                 let document =
                     runtime.control.resources().get(&caller.principal, &"document".into(), &id).await?;

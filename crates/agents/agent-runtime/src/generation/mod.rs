@@ -1,4 +1,7 @@
-//! Generations: an agent's loop of model calls and tool calls, and its records.
+//! Starts, resumes and streams generations. A generation is one run of an agent: a loop of model calls and tool calls.
+//!
+//! A generation pauses when the client must run a tool. If a call needs a person's approval, the generation ends, and
+//! the decision starts a follow-up generation. A trace is the record of a generation's steps.
 
 mod afterwards;
 mod agent;
@@ -59,6 +62,7 @@ impl Default for State {
     }
 }
 
+/// Reserves one of the process's generation slots. Fails at once if none is free or the server is stopping.
 fn acquire_slot(runtime: &Runtime) -> Result<OwnedSemaphorePermit> {
     if runtime.stopping.is_triggered() {
         return Err(Error::wire(WireCode::ShuttingDown, "The server is shutting down.").transient(true));
@@ -116,6 +120,7 @@ impl Started {
     }
 }
 
+/// The server-sent event for one piece of progress.
 fn frame(progress: Progress) -> Json {
     match progress {
         Progress::Text(text) => json!({ "choices": [{ "delta": { "content": text } }] }),
@@ -126,6 +131,7 @@ fn frame(progress: Progress) -> Json {
     }
 }
 
+/// The events that end a stream: a summary and `[DONE]`, or the error.
 fn last_frames(ended: Result<Outcome>) -> Vec<String> {
     match ended {
         Ok(outcome) => {
@@ -154,7 +160,7 @@ async fn models_of(runtime: &Runtime, agent: &Agent, settings: &Settings) -> Res
     Models::of(runtime, &settings.attribution.caller.project, &binding).await
 }
 
-/// Makes all checks for a new generation, and writes nothing.
+/// Validates a request for a new generation. Returns its loop and its initial records, without writing them.
 async fn prepare(
     runtime: &Runtime,
     caller: &Caller,
@@ -167,6 +173,7 @@ async fn prepare(
     if request.messages.is_empty() {
         return Err(Error::invalid("There is no message to answer"));
     }
+    // During a canary release, the same end user or session always gets the same version.
     let subject = request.actor_id.as_deref().or(request.session_id.as_deref());
     let Versions { version: current, active_release } = record.system_part()?;
     let version = request.agent_version.or_else(|| Some(active_release?.pick(&record.id, subject)));
@@ -207,6 +214,7 @@ async fn prepare(
         conversation_id: request.conversation_id,
     };
     let models = models_of(runtime, &agent, &settings).await?;
+    // Fails if a quota is exhausted.
     usage::admit(runtime, &settings.attribution).await?;
     let state = state::State {
         idempotency_key: request.idempotency_key.unwrap_or_else(|| generation_id.clone()),
@@ -227,6 +235,7 @@ async fn prepare(
     Ok((Run { cancel: request.cancel, ..run_of(runtime, caller.clone(), agent, models, state)? }, opening))
 }
 
+/// Builds the loop for a state, and reserves a generation slot for it.
 fn run_of(
     runtime: &Runtime,
     caller: Caller,
@@ -263,6 +272,7 @@ pub async fn begin(
     let (run, opening) = Box::pin(prepare(runtime, caller, agent, request)).await?;
     let opened = runtime.write(move |tx| {
         permit.map_or(Ok(()), |permit| tx.audit(permit))?;
+        // `true`: this generation replaces the one whose reply its session expects.
         opening.write(tx, true)
     });
     opened.await?;
@@ -279,8 +289,8 @@ pub async fn generate(
     begin(runtime, caller, agent, request).await?.run().await
 }
 
-/// Takes a paused generation up with the `tool_outputs` of a request. The caller checks the permission. It goes on
-/// with this caller's permissions, and with the first tool context only if this is who started it.
+/// Resumes a paused generation with the `tool_outputs` of a request. The permission must be checked beforehand. The
+/// generation continues with this caller's permissions, and keeps its tool context only if the same caller started it.
 pub async fn resume(
     runtime: &Runtime,
     caller: &Caller,
@@ -297,6 +307,7 @@ pub async fn resume(
         tool_context.clear();
     }
     tool_context.extend(caller.tool_context.clone());
+    // The restricting policies of both callers apply, and the lower of their depth limits.
     let lineage = &mut attribution.caller.lineage;
     lineage.policy_ids.extend(caller.lineage.policy_ids.iter().cloned());
     lineage.policy_ids.sort_unstable();
@@ -309,6 +320,7 @@ pub async fn resume(
     };
     let agent_id = state.settings.attribution.agent_id.as_deref().unwrap_or_default();
     let record = runtime.get(&generation.project, "agent", agent_id).await?;
+    // Continue with the version that started the generation, even if the agent has changed since.
     let agent = Agent::of(&record, runtime.open_version(&record, state.agent_version).await?)?;
     let models = models_of(runtime, &agent, &state.settings).await?;
     usage::admit(runtime, &state.settings.attribution).await?;
@@ -331,7 +343,8 @@ pub(crate) enum Decided {
     Tell(String),
 }
 
-/// Starts the generation that follows a decision, as the first caller. `settle` gets its id, in its first transaction.
+/// Starts the generation that follows a decision on an approval, as the original caller. `settle` stores the decision:
+/// it gets the new generation's id, and runs in the transaction that creates it.
 pub(crate) async fn follow_up(
     runtime: &Runtime,
     FollowUp { settings, mut history, held, follow_ups_left }: FollowUp,
@@ -341,6 +354,7 @@ pub(crate) async fn follow_up(
     let attribution = settings.attribution;
     let mut caller =
         Caller { tool_context: settings.tool_context, ..runtime.restore(&attribution.caller).await? };
+    // The follow-up is recorded as a child of the generation that made the call.
     caller.lineage.generation_id = attribution.generation_id;
     caller.lineage.root_trace_id = caller.lineage.root_trace_id.take().or(attribution.trace_id.clone());
     caller.lineage.parent_trace_id = attribution.trace_id;
@@ -353,11 +367,12 @@ pub(crate) async fn follow_up(
             let tool_name = held.call.tool_name.clone();
             let approval = &held.approval_id;
             let note = format!("The call of `{tool_name}` that waited for approval {approval} was approved.");
+            // The approved call is the first step, so it runs without asking the model.
             steps.push(Step {
                 approved: true,
                 ..Step::of_call(ToolCall { id: new_id("call"), tool_name, args })
             });
-            // The conversation has gone on, and some providers take no call after the model's own turn.
+            // Some providers reject a tool call directly after an assistant turn, so a user message goes between them.
             matches!(history.last(), Some(Message::Assistant { .. })).then_some(note)
         }
     };
@@ -383,12 +398,13 @@ pub(crate) async fn follow_up(
     }
     run.state = state::State { steps, follows: Some(held), told, follow_ups_left, ..run.state };
     let id = run.state.generation_id.clone();
+    // `false`: a follow-up does not replace the generation whose reply the session expects.
     let settled = runtime.write(move |tx| opening.write(tx, false).and_then(|()| settle(tx, &id))).await?;
     Started::of(run).detach();
     Ok(settled)
 }
 
-/// Ends interrupted generations, for ever.
+/// Fails the generations of dead processes, at a fixed interval. Never returns.
 pub(crate) async fn serve(runtime: &Runtime) {
     loop {
         if let Err(error) = fail_abandoned(runtime, runtime.now()).await {

@@ -1,4 +1,4 @@
-//! The routes that make an agent generate.
+//! The routes that start a generation (one run of an agent), or resume one with the results of client tools.
 
 use super::{DEPTH, Origin, Request, Started, begin, context_size, read_messages, resume, store, tree};
 use crate::route::{Call, Reply, Route};
@@ -79,6 +79,7 @@ struct Body {
     extract: Option<bool>,
 }
 
+/// Validates a trace id that the client has chosen.
 fn trace_id(id: Option<String>) -> Result<Option<String>> {
     let is_name = |name: &str| {
         (1..=64).contains(&name.len())
@@ -90,7 +91,8 @@ fn trace_id(id: Option<String>) -> Result<Option<String>> {
     Ok(id)
 }
 
-/// Applies what a request says of its depth and its place in a tree. A request from a tool inherits its place.
+/// Sets the caller's remaining call depth and parent trace from the request. A request from a tool keeps the parent
+/// trace that it inherited.
 async fn apply_lineage(runtime: &Runtime, body: &Body, agent: &Record, caller: &mut Caller) -> Result<()> {
     let depth = body.max_call_depth.unwrap_or(DEPTH);
     if depth > DEPTH {
@@ -115,6 +117,7 @@ async fn apply_lineage(runtime: &Runtime, body: &Body, agent: &Record, caller: &
     Ok(())
 }
 
+/// Handles `POST /agents/{id}/generate`. Without `wait` or `stream`, it responds with 202 and runs in the background.
 async fn generate(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let mut caller = call.caller()?;
     let agent = runtime.named(&caller, "agent", call.id(0)).await?;
@@ -138,6 +141,7 @@ async fn generate(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         messages: read_messages(&runtime, &caller, &agent.project, &body.messages).await?,
         ..Request::default()
     };
+    // Keep only the last `max_context_messages` messages.
     if let Some(most) = context_size(&agent) {
         request.messages.drain(..request.messages.len().saturating_sub(most));
     }
@@ -151,6 +155,7 @@ async fn generate(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     Ok(Reply::Json(202, accepted))
 }
 
+/// Runs a generation, and responds with a stream or with its outcome.
 async fn answer(started: Started, stream: bool) -> Result<Reply> {
     if stream {
         return Ok(started.stream(std::future::ready));
@@ -165,6 +170,7 @@ struct Submitted {
     stream: bool,
 }
 
+/// Handles the `tool-outputs` route: resumes a paused generation of the agent.
 async fn submit(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let caller = call.caller()?;
     let agent = runtime.named(&caller, "agent", call.id(0)).await?;
@@ -173,6 +179,7 @@ async fn submit(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let generation = generation
         .filter(|generation| Origin::of(generation).is_ok_and(|origin| origin.agent_id == agent.id));
     let generation = generation.ok_or_else(|| Error::not_found(store::GENERATION, call.id(1)))?;
+    // A generation that a session started must be resumed through the session's route. A follow-up may use either.
     if let Origin { session_id: Some(session), initiator_generation_id: None, .. } = Origin::of(&generation)?
     {
         let message =

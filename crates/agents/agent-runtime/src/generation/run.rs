@@ -1,4 +1,7 @@
 //! The loop of a generation, which is one run of an agent: ask the model, run its tool calls, repeat.
+//!
+//! A step is one answer of the model with its tool calls, and an offer is a tool as it is presented to the model. A
+//! held call waits for a person's approval; the decision starts a follow-up generation.
 
 use super::afterwards::{self, EndState, Output, Unfulfilled};
 use super::agent::Agent;
@@ -25,6 +28,7 @@ const SHUTDOWN_GRACE: Duration = Duration::from_secs(15);
 /// The most bytes of all its steps.
 const MAX_STEPS_BYTES: usize = 16 << 20;
 
+/// A generation that is running in this process.
 pub(super) struct Run {
     pub(super) runtime: Arc<Runtime>,
     pub(super) caller: Caller,
@@ -36,13 +40,16 @@ pub(super) struct Run {
     /// The calls that the client must run.
     pub(super) pending: Vec<ToolCall>,
     pub(super) cancel: Option<Shutdown>,
+    /// The channel to a streaming client, if there is one.
     pub(super) progress: Option<mpsc::UnboundedSender<Progress>>,
     /// The model calls that have no usage event yet.
     pub(super) unsaved: Vec<ModelUse>,
     /// The results of the running step's calls that have ended, by their index.
     pub(super) finished: std::sync::Mutex<Vec<(usize, CallResult)>>,
+    /// The reason why the approved call of a follow-up did not succeed.
     pub(super) unfulfilled: Option<Unfulfilled>,
     pub(super) warnings: Vec<String>,
+    /// One of the process's generation slots, released on drop.
     pub(super) _place: OwnedSemaphorePermit,
 }
 
@@ -54,6 +61,7 @@ impl Run {
         &self.state.settings.attribution.caller.project
     }
 
+    /// Sends progress to the streaming client, if there is one.
     pub(super) fn tell(&self, progress: impl FnOnce() -> Progress) {
         if let Some(listener) = &self.progress {
             // A generation goes on when its client is gone.
@@ -61,7 +69,8 @@ impl Run {
         }
     }
 
-    /// The number under which the rules know a step. A follow-up goes on from a turn that had its rules.
+    /// The step number, counted from 1, by which `step_rules` refer to the step at `index`. In a follow-up it is 0,
+    /// which matches no rule, because the original generation has applied the rules.
     pub(super) fn rule_number(&self, index: usize) -> usize {
         if self.state.follows.is_some() { 0 } else { index + 1 }
     }
@@ -77,6 +86,8 @@ impl Run {
             runtime.stopping.triggered().await;
             tokio::time::sleep(SHUTDOWN_GRACE).await;
         };
+        // Run the loop until it ends or is cancelled, stopped or timed out. The heartbeat runs beside it, and never
+        // ends.
         let ended = tokio::select! {
             biased;
             () = cancel.triggered() => Err(Error::new(Code::GenerationCanceled, "The generation was canceled.")),
@@ -91,6 +102,7 @@ impl Run {
             Ok(end) => self.outcome(end).await,
             Err(error) => Err(self.cut_off(error)),
         };
+        // A failure is stored too. The generation's own error takes precedence over an error in storing it.
         let saved = self.close(&outcome).await;
         let outcome = outcome.and_then(|outcome| saved.map(|added| Outcome { added, ..outcome }));
         if let Ok(outcome) = &outcome {
@@ -99,14 +111,17 @@ impl Run {
         outcome.map_err(|error| error.with("generation_id", id).with("trace_id", trace_id))
     }
 
+    /// Alternates between running tool calls and asking the model, until there is an answer, a stop or a pause.
     async fn drive(&mut self) -> Result<End> {
         let (offers, warnings) = self.offers().await?;
         self.warnings = warnings;
         self.take_submitted(&offers);
         self.search_knowledge().await?;
         loop {
+            // Calls come first, because a resumed or follow-up generation starts with a step.
             if !self.state.steps.is_empty() {
                 self.run_calls(&offers).await?;
+                // Pause until the client submits the outputs of its tools.
                 if !self.pending.is_empty() {
                     return Ok((None, None));
                 }
@@ -129,6 +144,7 @@ impl Run {
                     format!("The steps of the generation are larger than {} MiB.", MAX_STEPS_BYTES >> 20);
                 return Err(Error::new(Code::GenerationTooLarge, message));
             }
+            // Store the step before its calls run, so that a crash leaves a record of them.
             let steps = Steps::new(&self.state, std::mem::take(&mut self.unsaved));
             let unfinished = self.unfinished();
             let stored = self.runtime.write(move |tx| {
@@ -144,6 +160,7 @@ impl Run {
         let config = &self.agent.properties().knowledge_config;
         let more = &self.state.settings.knowledge_config;
         let is_new = self.state.steps.iter().all(|step| step.approved) && self.state.knowledge.is_none();
+        // Skip the last message if it only announces the decision on an approval.
         let query =
             self.state.input.iter().rev().skip(self.state.told.iter().len()).find_map(
                 |message| match message {
@@ -163,6 +180,7 @@ impl Run {
         Ok(())
     }
 
+    /// The reason to end the loop after the last step's calls, or `None` to continue.
     fn stop_reason(&self, offers: &[Offer]) -> Option<&'static str> {
         let calls = &self.state.steps.last()?.calls;
         let was_called = |offer: &&Offer| calls.iter().any(|(call, _)| call.tool_name == offer.spec.name);
@@ -184,12 +202,14 @@ impl Run {
         }
     }
 
+    /// The output schema: the request's, or else the agent's.
     fn schema(&self) -> Option<Json> {
         let schema =
             self.state.settings.output_schema.as_ref().or(self.agent.properties().output_schema.as_ref());
         schema.filter(|schema| !schema.is_null()).cloned()
     }
 
+    /// The prompt with the instructions and the conversation so far, without tools.
     fn prompt(&self) -> Prompt {
         let shape = self.schema().map(|schema| {
             format!("Give your final answer as one JSON object that follows this JSON Schema:\n{schema}")
@@ -219,7 +239,7 @@ impl Run {
         let calls = tool_calls.into_iter().map(|call| (call, None)).collect();
         let step = Step { text: content, reasoning, finish_reason, model, tokens, calls, approved: false };
         match checked {
-            // A server that ignores a forced choice is asked again in another way.
+            // An empty answer to a forced tool choice is not an error, because `forced` asks again in another way.
             Err(error)
                 if !(error.is(Code::ModelAnswerEmpty)
                     && matches!(prompt.tool_choice, ToolChoice::Named(_))) =>
@@ -231,6 +251,7 @@ impl Run {
         }
     }
 
+    /// Gets the next step from the model, with the tools and the tool choice that apply to it.
     async fn next_step(&mut self, offers: &[Offer]) -> Result<Step> {
         let number = self.rule_number(self.state.steps.len());
         let active = self.agent.active(number, offers);
@@ -258,10 +279,12 @@ impl Run {
         self.ask(&prompt, true).await
     }
 
-    /// A step that calls this tool, also with a server that ignores `tool_choice`, as Ollama and llama-server do.
+    /// Produces a step that calls this tool, even if the model server ignores `tool_choice`, as Ollama and llama-server
+    /// do.
     async fn forced(&mut self, offer: &Offer) -> Result<Step> {
         let name = &offer.spec.name;
         let call = |args| ToolCall { id: new_id("call"), tool_name: name.clone(), args };
+        // There is no argument to choose, so the model is not asked.
         if offer.is_complete() {
             return Ok(Step::of_call(call(json!({}))));
         }
@@ -271,6 +294,7 @@ impl Run {
         if !first.calls.is_empty() {
             return Ok(first);
         }
+        // The choice was ignored. Ask for the arguments as JSON, and build the call from them.
         let about = &offer.spec.description;
         let schema = &offer.spec.parameters;
         let mut prompt = Prompt { schema: Some(schema.clone()), ..self.prompt() };
@@ -302,6 +326,7 @@ impl Run {
         }
     }
 
+    /// Asks the model once more, without tools, for an answer that follows the output schema.
     async fn ask_for_object(&mut self, schema: Json) -> Result<Json> {
         let mut prompt = Prompt { schema: Some(schema.clone()), ..self.prompt() };
         prompt
@@ -313,9 +338,11 @@ impl Run {
         object
     }
 
+    /// Summarises a loop that has ended or paused.
     async fn outcome(&self, (stop_reason, object): End) -> Result<Outcome> {
         let steps = &self.state.steps;
         let mut approvals = Vec::new();
+        // Agents that were called as tools may have left approvals pending too.
         if stop_reason.is_some() && steps.iter().any(|step| !step.calls.is_empty()) {
             approvals =
                 afterwards::of_callees(&self.runtime, self.project(), &self.state.generation_id).await?;
@@ -356,6 +383,7 @@ impl Run {
             unfulfilled: self.unfulfilled.take(),
             ..EndState::default()
         };
+        // The approvals to create. Only a generation that completes creates any.
         let mut filings = Vec::new();
         let mut answer = None;
         let closing = match outcome {
@@ -367,6 +395,7 @@ impl Run {
                     outcome.clone();
                 answer = Some(content.clone());
                 let output = json!(Output { model, content, finish_reason, object });
+                // A waiting run or task needs a follow-up's output, even where content is not stored.
                 left.awaited = (self.is_awaited() && self.state.follows.is_some())
                     .then(|| self.runtime.seal(&id, &output));
                 left.approval_ids = approvals;
@@ -374,6 +403,7 @@ impl Run {
                 Closing { status: Status::Completed, stop_reason, output, routing, ..Closing::default() }
             }
             Ok(outcome) => {
+                // The generation pauses for the client. Its encrypted state is stored so that it can resume.
                 let output = json!({ "required_action": outcome.required_action() });
                 let paused = Some(self.runtime.seal(&id, &json!(self.state)));
                 Closing { status: Status::RequiresAction, output, routing, paused, ..Closing::default() }

@@ -40,7 +40,7 @@ impl CallResult {
         )
     }
 
-    /// The content of the tool message that the model gets.
+    /// The result as the model receives it: the content of a tool message.
     pub(super) fn told(&self) -> Json {
         match self {
             Self::Result(result) => result.clone(),
@@ -70,6 +70,7 @@ impl Step {
         Self { finish_reason: Finish::ToolCalls, calls: vec![(call, None)], ..Self::default() }
     }
 
+    /// The step as an assistant message, followed by a tool message for each call that has a result.
     fn messages(&self) -> impl Iterator<Item = Message> {
         let tool_calls = self.calls.iter().map(|(call, _)| call.clone()).collect();
         let results = self.calls.iter().filter_map(|(call, returned)| {
@@ -85,6 +86,7 @@ impl Step {
         .chain(results)
     }
 
+    /// The step as it appears in a trace.
     fn shown(&self, index: usize) -> Json {
         let results = self.calls.iter().filter_map(|(call, returned)| {
             let (result, error) = match returned.as_ref()? {
@@ -119,7 +121,7 @@ pub(crate) struct Held {
     pub(crate) call: ToolCall,
     pub(crate) tool_id: Option<String>,
     pub(crate) action: Option<String>,
-    /// Where its tool led when the call was made.
+    /// A digest of the tool's destination at the time of the call. The call is refused if that changes.
     #[serde(default)]
     pub(crate) destination: Option<String>,
     /// The schema that the model was shown.
@@ -140,7 +142,7 @@ pub(crate) struct FollowUp {
 }
 
 impl FollowUp {
-    /// The approval that it waits for.
+    /// Builds the approval to store for the held call, with this state encrypted inside it.
     pub(super) fn filing(&self, runtime: &Runtime) -> Filing {
         let held = &self.held;
         let attribution = &self.settings.attribution;
@@ -169,6 +171,7 @@ impl FollowUp {
     }
 }
 
+/// Everything that is needed to continue a generation.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct State {
     pub(super) generation_id: String,

@@ -1,4 +1,7 @@
-//! The records of a generation: itself and its trace. One without tool calls takes two transactions.
+//! Writes the records of a generation (one run of an agent): the generation itself, and the trace with its steps.
+//!
+//! A generation without tool calls takes two transactions. A record has properties, and a `system` part that only the
+//! server writes. The mark `PURGED` there means that the record must hold no message content.
 
 use super::afterwards::{EndState, Unfulfilled, interrupted};
 use super::state::State;
@@ -39,7 +42,7 @@ pub(crate) struct Origin {
     pub(crate) initiator_generation_id: Option<String>,
     pub(crate) session_id: Option<String>,
     pub(super) status: Status,
-    /// The encrypted state of one that waits for a client.
+    /// The encrypted state, if the generation is paused for a client's tool outputs.
     pub(super) paused: Option<String>,
 }
 
@@ -57,6 +60,7 @@ impl Origin {
 /// The records to make for a new generation.
 pub(super) struct Opening {
     project: ProjectId,
+    /// The ids of the generation and of its trace.
     ids: (String, String),
     actor: formwork_model::ActorId,
     session_id: Option<String>,
@@ -105,7 +109,8 @@ impl Opening {
         self.system["approved_by"] = json!(approval_id);
     }
 
-    /// With `supersedes`, its session expects this generation from now on.
+    /// Creates the trace and the generation, marked as running. With `supersedes`, the session waits for this
+    /// generation's reply instead of an earlier one's.
     pub(super) fn write(self, tx: &mut Tx<'_>, supersedes: bool) -> Result<()> {
         let Self {
             project,
@@ -121,7 +126,8 @@ impl Opening {
                 "The trace '{trace_id}' exists already. Leave `trace_id` out."
             )));
         }
-        // What came before may have been deleted with its agent, such as during the wait for an approval.
+        // The parent trace and generation may have been deleted with their agent, such as while an approval was
+        // pending.
         for field in ["parent_trace_id", "root_trace_id"] {
             forget_if_gone(tx, &project, TRACE, &mut trace[field])?;
         }
@@ -138,6 +144,7 @@ impl Opening {
     }
 }
 
+/// Sets `id` to null if the object that it names does not exist.
 fn forget_if_gone(tx: &mut Tx<'_>, project: &ProjectId, type_name: &str, id: &mut Json) -> Result<()> {
     if let Some(named) = id.as_str()
         && tx.find(project, type_name, named)?.is_none()
@@ -162,6 +169,7 @@ impl Steps {
         Self { attribution, trace_id, shown: state.shown_steps(), used }
     }
 
+    /// Records the usage, and replaces the steps of the trace if it still exists.
     pub(super) fn write(self, tx: &mut Tx<'_>) -> Result<()> {
         for used in &self.used {
             usage::record(tx, &self.attribution, used)?;
@@ -189,6 +197,7 @@ pub(super) struct Closing {
     pub(super) routing: Json,
     /// The encrypted state of one that pauses.
     pub(super) paused: Option<String>,
+    /// The details of the end that go into the `system` part.
     pub(super) left: EndState,
 }
 
@@ -202,8 +211,10 @@ impl Closing {
         }
     }
 
+    /// Stores the end or pause on the generation, and emits `agents.generation.<status>`.
     pub(super) fn write(self, tx: &mut Tx<'_>, generation: &Record) -> Result<()> {
         let now = iso(tx.now()?);
+        // The trace gets the error too, unless either record must hold no content.
         if !self.error.is_null()
             && let Some(trace_id) = generation.text("trace_id")
             && let Some(trace) = tx.find(&generation.project, TRACE, trace_id)?
@@ -226,7 +237,7 @@ impl Closing {
             if !self.routing.is_null() {
                 system.insert("routing".to_owned(), self.routing);
             }
-            // The output itself is there, unless it is not to be kept.
+            // The encrypted copy of the output is needed only if the output itself is not stored.
             crate::records::merge(
                 system,
                 &EndState { awaited: if keeps_content { None } else { self.left.awaited }, ..self.left },
@@ -250,7 +261,7 @@ impl Closing {
     }
 }
 
-/// Turns a paused generation into a running one. Of two requests at once, the second finds its record stale.
+/// Marks a paused generation as running. Of two concurrent requests, the second fails, as the paused state has changed.
 pub(super) fn reopen(tx: &mut Tx<'_>, generation: &Record) -> Result<()> {
     let current = tx.get(&generation.project, GENERATION, &generation.id)?;
     let Origin { paused, session_id, .. } = Origin::of(&current)?;
@@ -265,16 +276,18 @@ pub(super) fn reopen(tx: &mut Tx<'_>, generation: &Record) -> Result<()> {
         system.shift_remove(PAUSED);
         system.insert(RUNNING.to_owned(), json!(true));
     })?;
+    // `false`: a resumed generation does not take the session back from a newer one.
     session_id.map_or(Ok(()), |session| thread::expect(tx, &current.project, &session, &current.id, false))
 }
 
+/// The error for tool outputs that are submitted to a generation which is not waiting for them.
 pub(super) fn not_paused(generation: &Record) -> Error {
     let message = format!("Generation '{}' is not waiting for tool outputs.", generation.id);
     let status = Origin::of(generation).ok().map(|origin| origin.status);
     Error::new(Code::GenerationNotAwaitingOutputs, message).with("status", json!(status))
 }
 
-/// Shows that a generation's process is alive, for ever.
+/// Touches the generation's record at each heartbeat, so that it is not taken for abandoned. Never returns.
 pub(super) async fn keep_alive(runtime: &Runtime, project: &ProjectId, id: &str) {
     loop {
         tokio::time::sleep(HEARTBEAT).await;
@@ -297,6 +310,7 @@ pub async fn fail_abandoned(runtime: &Runtime, now: formwork_model::Timestamp) -
     for seen in silent.filter_map(Record::of).collect::<Vec<_>>() {
         let handle = runtime.handle();
         let failing = runtime.write(move |tx| {
+            // A new version means that the generation has had a heartbeat, or has ended, since it was listed.
             if tx
                 .find(&seen.project, GENERATION, &seen.id)?
                 .is_none_or(|current| current.version != seen.version)

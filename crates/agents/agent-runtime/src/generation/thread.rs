@@ -1,5 +1,7 @@
 //! A generation's session or conversation. Both change in the generation's own transactions, so a crash cannot leave
 //! a session waiting for a generation that has ended, or lose a reply.
+//!
+//! A generation is one run of an agent. A follow-up is the generation that starts after a decision on an approval.
 
 use super::messages::Role;
 use super::state::{Held, State};
@@ -38,7 +40,8 @@ pub(crate) struct MessageMetadata {
     pub(crate) reasoning: Option<Reasoning>,
 }
 
-/// Marks a session as waiting for a generation that starts, or for the one that it expects if that goes on.
+/// Marks a session as waiting for this generation's reply. A resumed generation (`is_new` is false) does so only if the
+/// session still expects it.
 pub(super) fn expect(
     tx: &mut Tx<'_>,
     project: &ProjectId,
@@ -82,7 +85,8 @@ pub enum Added {
 }
 
 impl Reply {
-    /// `content` is the answer, if there is one. A generation that `failed` still adds the calls that it made.
+    /// Builds the reply, or `None` without a session or conversation. `content` is the answer, if there is one. A
+    /// generation that `failed` still adds the calls that it made.
     pub(super) fn new(state: &State, content: Option<String>, failed: bool) -> Option<Self> {
         let attribution = &state.settings.attribution;
         attribution.session_id.as_ref().or(state.settings.conversation_id.as_ref())?;
@@ -98,6 +102,7 @@ impl Reply {
             session_id: attribution.session_id.clone(),
             conversation_id: state.settings.conversation_id.clone(),
             is_follow_up,
+            // After a failure, an empty message carries the calls.
             content: content.or((failed && !steps.is_empty()).then(String::new)),
             said: MessageMetadata {
                 role: Role::Assistant,
@@ -110,6 +115,7 @@ impl Reply {
         })
     }
 
+    /// Appends the reply to its conversation. If the session expects a newer generation, only the tool calls are added.
     pub(super) fn write(mut self, tx: &mut Tx<'_>) -> Result<Added> {
         let mut is_superseded = false;
         if let Some(id) = &self.session_id {
@@ -140,7 +146,7 @@ impl Reply {
     }
 }
 
-/// Replaces the results that name these approvals. Only a reply that completes files them.
+/// Replaces the "pending approval" results of held calls with errors. A failed generation never creates its approvals.
 fn withdraw(steps: &mut [Message], held: &[Held]) {
     for step in steps {
         if let Message::Tool { content, .. } = step
@@ -152,7 +158,7 @@ fn withdraw(steps: &mut [Message], held: &[Held]) {
     }
 }
 
-/// The tool calls that have results, and those results. Providers reject a history with a call that has none.
+/// Drops tool calls that have no result, since providers reject those, and then assistant messages without calls.
 fn answered(messages: Vec<Message>) -> impl Iterator<Item = Message> {
     let ids = messages.iter().filter_map(|message| match message {
         Message::Tool { tool_call_id, .. } => Some(tool_call_id.clone()),

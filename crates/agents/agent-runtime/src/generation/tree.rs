@@ -1,4 +1,6 @@
-//! `GET /traces/{id}/tree`: the server's page of a trace and those below it, and beside it the whole tree, nested.
+//! Serves `GET /traces/{id}/tree`. A trace records one run of an agent, and its children are the runs that it started.
+//!
+//! The response has a flat page of the trace and its descendants, and also the whole tree in nested form.
 
 use crate::route::{Call, Reply, Route};
 use crate::{Caller, Error, Record, Result, Runtime};
@@ -44,9 +46,11 @@ pub(super) fn root_of(trace: &Record) -> Result<String> {
     Ok(trace.properties::<Trace>()?.root_trace_id.unwrap_or_else(|| trace.id.clone()))
 }
 
+/// Responds with the nested tree and the requested page, in one object.
 async fn tree(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let caller = call.caller()?;
     let (limit, offset) = crate::listing::paging(&call)?;
+    // The page comes from the platform's generic listing for this route.
     let mut actions =
         rest_routes().iter().filter(|route| route.type_name == "trace").flat_map(|route| route.actions);
     let listing = actions.find_map(|action| Some((action, action.lists.as_ref()?)));
@@ -60,6 +64,7 @@ async fn tree(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         .await?;
     let trace = runtime.named(&caller, "trace", id).await?;
     let root = runtime.find(&trace.project, "trace", &root_of(&trace)?).await?;
+    // If the root is deleted or the caller may not see its tree, start at the requested trace.
     let root = root.filter(|root| caller.may("traces:GetTraceTree", root)).unwrap_or(trace);
     let mut answer = nested(&runtime, &caller, root).await?;
     answer["data"] = page.items.into();
@@ -69,7 +74,7 @@ async fn tree(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     Ok(Reply::Json(200, answer))
 }
 
-/// The traces that the caller may read, without their steps. Breadth first, so each comes after its parent.
+/// Builds the nested tree of the traces below `root` that the caller may read, without their steps.
 async fn nested(runtime: &Runtime, caller: &Caller, root: Record) -> Result<Json> {
     let node = |trace: &Record| -> Result<Json> {
         let mut shown = trace.shown()?;
@@ -80,7 +85,7 @@ async fn nested(runtime: &Runtime, caller: &Caller, root: Record) -> Result<Json
     if !caller.may("traces:GetTrace", &root) {
         return Ok(json!({}));
     }
-    // Each with the index of its parent, and its depth.
+    // Collect the traces breadth first, so that each follows its parent, as (trace, index of its parent, depth).
     let mut nodes = vec![(node(&root)?, 0, 0)];
     let mut next = 0;
     while next < nodes.len() && nodes[next].2 < MAX_DEPTH {
@@ -94,6 +99,7 @@ async fn nested(runtime: &Runtime, caller: &Caller, root: Record) -> Result<Json
         }
         next += 1;
     }
+    // Move each trace into its parent, last first. The root is popped last, and finds no parent.
     while let Some((child, parent, _)) = nodes.pop() {
         match nodes.get_mut(parent).and_then(|(parent, ..)| parent["children"].as_array_mut()) {
             Some(children) => children.insert(0, child),

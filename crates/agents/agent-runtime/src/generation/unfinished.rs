@@ -1,5 +1,7 @@
 //! The tool calls of a running reply. Its generation stores them, encrypted, before and after they run, so that its
 //! session or conversation gets them even if the process dies, or a new reply replaces it while it waits for a client.
+//!
+//! A generation is one run of an agent, which produces one reply.
 
 use super::run::Run;
 use super::state::CallResult;
@@ -19,6 +21,7 @@ pub(super) struct Unfinished {
 }
 
 impl Unfinished {
+    /// Stores the encrypted reply on its generation, if that is still running or paused.
     pub(super) fn write(self, tx: &mut Tx<'_>) -> Result<()> {
         let generation = tx.find(&self.project, GENERATION, &self.generation_id)?;
         // The write of a canceled generation may arrive after its end.
@@ -32,7 +35,8 @@ impl Unfinished {
         Ok(())
     }
 
-    /// For a generation that has just paused. One that is replaced already cannot go on, so it adds its calls now.
+    /// Stores the reply of a generation that has just paused. If a newer reply has replaced it, the generation cannot
+    /// resume, so its calls go to the session at once.
     pub(super) fn write_paused(self, tx: &mut Tx<'_>, runtime: &Runtime, added: &Added) -> Result<()> {
         let project = self.project.clone();
         let id = self.generation_id.clone();
@@ -42,7 +46,8 @@ impl Unfinished {
 }
 
 impl Run {
-    /// `None` without a session or conversation.
+    /// Takes a snapshot of the reply so far, in which running calls count as interrupted. `None` without a session or
+    /// conversation, or before the first step.
     pub(super) fn unfinished(&self) -> Option<Unfinished> {
         let settings = &self.state.settings;
         settings.attribution.session_id.as_ref().or(settings.conversation_id.as_ref())?;
@@ -55,6 +60,7 @@ impl Run {
         for (_, result) in &mut step.calls {
             result.get_or_insert_with(|| CallResult::interrupted(Code::GenerationInterrupted.as_str()));
         }
+        // Built as the reply of a failed generation: calls, but no answer.
         let reply = Reply::new(&state, None, true)?;
         let sealed = self.runtime.seal(&state.generation_id, &json!(reply));
         Some(Unfinished { project: self.project().clone(), generation_id: state.generation_id, sealed })

@@ -189,10 +189,11 @@ pub(crate) fn expiry(now: Timestamp, seconds: u64) -> Timestamp {
     now.plus(seconds.min(3650 * 24 * 3600) * 1000)
 }
 
-/// The system part of an approval.
+/// The server-maintained (`system`) part of an approval's record.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Waiting {
-    /// It is there until the decision, and lists the approval for the expiry sweep.
+    /// The encrypted state for the agent's follow-up generation, or an empty string. It is removed by the decision, so
+    /// the expiry sweep finds pending approvals by it.
     pub(crate) paused: Option<String>,
     pub(crate) expires_ms: Option<i64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -247,6 +248,7 @@ pub fn withdraw(tx: &mut Tx<'_>, project: &ProjectId, id: &str, reason: &str) ->
     Ok(())
 }
 
+/// Emits the event `approvals.<what>`.
 fn announce(tx: &mut Tx<'_>, approval: &Record, what: &str) -> Result<()> {
     let name = format!("approvals.{what}");
     let data = json!({ "approval": approval.shown()? });

@@ -35,6 +35,7 @@ impl Record for Tally {
 }
 
 impl Tally {
+    /// Drops the minute buckets older than an hour, and the quarter-hour buckets older than a day, as seen from `at`.
     fn forget_before(&mut self, at: Timestamp) {
         self.minutes.retain(|minute, _| *minute >= at.0 / MINUTE - 60);
         self.quarters.retain(|quarter, _| *quarter >= at.0 / QUARTER - 96);
@@ -48,7 +49,8 @@ impl Tally {
     }
 }
 
-/// Adds calls (1, 0 or -1) at a time, and returns the counts before them.
+/// Adds `calls` to the counts of the project and of the run, and returns the counts from before. Use 1 to count a call,
+/// -1 to take it back, and 0 to read.
 pub(super) async fn add(scope: &Scope<'_>, at: Timestamp, calls: i64) -> Result<Counts> {
     let project = scope.project.clone();
     let run = scope.caller.lineage.orchestration_run_id.clone();
@@ -60,6 +62,7 @@ pub(super) async fn add(scope: &Scope<'_>, at: Timestamp, calls: i64) -> Result<
     added.await
 }
 
+/// Adds `calls` to one stored tally, the run's if given and else the project's, and returns its counts from before.
 fn change(
     tx: &mut Tx<'_>,
     project: &ProjectId,

@@ -15,6 +15,7 @@ pub(crate) enum Decision {
     #[default]
     Execute,
     Approval,
+    /// The guard of class B does not hold. The call is stopped, and an exception is raised for a person to review.
     Tripwire,
     Blocked,
 }
@@ -39,6 +40,7 @@ pub(super) enum Class {
     D,
 }
 
+/// Whether the result of a guardrail's context tool is merged over the request's context, or replaces it.
 #[derive(Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum ContextMode {
@@ -55,6 +57,7 @@ pub(super) struct Guardrail {
     class: Json,
     default_class: Class,
     guard: Json,
+    /// Whether a failed guard asks for an approval, instead of stopping the call.
     escalate: bool,
     pub(super) expires_in: Option<Whole>,
     pub(super) context_tool_id: Option<String>,
@@ -94,13 +97,14 @@ fn items(arguments: &Json) -> &[Json] {
     arguments.as_array().map_or(&[], Vec::as_slice)
 }
 
-/// The value of an expression, or why it has none. JSON Logic would compare a missing value as 0 or an empty text, so
-/// reading one is an error, unless the `var` has a default or a branch that is not taken holds it.
+/// Evaluates a JSON Logic expression. JSON Logic would compare a missing variable as 0 or an empty string, so reading
+/// one is an error here, unless the `var` has a default or is in a branch that is not taken.
 fn value(expression: &Json, data: &Json) -> Result<Json, String> {
     let is_true =
         |value: &Json| logic::holds(&json!({ "var": "it" }), &json!({ "it": value })).unwrap_or(false);
     let operation =
         expression.as_object().filter(|members| members.len() == 1).and_then(|members| members.iter().next());
+    // Short-circuiting operators are evaluated here, so that only the branches taken are checked for missing variables.
     match operation.map(|(operator, arguments)| (operator.as_str(), items(arguments))) {
         Some(("if" | "?:", arguments)) => {
             for branch in arguments.chunks(2) {
@@ -129,7 +133,7 @@ fn value(expression: &Json, data: &Json) -> Result<Json, String> {
     }
 }
 
-/// The first variable without a default that the data lacks. Those of a list's elements are not looked at.
+/// The path of the first variable that has no default and no value in `data`.
 fn first_missing(expression: &Json, data: &Json) -> Option<String> {
     match expression {
         Json::Array(items) => items.iter().find_map(|item| first_missing(item, data)),
@@ -148,6 +152,8 @@ fn first_missing(expression: &Json, data: &Json) -> Option<String> {
                 }
                 (var, val) => var.or(val).and_then(Json::as_str).map(str::to_owned),
             };
+            // A path that starts with no member of `data` refers to a list's element, as inside `map`, and is not
+            // checked.
             let is_ours =
                 |path: &String| path.split('.').next().is_some_and(|first| data.get(first).is_some());
             let missing =
@@ -177,6 +183,7 @@ pub(super) fn decide(guardrail: &Guardrail, data: Result<&Json, &str>) -> (Decis
     };
     let decision = match class {
         Class::A => Decision::Execute,
+        // The `if` turns any truthy value into `true`.
         Class::B => match evaluate(&json!({ "if": [guardrail.guard, true, false] })) {
             Ok(Json::Bool(true)) => Decision::Execute,
             unmet => {

@@ -1,4 +1,5 @@
-//! `evaluate-guardrail`: what a guardrail would say of a call. No call runs, and no approval is filed.
+//! The route behind `evaluate-guardrail`, which shows a guardrail's decision on a hypothetical tool call. That call
+//! does not run, and no approval is created.
 
 use super::{CallFacts, Gate, counts};
 use crate::route::{Call, Reply, Route};
@@ -32,8 +33,8 @@ struct Body {
     tool_id: Option<String>,
 }
 
-/// The answer shows what the guardrail reads, so the caller must be allowed to get that. Returns the permit for the call
-/// of the context tool.
+/// Checks that the caller may read the guardrail's data sources (usage and its context tool), because the response
+/// shows their values. Returns the permit for calling the context tool, if there is one.
 async fn authorise_sources(runtime: &Runtime, caller: &Caller, record: &Record) -> Result<Option<Permit>> {
     let opened = super::open(runtime, record)?;
     let project = &record.project;
@@ -45,6 +46,7 @@ async fn authorise_sources(runtime: &Runtime, caller: &Caller, record: &Record) 
     runtime.authorise(caller, "tools:CallTool", &tool).await.map(Some)
 }
 
+/// Handles `POST /guardrails/{id}/evaluate`.
 async fn evaluate(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let caller = call.caller()?;
     let guardrail = runtime.named(&caller, "guardrail", call.id(0)).await?;
@@ -61,6 +63,7 @@ async fn evaluate(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let gate = Gate { context: guardrail_context.into(), ..Gate::default() };
     let scope = Scope::new(&runtime, &caller, &guardrail.project, &gate);
     let name = tool.as_ref().and_then(|tool| tool.text("name"));
+    // Adding 0 reads the tool call counts without changing them.
     let counts = counts::add(&scope, runtime.now(), 0).await?;
     let question = CallFacts { tool_id: tool_id.as_deref(), name, action: None, arguments: &args, counts };
     let (verdict, read) = Box::pin(question.ask(&scope, &guardrail)).await?;

@@ -81,6 +81,7 @@ impl Gate {
         Ok(Self { ids: runtime.settings(project).await?.guardrail_ids, ..Self::default() })
     }
 
+    /// Adds an agent's guardrails, and the request's `guardrail_context`.
     pub(crate) fn with_agent(
         mut self,
         agent_id: Option<String>,
@@ -91,13 +92,16 @@ impl Gate {
         Self { ids: self.ids, agent_id, context }
     }
 
+    /// Whether an agent is making the call.
     pub(crate) fn is_of_agent(&self) -> bool {
         self.agent_id.is_some()
     }
 }
 
-/// Asks every guardrail of the project, the agent and the tool. A call that is stopped is in the audit log, and one of
-/// an agent or a run that is not stopped is counted. `approval_id` is the id under which the caller would file an approval.
+/// Evaluates the guardrails of the project, the agent and the tool, and returns the strictest verdict.
+///
+/// A stopped or held call is audited. An allowed call of an agent or a run is counted. `approval_id` is the id under
+/// which the caller would file an approval.
 pub(crate) async fn judge(
     scope: &Scope<'_>,
     tool: Option<&Tool>,
@@ -110,11 +114,13 @@ pub(crate) async fn judge(
     ids.sort_unstable();
     ids.dedup();
     let in_run = scope.caller.lineage.orchestration_run_id.is_some();
+    // A pipeline counts as one call, so its steps are not counted.
     let is_counted = scope.pipelines == 0 && (scope.gate.is_of_agent() || in_run);
     if ids.is_empty() && !is_counted {
         return Ok(GuardrailVerdict::default());
     }
     let now = scope.runtime.now();
+    // Count the call first and take it back if it does not run, so that concurrent calls never see the same count.
     let counts = counts::add(scope, now, is_counted.into()).await?;
     let name = tool.map(Tool::name).or(action);
     let tool_id = tool.and_then(|tool| tool.id.as_deref());
@@ -150,6 +156,7 @@ pub(crate) async fn judge(
                 "orchestration_run_id": lineage.orchestration_run_id,
             }),
         };
+        // A tripwire (a failed guard) also emits an event.
         let tripped = (strictest.decision == Decision::Tripwire).then(|| {
             json!({
                 "toolId": tool_id, "toolName": name, "action": action, "agentId": scope.gate.agent_id,
@@ -186,6 +193,7 @@ struct CallFacts<'q> {
 }
 
 impl CallFacts<'_> {
+    /// Evaluates each guardrail and returns the strictest verdict. A deleted guardrail blocks the call.
     async fn strictest(&self, scope: &Scope<'_>, ids: &[&str]) -> Result<GuardrailVerdict> {
         let mut strictest = GuardrailVerdict::default();
         for id in ids {
@@ -201,6 +209,7 @@ impl CallFacts<'_> {
                     ..GuardrailVerdict::default()
                 }
             };
+            // A call that a person has approved needs no second approval.
             let is_met = scope.approved && verdict.decision == Decision::Approval;
             if verdict.decision > strictest.decision && !is_met {
                 strictest = verdict;
@@ -209,13 +218,14 @@ impl CallFacts<'_> {
         Ok(strictest)
     }
 
-    /// One guardrail's verdict, and the values of the variables that it names.
+    /// Evaluates one guardrail. Returns its verdict, and the values of the variables that it reads.
     async fn ask(&self, scope: &Scope<'_>, record: &Record) -> Result<(GuardrailVerdict, Arguments)> {
         let opened = open(scope.runtime, record)?;
         let guardrail = opened.expose();
         let variables = guardrail.variables();
         let usage = spent::read(scope, &variables).await?;
         let context = context(scope, guardrail).await;
+        // A failed context tool is not an error here: the guardrail falls back to its default class.
         let context = context.map_err(|error| format!("its context tool failed with {}", error.code));
         let facts = json!({
             "action": self.action.or(self.name),
@@ -239,6 +249,7 @@ impl CallFacts<'_> {
     }
 }
 
+/// Decrypts and parses a guardrail's properties.
 fn open(runtime: &Runtime, guardrail: &Record) -> Result<Secret<Guardrail>> {
     guardrail.parse(runtime.open(guardrail)?.expose()).map(Secret::new)
 }
@@ -248,6 +259,7 @@ async fn context(scope: &Scope<'_>, guardrail: &Guardrail) -> Result<Arguments> 
     let mut context = scope.gate.context.as_object().cloned().unwrap_or_default();
     let Some(id) = &guardrail.context_tool_id else { return Ok(context) };
     let tool = Tool::load(scope.runtime, scope.project, id).await?;
+    // The context tool runs without guardrails, which would otherwise recurse.
     let ungated = Gate::default();
     let inner = Scope {
         pipelines: scope.pipelines,

@@ -74,7 +74,8 @@ pub async fn call_approved(
     attempt(runtime, caller, tool, call, None).await
 }
 
-/// Without an `approval_id` to file it under, the call is one that was approved.
+/// Asks the guardrails, and calls the tool if they allow it. `approval_id` is the id under which a held call would be
+/// filed, or `None` for a call that is already approved.
 async fn attempt(
     runtime: &Runtime,
     caller: &Caller,

@@ -25,7 +25,7 @@ struct Component {
     unit: String,
 }
 
-/// The values that these variables name.
+/// Computes the `runtime.usage.*` variables among `paths`. A variable that cannot be computed is left out.
 pub(super) async fn read(scope: &Scope<'_>, paths: &[&str]) -> Result<Json> {
     let mut values = Map::new();
     for name in paths {
@@ -33,6 +33,7 @@ pub(super) async fn read(scope: &Scope<'_>, paths: &[&str]) -> Result<Json> {
         else {
             continue;
         };
+        // A name ends in its time window. Without one, it means the whole of the current orchestration run.
         let (hours, run) = match (name.rsplit('_').next(), &scope.caller.lineage.orchestration_run_id) {
             (Some("1h"), _) => (1, None),
             (Some("24h"), _) => (24, None),
@@ -48,7 +49,8 @@ pub(super) async fn read(scope: &Scope<'_>, paths: &[&str]) -> Result<Json> {
     Ok(values.into())
 }
 
-/// The tokens and the cost of the project, or of a run, in the last `millis`. Use without a price has no cost.
+/// Sums the tokens and cost of the project, or of a run, over the last `millis`. The cost is `None` if an event has no
+/// price, and the whole result is `None` if there are too many events.
 async fn sum(scope: &Scope<'_>, millis: u64, run: Option<&str>) -> Result<Option<(u64, Option<f64>)>> {
     let mut query = ListQuery {
         type_name: "usage_event".to_owned(),
@@ -62,6 +64,7 @@ async fn sum(scope: &Scope<'_>, millis: u64, run: Option<&str>) -> Result<Option
     let mut end = total;
     let mut tokens = 0_u64;
     let mut cost = Some(0.0);
+    // Events are listed oldest first, so read backwards until one is outside the window.
     while end > 0 {
         if total - end >= MOST_EVENTS {
             return Ok(None);

@@ -1,4 +1,6 @@
 //! One attempt at ingesting a file, from the request to its outcome.
+//!
+//! Ingestion turns an uploaded file into the text of a document. A converter is a tool or agent that extracts the text.
 
 use super::Pages;
 use crate::events::{Event, emit};
@@ -41,7 +43,8 @@ impl Chunking {
         }
     }
 
-    /// All three properties of a document. The default overlap shrinks with a small size, so that it always fits.
+    /// The three chunking properties of a document, with defaults filled in. The default overlap shrinks with a small
+    /// chunk size, so that it always fits.
     pub(crate) fn properties(self) -> Json {
         let size = self.size.unwrap_or(Whole(1000));
         json!(self.or(Self {
@@ -85,7 +88,7 @@ impl Attempt {
         Ok(attempt.map_err(|_| UnreadableRecord::at(document, "system.ingestion.attempt"))?)
     }
 
-    /// Saves it as running.
+    /// Stores the attempt on its document, with the status `Processing`.
     pub(crate) fn save(&self, tx: &mut Tx<'_>, document: &Record) -> Result<()> {
         let before = Ingestion::of(document)?.unwrap_or_default();
         Ingestion { status: Status::Processing, attempt: json!(self), ..before }
@@ -93,7 +96,8 @@ impl Attempt {
         Ok(())
     }
 
-    /// The attempt's id with a signature, which holds for one document and purpose.
+    /// Builds the token for a converter's URL: the attempt's id with a signature that is valid for one document and
+    /// purpose.
     pub(crate) fn token(key: &InstanceKey, purpose: Purpose, document: &str, attempt: &str) -> String {
         let signature = key.token(&[b"ingestion", &[purpose as u8], document.as_bytes(), attempt.as_bytes()]);
         format!("{attempt}.{}", formwork_secret::hex(&signature))
@@ -115,10 +119,12 @@ pub(crate) fn finish(tx: &mut Tx<'_>, document: &Record, outcome: Result<(Pages,
         Ok(ingested::finish(tx.raw, tx.key, document, pages.joined(), &chunking.properties(), &state)?)
     });
     let (object, names) = match written {
+        // Only a document's first successful ingestion counts as its creation.
         Ok(object) if before.total_pages.is_none() => {
             (object, &["documents.created", "documents.ingested"][..])
         }
         Ok(object) => (object, &["documents.ingested"][..]),
+        // An internal error is not the file's fault, so it is not stored as the outcome.
         Err(error) if error.code == WireCode::InternalError.as_str() => return Err(error),
         Err(Error { code, message, .. }) => (
             before.ended(Some((code, message))).save(tx.raw, tx.key, document)?,
@@ -138,6 +144,7 @@ pub(crate) fn finish(tx: &mut Tx<'_>, document: &Record, outcome: Result<(Pages,
     Ok(())
 }
 
+/// A query for counting the chunks of a document.
 fn chunks_of(document: &Record) -> ListQuery {
     let linked = Some(("document_id", document.id.as_str()));
     ListQuery { limit: 1, ..query("document_chunk", vec![document.project.clone()], linked) }

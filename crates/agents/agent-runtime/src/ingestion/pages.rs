@@ -33,6 +33,7 @@ fn tidy(text: &str) -> String {
 }
 
 impl Pages {
+    /// Tidies each page, and fails if there are too many pages or too much text.
     pub(super) fn new<T: AsRef<str>>(pages: impl IntoIterator<Item = T>) -> Result<Self> {
         let pages: Vec<String> =
             pages.into_iter().take(MOST_PAGES + 1).map(|page| tidy(page.as_ref())).collect();
@@ -42,7 +43,7 @@ impl Pages {
         Ok(Self(pages))
     }
 
-    /// A text in which a form feed ends a page.
+    /// Splits a text into pages at form feeds.
     pub(crate) fn of_text(text: &str) -> Result<Self> {
         Self::new(text.trim_end().split(FORM_FEED))
     }
@@ -52,7 +53,7 @@ impl Pages {
         self.0.iter().filter(|page| !page.is_empty()).count()
     }
 
-    /// The numbers of the pages that have none.
+    /// The numbers, from 1, of the pages without text.
     pub(super) fn skipped(&self) -> Vec<usize> {
         (1..).zip(&self.0).filter(|(_, page)| page.is_empty()).map(|(number, _)| number).collect()
     }
@@ -86,6 +87,7 @@ struct Page {
 }
 
 impl Converted {
+    /// Parses a converter's output: a string, `{text}`, `{pages}` or `{status: "pending"}`.
     pub(crate) fn parse(output: &Json) -> Result<Self> {
         let invalid =
             |why: &str| Error::new(Code::ConverterOutputInvalid, format!("The converter's output {why}."));
@@ -105,6 +107,7 @@ impl Converted {
                             "has a `page_number` that is not from 1 to {MOST_PAGES}"
                         )));
                     };
+                    // Pages may come in any order. Gaps stay empty, and entries with the same number are joined.
                     texts.resize(texts.len().max(number), String::new());
                     texts[number - 1].extend(["\n", text.as_deref().unwrap_or_default()]);
                 }

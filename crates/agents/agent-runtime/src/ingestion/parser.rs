@@ -42,7 +42,8 @@ pub fn extract_text_if_asked() -> Option<ExitCode> {
     None
 }
 
-/// Reads a line with the format and the content type, then the file, and writes the result.
+/// The child process's side: reads a JSON line with the format and content type, then the file, from standard input,
+/// and writes the result as JSON to standard output.
 fn serve() -> io::Result<()> {
     let mut input = io::stdin().lock();
     let mut line = String::new();
@@ -56,10 +57,11 @@ fn serve() -> io::Result<()> {
     output.flush()
 }
 
-/// The text of a file. This blocks.
+/// Extracts the text of a file, in a child process unless it is plain text or no program is registered. This blocks.
 pub(super) fn pages(format: Format, content_type: String, bytes: Vec<u8>) -> Result<Pages> {
     let program = if format == Format::Text { None } else { PROGRAM.get() };
     let Some(program) = program else {
+        // No memory limit, since it would measure this whole process.
         return run_with_limits(u64::MAX, move || parse(format, &content_type, &bytes));
     };
     let mut command = Command::new(program);
@@ -100,6 +102,7 @@ fn run_with_limits(
         match receiver.recv_timeout(INTERVAL) {
             Ok(pages) => return pages,
             Err(RecvTimeoutError::Disconnected) => return Err(failed("the parser failed on it")),
+            // The parsers check `TIME_LIMIT` themselves. This catches one that is stuck between checks.
             _ if began.elapsed() > 2 * TIME_LIMIT => {
                 return Err(failed("parsing it takes too long. Split it"));
             }

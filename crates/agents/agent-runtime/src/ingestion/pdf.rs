@@ -21,11 +21,12 @@ type Matrix = [f32; 6];
 
 const IDENTITY: Matrix = shift(0.0, 0.0);
 
+/// The translation by `x` and `y`.
 const fn shift(x: f32, y: f32) -> Matrix {
     [1.0, 0.0, 0.0, 1.0, x, y]
 }
 
-/// The first transformation, and then the second.
+/// The matrix that applies `first` and then `second`.
 fn multiply(first: Matrix, second: Matrix) -> Matrix {
     let row = |x: f32, y: f32| (x * second[0] + y * second[2], x * second[1] + y * second[3]);
     let across = row(first[0], first[1]);
@@ -38,6 +39,7 @@ fn failed(why: &str) -> Error {
     Error::new(Code::PdfParseFailed, format!("The PDF cannot be read: {why}."))
 }
 
+/// Extracts the text of each page. Fails for an encrypted or damaged file, and after `deadline`.
 pub(super) fn pages(bytes: &[u8], deadline: Instant) -> Result<Pages> {
     let options = LoadOptions::with_max_decompressed_size(LARGEST_STREAM);
     let document = Document::load_mem_with_options(bytes, options)
@@ -49,6 +51,7 @@ pub(super) fn pages(bytes: &[u8], deadline: Instant) -> Result<Pages> {
     if ids.len() > MOST_PAGES {
         return Err(too_large());
     }
+    // Compare with the declared page count, so that a damaged file is not ingested in part.
     let tree = document.catalog().and_then(|catalog| document.get_dict_in_dict(catalog, b"Pages"));
     let declared = tree.and_then(|tree| tree.get_deref(b"Count", &document)).and_then(Object::as_i64);
     if ids.is_empty()
@@ -76,11 +79,13 @@ struct Pen<'d> {
 }
 
 impl Pen<'_> {
+    /// Starts a new line, offset from the start of the current one.
     fn next_line(&mut self, x: f32, y: f32) {
         self.line = multiply(shift(x, y), self.line);
         self.text = self.line;
     }
 
+    /// Moves along the current line.
     fn advance(&mut self, distance: f32) {
         self.text = multiply(shift(distance * self.stretch, 0.0), self.text);
     }
@@ -104,6 +109,7 @@ struct Reader<'d> {
     total: usize,
 }
 
+/// Decompresses a content stream, up to the size limit.
 fn content(stream: &Stream) -> Result<Vec<u8>> {
     let content = stream.get_plain_content_with_limit(LARGEST_STREAM);
     content.map_err(|_| failed("the content of a page is damaged, or is larger than 16 MiB"))
@@ -145,6 +151,7 @@ impl<'d> Reader<'d> {
         })
     }
 
+    /// Looks up a named resource of a kind, such as `Font`, in the first dictionary that has it.
     fn resource(&self, resources: &[&'d Dictionary], kind: &[u8], name: &[u8]) -> Option<&'d Object> {
         let document = self.document;
         resources.iter().find_map(|dictionary| {
@@ -152,6 +159,7 @@ impl<'d> Reader<'d> {
         })
     }
 
+    /// Interprets the operators of a content stream that place or show text. `depth` counts the enclosing forms.
     fn draw(
         &mut self,
         content: &[u8],
@@ -169,11 +177,13 @@ impl<'d> Reader<'d> {
             let numbers: Vec<f32> = operands.iter().filter_map(|operand| operand.as_float().ok()).collect();
             let name = operands.first().and_then(|operand| operand.as_name().ok()).unwrap_or_default();
             match (operator.as_str(), numbers.as_slice()) {
+                // Save and restore the graphics state, and change its transformation.
                 ("q", _) if saved.len() < MOST_SAVED => saved.push(pen.clone()),
                 ("Q", _) => pen = saved.pop().unwrap_or(pen),
                 ("cm", numbers) => {
                     pen.transform = multiply(numbers.try_into().unwrap_or(IDENTITY), pen.transform);
                 }
+                // Position the text. `BT` has no operands, so it resets the matrix.
                 ("BT" | "Tm", numbers) => {
                     pen.line = numbers.try_into().unwrap_or(IDENTITY);
                     pen.text = pen.line;
@@ -183,6 +193,7 @@ impl<'d> Reader<'d> {
                     pen.leading = -y;
                     pen.next_line(x, y);
                 }
+                // Set the text state: line, letter and word spacing, horizontal scale and font.
                 ("TL", &[leading]) => pen.leading = leading,
                 ("Tc", &[spacing]) => pen.letter_spacing = spacing,
                 ("Tw", &[spacing]) => pen.word_spacing = spacing,
@@ -191,6 +202,7 @@ impl<'d> Reader<'d> {
                     pen.font = self.font(resources, name);
                     pen.size = size;
                 }
+                // Move to the next line. The two quote operators also show a string.
                 ("T*" | "'" | "\"", numbers) => {
                     if let &[word, letter] = numbers {
                         pen.word_spacing = word;
@@ -214,6 +226,7 @@ impl<'d> Reader<'d> {
         Ok(())
     }
 
+    /// Looks up a font by its resource name, and parses it on first use.
     fn font(&mut self, resources: &[&'d Dictionary], name: &[u8]) -> Option<Rc<Font<'d>>> {
         let document = self.document;
         let font = self.resource(resources, b"Font", name)?.as_dict().ok()?;
@@ -242,7 +255,7 @@ impl<'d> Reader<'d> {
         self.draw(&content(form)?, &resources, Pen { transform, ..pen.clone() }, depth + 1)
     }
 
-    /// Shows strings. A number between two moves the pen back.
+    /// Appends the text of strings to the page, and advances the pen. A number between two strings moves the pen back.
     fn show<'o>(&mut self, pen: &mut Pen<'d>, parts: impl IntoIterator<Item = &'o Object>) -> Result<()> {
         for part in parts {
             let Object::String(bytes, _) = part else {
@@ -262,6 +275,7 @@ impl<'d> Reader<'d> {
             let along = (x * at[0] + y * at[1]) / unit;
             let across = (y * at[0] - x * at[1]) / unit;
             let page = &mut self.page;
+            // A PDF need not contain spaces or line breaks, so they are inferred from the jump.
             if across.abs() > 0.6 && !page.text.ends_with('\n') {
                 page.text.push('\n');
             } else if !(-1.0..=0.15).contains(&along)

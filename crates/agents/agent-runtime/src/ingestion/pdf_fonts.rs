@@ -24,6 +24,7 @@ fn resolved<'d>(document: &'d Document, object: &'d Object) -> &'d Object {
     document.dereference(object).map_or(object, |(_, object)| object)
 }
 
+/// The items of a dictionary's array, with references resolved. Empty if there is no such array.
 fn array<'d>(document: &'d Document, dictionary: &'d Dictionary, name: &[u8]) -> Vec<&'d Object> {
     let items = dictionary.get_deref(name, document).and_then(Object::as_array);
     items.into_iter().flatten().map(|item| resolved(document, item)).collect()
@@ -49,6 +50,7 @@ fn glyph_names(document: &Document, font: &Dictionary) -> BTreeMap<u8, Vec<u8>> 
         let program =
             program.and_then(|stream| stream.get_plain_content_with_limit(LARGEST_MAP)).unwrap_or_default();
         let text = String::from_utf8_lossy(&program);
+        // The clear text before `eexec` lists the encoding as `dup CODE /NAME put`.
         let clear = text.split("eexec").next().unwrap_or_default().replace('/', " /");
         for words in clear.split_whitespace().collect::<Vec<_>>().windows(4) {
             if let ["dup", code, name, "put"] = words
@@ -58,6 +60,7 @@ fn glyph_names(document: &Document, font: &Dictionary) -> BTreeMap<u8, Vec<u8>> 
             }
         }
     }
+    // In `Differences`, a number sets the code, and each following name takes the next code.
     let mut code = 0_i64;
     for item in changes.map(|dictionary| array(document, dictionary, b"Differences")).unwrap_or_default() {
         match item {
@@ -72,7 +75,8 @@ fn glyph_names(document: &Document, font: &Dictionary) -> BTreeMap<u8, Vec<u8>> 
     names
 }
 
-/// The character of a glyph's name. The library shows its list of names only through a font.
+/// The character for a glyph name. The library exposes its glyph list only through fonts, so this builds a font with
+/// one glyph.
 fn character(document: &Document, name: Vec<u8>) -> Option<String> {
     let mut encoding = Dictionary::new();
     let mut font = Dictionary::new();
@@ -84,9 +88,11 @@ fn character(document: &Document, name: Vec<u8>) -> Option<String> {
 }
 
 impl<'d> Font<'d> {
+    /// Reads the encoding and glyph widths of a simple or composite font.
     pub(super) fn read(document: &'d Document, font: &'d Dictionary) -> Self {
         let encoding = font.get_font_encoding_with_limit(document, LARGEST_MAP).ok();
         let number = |dictionary: &'d Dictionary, name: &[u8]| dictionary.get_deref(name, document).ok();
+        // A font without descendants is a simple font, with one byte for each code.
         let Some(Ok(descendant)) =
             array(document, font, b"DescendantFonts").first().map(|object| object.as_dict())
         else {
@@ -104,6 +110,7 @@ impl<'d> Font<'d> {
                 .collect();
             return Self { encoding, named, code_length: 1, widths, default_width: 0.5, em };
         };
+        // A composite font lists its widths as `FIRST [WIDTH …]` or `FIRST LAST WIDTH`.
         let listed = array(document, descendant, b"W");
         let mut widths = Vec::new();
         let mut rest = listed.as_slice();
@@ -150,6 +157,7 @@ impl<'d> Font<'d> {
         let mut text = String::new();
         for letter in decoded.chars() {
             match letter {
+                // Expand ligatures. Drop replacement, private-use and control characters.
                 '\u{fb00}'..='\u{fb04}' => {
                     text.push_str(["ff", "fi", "fl", "ffi", "ffl"][letter as usize - 0xfb00]);
                 }

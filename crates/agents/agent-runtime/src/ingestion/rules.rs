@@ -25,6 +25,7 @@ pub(crate) enum Delivery {
     DownloadUrl,
 }
 
+/// Whether Formwork tries its own text extraction before the rule's converter.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Native {
@@ -33,6 +34,7 @@ enum Native {
     Skip,
 }
 
+/// The agent or tool that turns a file into text.
 #[derive(Deserialize)]
 #[serde(untagged)]
 pub(crate) enum Converter {
@@ -53,6 +55,7 @@ fn no_presets() -> Secret<Json> {
     Secret::new(serde_json::json!({}))
 }
 
+/// Deserialises a JSON object as a [`Secret`].
 fn hidden<'de, D: Deserializer<'de>>(presets: D) -> Result<Secret<Json>, D::Error> {
     serde_json::Map::deserialize(presets).map(|presets| Secret::new(Json::Object(presets)))
 }
@@ -102,6 +105,8 @@ fn rank(glob: &str) -> (usize, Reverse<usize>, String) {
 }
 
 impl Plan {
+    /// Plans the extraction for a content type, with the project's most specific matching rule. Fails if nothing can
+    /// read it.
     pub(crate) async fn of(runtime: &Runtime, project: &ProjectId, content_type: &str) -> Result<Self> {
         let essence = content_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
         let mut matching = Vec::new();
@@ -114,6 +119,7 @@ impl Plan {
         let rule = match matching.into_iter().min_by(|one, other| one.0.cmp(&other.0)) {
             Some((_, record)) => {
                 let opened = runtime.open(&record)?;
+                // The public view masks secrets, so it differs from the decrypted properties if there are any.
                 let has_secrets = *opened.expose() != formwork_platform::shown_properties(&record);
                 Some(Rule { has_secrets, ..record.parse(opened.expose())? })
             }

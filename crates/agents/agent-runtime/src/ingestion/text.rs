@@ -1,4 +1,4 @@
-//! Plain text and HTML.
+//! Decodes plain text files, and extracts the visible text of HTML files.
 
 use super::Pages;
 use crate::{Code, Error, Result};
@@ -22,6 +22,7 @@ pub(crate) fn decode(bytes: &[u8], content_type: &str) -> Result<String> {
     decode_as(bytes, charset(content_type))
 }
 
+/// Decodes by the byte order mark, else as `declared`, else as UTF-8. Fails for malformed or binary data.
 fn decode_as(bytes: &[u8], declared: Option<&'static Encoding>) -> Result<String> {
     let (text, encoding, is_malformed) = declared.unwrap_or(UTF_8).decode(bytes);
     if is_malformed || text.contains('\0') {
@@ -35,7 +36,7 @@ fn decode_as(bytes: &[u8], declared: Option<&'static Encoding>) -> Result<String
     Ok(text.into_owned())
 }
 
-/// Stops a parser at a deadline: its time grows with the square of a page's nesting.
+/// A reader that fails after a deadline. It stops the HTML parser, whose time is quadratic in a page's nesting.
 struct Timed<'a>(&'a [u8], Instant);
 
 impl Read for Timed<'_> {

@@ -1,4 +1,5 @@
-//! Follows the audit log for a webhook that names `audit.entry_created`.
+//! Turns new audit log entries into deliveries for a webhook that subscribes to `audit.entry_created`. The worker holds
+//! a lease, an exclusive claim on this job, while it runs.
 
 use super::lease::{Lease, after};
 use crate::{Lineage, Record, Result, Runtime, StoredCaller};
@@ -29,9 +30,11 @@ pub(super) async fn advance(runtime: &Runtime, lease: &Lease, webhook: Record) -
             Err(error) if error.status == 401 => false,
             Err(error) => return Err(error),
         };
+    // A full page means that more entries may be waiting.
     let pause = if records.len() == PAGE { Duration::ZERO } else { INTERVAL };
     lease
         .write(runtime, move |tx, webhook| {
+            // Without the permission, the cursor still moves on, but nothing is delivered.
             audit_feed::pass_on(tx.raw, tx.key, &webhook, &records, may_read.then_some(&subscriber.actor))?;
             let due = after(tx.now()?, pause);
             Ok(queue::put(tx.raw, Kind::AuditFeed, &webhook.id, due)?)
@@ -58,6 +61,7 @@ async fn unsent(runtime: &Runtime, project: &ProjectId, cursor: &Cursor) -> Resu
             }
             read += 1;
             if !cursor.predates(&record) {
+                // The log is read newest first, so this keeps the oldest page of unsent entries.
                 oldest.push_front(record);
                 oldest.truncate(PAGE);
             }

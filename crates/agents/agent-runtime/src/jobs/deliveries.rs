@@ -1,4 +1,5 @@
-//! Sending webhook deliveries.
+//! Sends webhook deliveries, and schedules their retries. A delivery is the record of one event for one webhook. The
+//! worker holds a lease, an exclusive claim on the delivery, while it sends.
 
 use super::lease::{Lease, after};
 use super::{limits, set, signature, slack};
@@ -97,13 +98,14 @@ pub(super) async fn attempt(
 ) -> Result<()> {
     let properties: Delivery = delivery.properties()?;
     let Some(webhook) = runtime.reader.object(&properties.webhook_id).await?.and_then(Record::of) else {
-        // It was deleted while the end of an operation was being stored, so this delivery did not go with it.
+        // The webhook was deleted while an operation was storing this delivery, so the delivery was left behind.
         let discard = |tx: &mut Tx<'_>, delivery: Record| {
             queue::remove(tx.raw, &delivery.id)?;
             Ok(tx.raw.delete(&delivery.id).map(drop)?)
         };
         return lease.write(runtime, discard).await;
     };
+    // Any HTTP status can be retried. An error without a response is retried only if it is transient.
     let (status_code, body, is_retryable) =
         match send(runtime, &webhook, &delivery, &properties, timeout).await {
             Ok((status, body)) => (Some(status), body, true),
@@ -113,6 +115,7 @@ pub(super) async fn attempt(
         runtime.variable(TEST_PAUSE).and_then(|text| text.parse().ok()).map(Duration::from_millis);
     lease
         .write(runtime, move |tx, delivery| {
+            // Encrypt the webhook's URL if an earlier release stored it in the clear.
             records::seal_credentials(tx.raw, tx.key, &properties.webhook_id)?;
             let now = tx.now()?;
             let made = delivery.system_part::<Attempts>()?.count;
@@ -141,7 +144,7 @@ pub(super) async fn attempt(
         .await
 }
 
-/// The status and the start of the body of the receiver's response, without the webhook's secrets.
+/// Signs and posts a delivery. Returns the response's status and the start of its body, with secrets redacted.
 async fn send(
     runtime: &Runtime,
     webhook: &Record,
@@ -163,9 +166,10 @@ async fn send(
     let mut secrets = Redactor::new();
     secrets.add(&secret);
     if !records::shown(webhook)?["url"].is_string() {
-        // A receiver may quote any part of it.
+        // The URL is a secret, and the receiver's response may quote any part of it.
         crate::redaction::add_all(&mut secrets, &Json::from(url.as_str()));
     }
+    // Some events have a private body, which is sent in place of the payload that readers of deliveries see.
     let (payload, is_private) = match private_body(webhook, delivery) {
         PrivateBody::None => (&event.payload, false),
         PrivateBody::Is(body) => (body, true),

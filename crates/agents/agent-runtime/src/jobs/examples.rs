@@ -1,4 +1,4 @@
-//! Turns a generation into an item of a dataset.
+//! The route that turns a generation (one run of an agent) into a test case: an item of an eval's dataset.
 
 use super::schema;
 use crate::route::{Call, Reply, Route};
@@ -38,6 +38,7 @@ struct Output {
     content: Option<String>,
 }
 
+/// Creates a dataset item from a generation's input messages. The expected output defaults to the generation's answer.
 async fn create(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let caller = call.caller()?;
     let Request { generation_id: id, expected_output, metadata } = call.body()?;

@@ -1,4 +1,7 @@
-//! Claims on entries of the queue. All times are the store's, so the clocks of processes need not agree.
+//! Leases: exclusive, expiring claims on the entries of the work queue.
+//!
+//! A claim moves the entry's due time to the end of the lease, so the work of a dead process becomes due again. All
+//! times are the store's, so the clocks of processes need not agree.
 
 use crate::{Code, Error, Record, Result, Runtime, Tx};
 use formwork_model::{ProjectId, Timestamp};
@@ -35,6 +38,7 @@ pub(super) struct Lease {
     pub(super) kind: Kind,
     /// The record's id.
     pub(super) id: String,
+    /// The unique token of this claim, which the queue entry holds while the claim lasts.
     claim: String,
 }
 
@@ -55,7 +59,8 @@ impl Lease {
                     queue::remove(tx.raw, &id)?;
                     return Ok(None);
                 };
-                // A child run uses the place of its parent, which waits for it.
+                // Only top-level runs count towards `max_concurrent_runs`. A child run uses the slot of its waiting
+                // parent.
                 let counts = kind == Kind::Run && record.system_part::<Nested>()?.parent_run_id.is_none();
                 if counts && is_at_run_limit(tx, &record.project)? {
                     queue::put(tx.raw, kind, &id, after(now, RUN_LIMIT_RETRY))?;
@@ -77,6 +82,7 @@ impl Lease {
             .await
     }
 
+    /// The record's queue entry. Fails with `LEASE_LOST` if this claim is no longer on it.
     fn entry(&self, tx: &mut Tx<'_>) -> Result<Entry> {
         let held = queue::get(tx.raw, &self.id)?.filter(|entry| entry.claim.as_ref() == Some(&self.claim));
         held.ok_or_else(|| Error::new(Code::LeaseLost, "The work was cancelled or taken over"))
@@ -104,7 +110,8 @@ impl Lease {
         self.write(runtime, move |tx, record| Ok(queue::push(tx.raw, kind, &record.id)?)).await
     }
 
-    /// Renews the claim. Returns when it has ended, or when the store was away for so long that it may have.
+    /// Renews the claim periodically. Returns when it is lost, or when the store has been unreachable for so long that
+    /// it may have expired.
     pub(super) async fn keep(&self, runtime: &Runtime) {
         let mut deadline = tokio::time::Instant::now() + LEASE;
         loop {
@@ -117,6 +124,7 @@ impl Lease {
             });
             match tokio::time::timeout_at(deadline.max(asked + RENEWAL), renewal).await {
                 Ok(Ok(())) => deadline = asked + LEASE,
+                // A failed renewal is retried for as long as the last successful one holds.
                 Ok(Err(error)) if !error.is(Code::LeaseLost) && asked < deadline => {}
                 _ => return,
             }
@@ -124,6 +132,7 @@ impl Lease {
     }
 }
 
+/// Whether the project already has `max_concurrent_runs` orchestration runs in progress.
 fn is_at_run_limit(tx: &mut Tx<'_>, project: &ProjectId) -> Result<bool> {
     let settings = tx.raw.get(project.as_str())?.as_ref().map(ProjectSettings::of).transpose()?;
     let Some(most) = settings.and_then(|settings| settings.max_concurrent_runs) else { return Ok(false) };

@@ -1,4 +1,4 @@
-//! Bounds on values that work stores.
+//! Limits on the size and depth of the values that background jobs store.
 
 use formwork_model::{Json, depth};
 use serde_json::json;

@@ -22,7 +22,8 @@ pub struct Listener {
 }
 
 impl Listener {
-    /// The status to answer with, and what to report.
+    /// Checks a delivery's signature and event name. Returns the response status, and the report if the event is
+    /// wanted.
     fn receive(&self, headers: &HeaderMap, body: &[u8]) -> (StatusCode, Option<Json>) {
         let header = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
         let event = header("x-soat-event").unwrap_or("unknown");

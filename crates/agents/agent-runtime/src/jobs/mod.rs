@@ -2,6 +2,9 @@
 //!
 //! Each is a record with an entry in the platform's queue. A process claims the entry under a [`lease`], and every
 //! write of the work checks that claim. An agent process claims whatever is due; a request with `wait` claims its own.
+//!
+//! An agent process is a long-running server. A generation is one run of an AI agent. The system part of a record holds
+//! the fields that only the server writes.
 
 mod audit_feed;
 mod deliveries;
@@ -51,7 +54,7 @@ pub(crate) fn routes() -> Vec<Route> {
     topics.into_iter().flatten().collect()
 }
 
-/// An event about a record.
+/// Emits an event whose subject is this record.
 fn emit_about(tx: &mut Tx<'_>, record: &Record, name: &str, data: Json) -> Result<()> {
     let project = &record.project;
     let resource_type = &*record.type_name;
@@ -68,13 +71,15 @@ fn set(tx: &mut Tx<'_>, record: &Record, members: Json) -> Result<Record> {
     })
 }
 
-/// The id of the record that a cause creates. Work that is repeated after a crash finds the record under it.
+/// Derives a stable record id from its cause, so that work which is repeated after a crash finds the record that it
+/// created before.
 fn derived_id(key: &InstanceKey, prefix: &str, cause: &str) -> String {
     let digest = key.token(&[b"derived-id", prefix.as_bytes(), cause.as_bytes()]);
     format!("{prefix}_{}", formwork_secret::hex(&digest[..12]))
 }
 
-/// The caller as a new run keeps it: one level deeper, so that runs cannot start each other without end.
+/// The caller to store in a new run, with one level less of call depth, so that runs cannot start each other without
+/// end.
 fn one_deeper(caller: &Caller, project: &ProjectId) -> Result<StoredCaller> {
     let mut stored = caller.stored(project);
     let left = stored.lineage.depth_left.unwrap_or(MAX_CALL_DEPTH).checked_sub(1).ok_or_else(|| {
@@ -85,7 +90,7 @@ fn one_deeper(caller: &Caller, project: &ProjectId) -> Result<StoredCaller> {
     Ok(stored)
 }
 
-/// Who started a run, with the permissions of this moment and the run's tool context.
+/// Restores the caller who started a run, with their current permissions and the run's tool context.
 async fn starter(runtime: &Runtime, run: &Record) -> Result<Caller> {
     #[derive(Deserialize)]
     struct StartedBy {
@@ -125,7 +130,7 @@ impl Drop for CancelOnDrop {
     }
 }
 
-/// One generation of background work.
+/// Authorises and runs a generation for background work. Dropping the future cancels the generation.
 async fn ask(
     runtime: &Runtime,
     caller: &Caller,
@@ -138,7 +143,7 @@ async fn ask(
     Box::pin(generation::generate(runtime, caller, agent, request)).await
 }
 
-/// A tool that background work is about to call, once the permission is checked and audited.
+/// Loads a tool, and checks and audits the caller's permission to call it.
 async fn permitted_tool(
     runtime: &Runtime,
     caller: &Caller,
@@ -150,7 +155,7 @@ async fn permitted_tool(
     runtime.write(move |tx| tx.audit(permit)).await.map(|()| tool)
 }
 
-/// One tool call of background work.
+/// Authorises and calls a tool for background work.
 async fn call_tool(
     runtime: &Runtime,
     caller: &Caller,

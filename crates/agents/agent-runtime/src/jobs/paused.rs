@@ -88,6 +88,7 @@ fn is_paused_by_upgrade(object: &StoredObject) -> bool {
     work::is_paused(object) && !work::restored::is_marked(object)
 }
 
+/// Lists the records in all projects that an upgrade has paused, each with the REST route of its type.
 async fn all_paused(runtime: &Runtime) -> Result<Vec<(Record, &'static RestRoute)>> {
     let mut paused = Vec::new();
     for route in work::pausable().collect::<Vec<_>>() {
@@ -108,7 +109,7 @@ async fn all_paused(runtime: &Runtime) -> Result<Vec<(Record, &'static RestRoute
     Ok(paused)
 }
 
-/// The paused records that a caller may read, each with the action of resuming it.
+/// The records paused by an upgrade that the caller may read, each with the permission that resuming it needs.
 async fn visible(runtime: &Runtime, caller: &Caller) -> Result<Vec<(Record, String)>> {
     let paused = all_paused(runtime).await?.into_iter();
     Ok(paused
@@ -117,6 +118,7 @@ async fn visible(runtime: &Runtime, caller: &Caller) -> Result<Vec<(Record, Stri
         .collect())
 }
 
+/// The response entry for a record that an upgrade paused.
 fn summary(record: &Record) -> Result<Json> {
     let shown = record.shown()?;
     let mut summary = json!({ "type": record.type_name, "paused_by": "upgrade" });
@@ -128,12 +130,14 @@ fn summary(record: &Record) -> Result<Json> {
     Ok(summary)
 }
 
+/// The response entry for work that a restore paused.
 fn restored_summary(work: &PausedWork) -> Json {
     let mut summary = json!(work);
     summary["paused_by"] = json!("restore");
     summary
 }
 
+/// Lists paused work. Only an admin sees the work that a restore paused.
 async fn list(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let caller = call.caller()?;
     let mut paused = Vec::new();
@@ -153,7 +157,8 @@ struct Choice {
     all: Option<bool>,
 }
 
-/// Takes the tasks whose action was not run out of `ids`. A client may have done their work, so they start only by name.
+/// Removes from `ids` the tasks whose action a pause held back, and returns them with their permits. A client may have
+/// done their work meanwhile, so they resume only when named.
 async fn held_tasks(
     runtime: &Runtime,
     caller: &Caller,
@@ -170,10 +175,11 @@ async fn held_tasks(
     Ok(held)
 }
 
-/// Resumes nothing unless every id is known and permitted.
+/// Resumes the named work, or all that the caller can see. Nothing resumes unless every id is known and permitted.
 async fn resume(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let caller = call.caller()?;
     let mut paused = visible(&runtime, &caller).await?;
+    // Ids paused by an upgrade and held tasks are taken out of `others`. The remaining ids must be restored work.
     let mut others = call.body::<Choice>()?.ids;
     let mut held = Vec::new();
     if let Some(ids) = &mut others {
@@ -189,6 +195,7 @@ async fn resume(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         // A caller who could resume nothing is refused, and does not get an empty success.
         None => is_restored && (caller.principal.is_admin() || paused.is_empty()),
     };
+    // Authorise everything before resuming anything.
     let mut permitted = Vec::new();
     for (record, action) in paused {
         permitted.push((runtime.authorise(&caller, &action, &record).await?, record));
@@ -204,6 +211,7 @@ async fn resume(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         runtime.wake.notify_one();
     }
     let resumed = runtime.write(move |tx| {
+        // Each record is read again, since another request may have resumed it.
         for (permit, seen) in permitted {
             let record = tx.find(&seen.project, &seen.type_name, &seen.id)?;
             if let Some(record) = record.filter(|record| is_paused_by_upgrade(record)) {
@@ -226,6 +234,7 @@ async fn resume(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     Ok(Reply::Json(200, json!({ "resumed": resumed.await? })))
 }
 
+/// Ends work that a restore paused, without running it.
 async fn discard(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let caller = call.caller()?;
     let Choice { ids, all } = call.body()?;

@@ -1,4 +1,5 @@
-//! Releases: two versions of an agent that serve side by side, and the eval that gates the promotion.
+//! Canary releases: two versions of an agent serve side by side, until one is made current. A promotion gate is an eval
+//! (a test on a dataset) that the canary must pass first.
 
 use super::{evals, schema, set};
 use crate::route::{Call, Reply, Route};
@@ -35,6 +36,7 @@ struct Eval {
     agent_id: String,
 }
 
+/// Sets or clears the agent's active release.
 fn store(tx: &mut Tx<'_>, agent: &Record, active_release: Option<Release>) -> Result<Record> {
     set(tx, agent, json!(Versions { version: None, active_release }))
 }
@@ -72,6 +74,7 @@ pub(super) fn routes() -> Vec<Route> {
     [set, promote, abort].map(finish).into()
 }
 
+/// Loads the agent in the path, and authorises a change to its release.
 async fn permitted(runtime: &Runtime, call: &Call) -> Result<(Record, Permit, ActorId)> {
     let caller = call.caller()?;
     let agent = runtime.named(&caller, "agent", call.id(0)).await?;
@@ -79,6 +82,7 @@ async fn permitted(runtime: &Runtime, call: &Call) -> Result<(Record, Permit, Ac
     Ok((agent, permit, caller.actor().clone()))
 }
 
+/// Starts or replaces an agent's release.
 async fn set_release(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let (agent, permit, _) = permitted(&runtime, &call).await?;
     let release: Release = call.body()?;
@@ -90,6 +94,7 @@ async fn set_release(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     }
     let changed = runtime.write(move |tx| {
         let agent = tx.get(&agent.project, "agent", &agent.id)?;
+        // Both versions must exist.
         version(tx, &agent, release.stable_version)?;
         version(tx, &agent, release.canary_version)?;
         if let Some(gate) = &release.promotion_gate {
@@ -107,11 +112,14 @@ async fn set_release(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     Ok(Reply::Json(200, changed.await?))
 }
 
+/// Loads a stored version of an agent, or fails with 400.
 fn version(tx: &mut Tx<'_>, agent: &Record, number: u64) -> Result<Record> {
     let found = find_version(tx.raw, agent, number)?.and_then(Record::of);
     found.ok_or_else(|| Error::invalid(format!("Agent '{}' has no version {number}.", agent.id)))
 }
 
+/// Ends the release, and makes the canary (if `promotes`) or the stable version current. A promotion must pass its
+/// gate.
 async fn end(runtime: Arc<Runtime>, call: Call, promotes: bool) -> Result<Reply> {
     let (agent, permit, actor) = permitted(&runtime, &call).await?;
     let changed = runtime.write(move |tx| {
@@ -129,6 +137,7 @@ async fn end(runtime: Arc<Runtime>, call: Call, promotes: bool) -> Result<Reply>
             let chosen = version(tx, &agent, chosen)?;
             agent.object = restore_version(tx.raw, tx.key, agent.object, &chosen, &actor)?;
         }
+        // Record on the current version which eval run justified its promotion.
         if let Some(run) = passed {
             let current = version(tx, &agent, agent.system_part::<Versions>()?.version.unwrap_or(chosen))?;
             set(tx, &current, json!({ "eval_run_id": run }))?;
@@ -139,7 +148,7 @@ async fn end(runtime: Arc<Runtime>, call: Call, promotes: bool) -> Result<Reply>
     Ok(Reply::Json(200, changed.await?))
 }
 
-/// The latest finished run of a gate for a version of an agent, if it has passed.
+/// The id of the gate's latest finished run for this version. Fails if there is none, or if that run did not pass.
 fn passed_run(tx: &mut Tx<'_>, agent: &Record, gate: &str, version: u64) -> Result<String> {
     let mut query = ListQuery {
         type_name: "eval_run".to_owned(),
@@ -150,6 +159,7 @@ fn passed_run(tx: &mut Tx<'_>, agent: &Record, gate: &str, version: u64) -> Resu
     };
     let mut end = tx.raw.list(&query)?.total;
     let mut why = format!("Eval '{gate}' has no passed run of version {version}.");
+    // Runs are listed oldest first, so search backwards from the last page.
     'runs: while end > 0 {
         query.offset = end.saturating_sub(PAGE);
         query.limit = end - query.offset;

@@ -15,6 +15,7 @@ pub(super) fn message(payload: &Json, is_about_stacks: bool, site: Option<&str>)
         Some(summary) if is_about_stacks => format!("{summary} [{id}]"),
         _ => format!("{}: {kind} {id}", field("event")),
     };
+    // Truncate the text, and keep it on one line.
     text = text
         .chars()
         .take(MOST_CHARS)

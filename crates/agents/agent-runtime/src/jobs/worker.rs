@@ -1,4 +1,7 @@
 //! Takes work from the queue: an agent process takes all that is due, and a waiting request takes its own.
+//!
+//! An agent process is a long-running server. A lease is an exclusive claim on a queued record, which expires unless it
+//! is renewed.
 
 use super::lease::{Lease, after, until};
 use super::{audit_feed, deliveries, evals, runs, tasks, triggers};
@@ -27,6 +30,7 @@ pub(crate) async fn serve(runtime: &Runtime) {
     if let Err(error) = deliveries::seal_urls(runtime).await {
         tracing::warn!(%error, "cannot encrypt the URLs of webhooks that an earlier release stored");
     }
+    // Each kind of work has its own concurrency limit, so that one kind cannot starve the others.
     let lanes = Kind::ALL.map(|kind| (kind, Arc::new(Semaphore::new(AT_ONCE))));
     let mut was_failing = false;
     while !runtime.stopping.is_triggered() {
@@ -38,6 +42,7 @@ pub(crate) async fn serve(runtime: &Runtime) {
                 Err(error) => failure = Some(error),
             }
         }
+        // Log only the first of consecutive failures.
         if let Some(error) = &failure
             && !was_failing
         {
@@ -48,7 +53,7 @@ pub(crate) async fn serve(runtime: &Runtime) {
     }
 }
 
-/// Starts what is due of one kind, as far as there is room. Returns how soon to look again.
+/// Claims and starts the due work of one kind, while `places` has permits. Returns how soon to read the queue again.
 async fn take_due(runtime: &Runtime, kind: Kind, places: &Arc<Semaphore>) -> Result<Duration> {
     let entries = queue::earliest(&*runtime.reader, kind, AT_ONCE).await?;
     let is_all = entries.len() < AT_ONCE;
@@ -67,6 +72,7 @@ async fn take_due(runtime: &Runtime, kind: Kind, places: &Arc<Semaphore>) -> Res
             handle.wake.notify_one();
         });
     }
+    // After a full page, more work may be due at once.
     Ok(if is_all || !started { POLL } else { Duration::ZERO })
 }
 
@@ -96,6 +102,7 @@ fn work(runtime: Arc<Runtime>, lease: Lease, record: Record) -> BoxFuture<'stati
                 Box::pin(deliveries::attempt(runtime, lease, record, deliveries::TIMEOUT))
             }
         };
+        // Renew the lease beside the work. If it is lost, the work is dropped.
         tokio::select! {
             done = working => {
                 if let Some(error) = done.err().filter(|error| !error.is(Code::LeaseLost)) {
@@ -146,6 +153,7 @@ pub(super) async fn wait_for_work(
     let read = || runtime.get(&record.project, &record.type_name, &record.id);
     let mut pause = MIN_POLL;
     loop {
+        // Work without a queue entry has ended, or waits for input.
         let Some(entry) = queue::read(&*runtime.reader, &record.id).await? else {
             return Ok(AwaitedWork { record: read().await?, goes_on: None });
         };
@@ -179,7 +187,7 @@ pub(super) async fn wait_for_work(
 /// For a command that serves itself and is about to exit: if its work caused events, makes one attempt at the
 /// deliveries that are due. The rest waits for an agent process or the next such command.
 pub async fn send_due_deliveries(runtime: &Runtime) {
-    /// More than one command causes, and few enough for it to exit soon.
+    /// More deliveries than one command causes, and few enough for the command to exit soon.
     const MOST: usize = 256;
     /// A receiver that has failed before must not hold up a command for long.
     const RETRY_TIMEOUT: Duration = Duration::from_secs(2);

@@ -95,7 +95,7 @@ impl Embedder {
         Ok(Some(Self { url, model, dimensions, key: runtime.secret_variable("EMBEDDING_API_KEY") }))
     }
 
-    /// The same, for work that cannot do without one.
+    /// Like [`Self::configured`], but fails if no model is configured.
     pub(super) fn required(runtime: &Runtime) -> Result<Self> {
         let message =
             "No embedding model is configured. Set EMBEDDING_PROVIDER and EMBEDDING_MODEL on the server";
@@ -116,6 +116,7 @@ impl Embedder {
         Ok(vectors)
     }
 
+    /// Requests the vectors of one batch, and checks their number and dimensions.
     async fn ask(&self, runtime: &Runtime, texts: &[&str]) -> Result<Vec<Vec<f32>>> {
         let mut body = json!({ "model": self.model, "input": texts });
         // Of OpenAI's models only these can shorten their vectors; the others reject the field.
@@ -123,6 +124,7 @@ impl Embedder {
             body["dimensions"] = json!(self.dimensions);
         }
         let mut request = Outbound::new(Method::POST, self.url.clone()).json(&body);
+        // The operator set this URL, so it may be a private address.
         request.trusted = true;
         request.timeout = Duration::from_secs(120);
         request.max_body = 16 << 20;
@@ -166,6 +168,7 @@ impl Embedder {
     }
 }
 
+/// Handles `POST /embeddings`.
 async fn create(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let caller = call.caller()?;
     // The model belongs to the server, so the action is allowed if it is in any project.

@@ -1,4 +1,7 @@
-//! Knowledge: embeddings, search, and what an agent remembers.
+//! Searches documents and memories, for the search route and for an agent's prompt.
+//!
+//! A memory is a collection of facts (entries) that an agent can write to. A passage is one entry, or one chunk of a
+//! document.
 
 mod embeddings;
 mod passages;
@@ -43,7 +46,7 @@ struct Search {
 }
 
 impl Search {
-    /// Reads an object, or null.
+    /// Parses search settings, or returns `None` for null. `what` names them in an error.
     fn read(given: &Json, what: &str) -> Result<Option<Self>> {
         let mut given = given.clone();
         if let Some(members) = given.as_object_mut() {
@@ -103,9 +106,11 @@ pub async fn context(
         let with_documents = if own.is_some() { filters.has_documents() } else { filters.imply_documents() };
         let may = |action: &str, record: &Record| caller.may(action, record);
         found.extend(passages::gather(runtime, project, filters, with_documents, &may).await?);
+        // The agent's and the request's sources may overlap.
         let mut seen = BTreeSet::new();
         found.retain(|passage| seen.insert(passage.key.clone()));
     }
+    // The request's settings override the agent's.
     let min_score = added.iter().chain(&own).find_map(|search| search.min_score).unwrap_or(0.5);
     let limit = added.iter().chain(&own).find_map(|search| search.limit).unwrap_or(5);
     let query = Some(query).filter(|query| !query.trim().is_empty());
@@ -125,7 +130,7 @@ pub async fn similarity(runtime: &Runtime, one: &str, other: &str) -> Result<f64
     Ok(rank::cosine(&pair[0], &pair[1]))
 }
 
-/// A text that cannot end the block that it is quoted in.
+/// Escapes `</knowledge` in a text, so that it cannot close the block that quotes it.
 fn enclosed(text: &str) -> String {
     let mut safe = text.to_owned();
     for (at, _) in text.to_ascii_lowercase().rmatch_indices("</knowledge") {
@@ -146,6 +151,7 @@ async fn best(
     if let Some(query) = query
         && !found.is_empty()
     {
+        // Rank by embeddings if the server has a model, and otherwise by keywords.
         if let Some(embedder) = Embedder::configured(runtime)? {
             vectors::score(runtime, &embedder, project, &mut found, query).await?;
         } else {
@@ -162,6 +168,7 @@ async fn best(
     Ok(found)
 }
 
+/// Handles `POST /knowledge/search`.
 async fn search_route(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     #[derive(Deserialize)]
     struct Within {
@@ -170,6 +177,7 @@ async fn search_route(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let caller = call.caller()?;
     let project = caller.project(call.body::<Within>()?.project_id.as_deref())?;
     drop(runtime.authorise_any(&caller, SEARCH, &project, "knowledge").await?);
+    // Fails with 404 if the project does not exist.
     runtime.settings(&project).await?;
     let results = search(&runtime, &caller, &project, &call.request.body).await?;
     Ok(Reply::Json(200, json!({ "results": results })))

@@ -1,4 +1,6 @@
 //! The texts that a search chooses from: memory entries, and chunks of documents.
+//!
+//! In this file, a "whole" or container is a memory or a document, and a "part" is one of its entries or chunks.
 
 use crate::{Error, Record, Result, Runtime};
 use formwork_model::{Json, ProjectId};
@@ -40,11 +42,13 @@ impl Filters {
         self.has_documents() || !self.has_memories()
     }
 
+    /// Whether one of `tags` matches a pattern in `memory_tags`.
     fn is_tagged(&self, tags: &Json) -> bool {
         let mut tags = tags.as_array().into_iter().flatten().filter_map(Json::as_str);
         tags.any(|tag| self.memory_tags.iter().any(|pattern| glob_matches(pattern, tag)))
     }
 
+    /// Whether a document passes the id and path filters. Without such filters, every document does.
     fn admits_document(&self, document: &Container) -> bool {
         let is_below = |path: &str| self.document_paths.iter().any(|prefix| path.starts_with(prefix));
         !self.has_documents()
@@ -53,7 +57,8 @@ impl Filters {
     }
 }
 
-/// A text, or nothing if it came from a secret: that is stored encrypted, and is never shown or sent to a model.
+/// Deserialises a string, and anything else as `None`. A value from a secret is stored encrypted, as an object, and
+/// must never be shown or sent to a model.
 fn plain<'de, D: Deserializer<'de>>(value: D) -> Result<Option<String>, D::Error> {
     Ok(if let Json::String(text) = Json::deserialize(value)? { Some(text) } else { None })
 }
@@ -61,7 +66,7 @@ fn plain<'de, D: Deserializer<'de>>(value: D) -> Result<Option<String>, D::Error
 /// The properties of a memory or a document.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct About {
+struct ContainerProperties {
     #[serde(deserialize_with = "plain")]
     name: Option<String>,
     path: Option<String>,
@@ -82,7 +87,7 @@ struct Backing {
 /// A memory or a document.
 pub(super) struct Container {
     pub(super) record: Record,
-    about: About,
+    about: ContainerProperties,
     backing: Backing,
 }
 
@@ -119,7 +124,7 @@ pub(super) struct Passage {
 }
 
 impl Passage {
-    /// `None` for one without a plain text.
+    /// Builds the passage of an entry or chunk. `None` if its text is blank or encrypted.
     fn of(part: Record, read: Part, whole: &Arc<Container>) -> Option<Self> {
         let Part { content, index, page, source_type, .. } = read;
         let key = index.map_or_else(|| part.id.clone(), |index| format!("{}:{index}", whole.record.id));
@@ -146,9 +151,9 @@ impl Passage {
         if self.is_entry() { &self.part.id } else { &self.whole.record.id }
     }
 
-    /// Where it is from, for a model.
+    /// The heading that tells a model where the passage is from.
     pub(super) fn label(&self) -> String {
-        let About { name, path, title, .. } = &self.whole.about;
+        let ContainerProperties { name, path, title, .. } = &self.whole.about;
         let name = name.as_ref().or(path.as_ref()).or(title.as_ref()).unwrap_or(&self.whole.record.id);
         match self.page {
             _ if self.is_entry() => format!("Memory: {name} ({})", self.part.id),
@@ -183,7 +188,7 @@ impl Passage {
     }
 }
 
-/// The passages that the filters mean and that may be read.
+/// Loads the passages that match the filters and that `may` allows the caller to read.
 pub(super) async fn gather(
     runtime: &Runtime,
     project: &ProjectId,
@@ -193,6 +198,7 @@ pub(super) async fn gather(
 ) -> Result<Vec<Passage>> {
     let mut found = Vec::new();
     if filters.has_memories() {
+        // A tag can be on any memory or entry, so with tags every memory is read.
         let named = filters.memory_tags.is_empty().then_some(filters.memory_ids.as_slice());
         let memories = wholes(runtime, project, "memory", named).await?;
         for entry in parts(runtime, project, "memory_entry", "memory_id", ids(&memories)).await? {
@@ -228,7 +234,7 @@ fn ids(wholes: &Containers) -> Vec<&str> {
     wholes.keys().map(String::as_str).collect()
 }
 
-/// The project's objects of a type, or those of them that are named.
+/// Loads the project's memories or documents by id: all of them, or only the `named` ones.
 async fn wholes(
     runtime: &Runtime,
     project: &ProjectId,
@@ -251,7 +257,8 @@ async fn wholes(
     found.into_iter().map(read).collect()
 }
 
-/// At least the objects of a type whose field names one of these ids.
+/// Loads the objects whose `field` holds one of `ids`. With many ids, it returns all objects of the type, for the
+/// caller to filter.
 pub(super) async fn parts(
     runtime: &Runtime,
     project: &ProjectId,
@@ -269,6 +276,7 @@ pub(super) async fn parts(
     bounded(found, type_name)
 }
 
+/// Fails if more objects were found than a search may read.
 fn bounded(found: Vec<Record>, type_name: &str) -> Result<Vec<Record>> {
     if found.len() <= MOST {
         return Ok(found);

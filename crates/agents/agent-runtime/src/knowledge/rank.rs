@@ -19,6 +19,7 @@ const STOP_WORDS: &[&str] = &[
 #[expect(clippy::cast_precision_loss, reason = "counts of words and texts are far below 2^52")]
 pub(super) fn by_words(query: &str, texts: &[&str]) -> Vec<f64> {
     let wanted: BTreeSet<String> = terms(query).into_iter().collect();
+    // For each term of the query, the number of texts that contain it.
     let mut holders: HashMap<&str, usize> = HashMap::new();
     let mut counted = Vec::with_capacity(texts.len());
     for text in texts {
@@ -63,7 +64,8 @@ fn terms(text: &str) -> Vec<String> {
     words.filter(|word| !word.is_empty() && !STOP_WORDS.contains(word)).map(stem).collect()
 }
 
-/// One form for `deliver`, `delivers` and `delivered`, and for `policy` and `policies`.
+/// Reduces a word to a crude stem, which is the same for `deliver`, `delivers` and `delivered`, and for `policy` and
+/// `policies`.
 fn stem(word: &str) -> String {
     let without = |word: &str, ending: &str| {
         word.strip_suffix(ending).filter(|rest| rest.chars().count() >= 3).map(str::to_owned)

@@ -1,4 +1,7 @@
 //! Writes to an agent's memories: single facts, and the facts of a finished turn.
+//!
+//! A memory is a collection of facts, called entries. Extraction asks a model for the facts in an agent's latest
+//! exchange.
 
 use super::embeddings::Embedder;
 use super::passages::{Filters, Passage, gather};
@@ -12,9 +15,9 @@ use serde_json::json;
 
 const CREATE: &str = "memories:CreateMemoryEntry";
 const UPDATE: &str = "memories:UpdateMemoryEntry";
-/// From this cosine on, a fact is one that the memory has.
+/// A fact with at least this cosine similarity to an entry is a duplicate.
 const DUPLICATE: f64 = 0.95;
-/// From this cosine on, two facts are about the same thing.
+/// A fact with at least this cosine similarity to an entry is about the same subject, and may be merged into it.
 const RELATED: f64 = 0.75;
 const LONGEST_FACT: usize = 16 << 10;
 const MOST_FACTS: usize = 20;
@@ -105,6 +108,7 @@ pub async fn write_entry(
     Ok(json!(writer.write(memory_id, content).await?.0))
 }
 
+/// Writes facts to a memory as a caller. `agent` is null if no agent is writing.
 struct Writer<'a> {
     runtime: &'a Runtime,
     caller: &'a Caller,
@@ -115,7 +119,8 @@ struct Writer<'a> {
 }
 
 impl Writer<'_> {
-    /// Returns what was done, and to which entry.
+    /// Skips a duplicate fact, merges a related one into its entry, or creates an entry. Returns the action and the
+    /// entry's id.
     async fn write(&self, memory_id: &str, content: &str) -> Result<(Action, String)> {
         let Self { runtime, caller, .. } = *self;
         let memory = runtime.get(&self.attribution.caller.project, "memory", memory_id).await?;
@@ -149,9 +154,10 @@ impl Writer<'_> {
         Ok((Action::Created, entry.await?.object.id))
     }
 
-    /// The entry that is most like a text. Without embeddings only the same words count.
+    /// The entry that is most similar to a text, with its score. Without an embedding model, only the same words match.
     async fn nearest(&self, memory: &Record, content: &str) -> Result<Option<(Passage, f64)>> {
         let filters = Filters { memory_ids: vec![memory.id.clone()], ..Filters::default() };
+        // Compare with all entries, whether or not the caller may read them. `false` leaves documents out.
         let mut entries = gather(self.runtime, &memory.project, &filters, false, &|_, _| true).await?;
         let plain = |text: &str| text.to_lowercase().split_whitespace().collect::<Vec<_>>().join(" ");
         let wanted = plain(content);
@@ -164,11 +170,12 @@ impl Writer<'_> {
         Ok(scored.max_by(|one, other| one.1.total_cmp(&other.1)))
     }
 
-    /// A model never rewrites what a person or a template wrote.
+    /// Whether a model may rewrite this entry. It never rewrites one that a person or a template wrote.
     fn may_merge(&self, entry: &Passage) -> bool {
         !self.agent.is_null() && !entry.is_manual && self.caller.may(UPDATE, &entry.part)
     }
 
+    /// Asks the agent's model to combine two facts. Falls back to the new fact if the answer is empty or too long.
     async fn merged(&self, old: &str, new: &str) -> Result<String> {
         let asked = format!("Old: {old}\nNew: {new}");
         let merged = self.ask(&Binding::of(self.agent), MERGE.to_owned(), asked).await?;
@@ -176,6 +183,7 @@ impl Writer<'_> {
         Ok(if merged.is_empty() || merged.len() > LONGEST_FACT { new } else { merged }.to_owned())
     }
 
+    /// Makes one model call, and returns its text.
     async fn ask(&self, binding: &Binding, instructions: String, text: String) -> Result<String> {
         let prompt = Prompt {
             instructions: Some(instructions),
@@ -202,8 +210,8 @@ pub struct Turn {
     pub answer: String,
 }
 
-/// Runs in the background after each completed turn of an agent that has a `write_memory_id`. What it did, or why it
-/// failed, is kept as the generation's `extraction`.
+/// Extracts facts from a completed turn into the agent's memory, if extraction is on. The counts or the error are
+/// stored as the generation's `extraction`.
 pub async fn after_turn(runtime: &Runtime, turn: Turn) {
     let Ok(agent) = Extracting::deserialize(crate::records::present(&turn.agent)) else {
         return tracing::warn!("an agent's `knowledge_config` is unreadable, so no facts are extracted");
@@ -229,6 +237,7 @@ pub async fn after_turn(runtime: &Runtime, turn: Turn) {
     }
 }
 
+/// Asks a model for the facts in the last exchange, writes each, and returns the counts of the outcomes.
 async fn extract(
     runtime: &Runtime,
     turn: &Turn,
@@ -249,6 +258,7 @@ async fn extract(
     };
     let Settings { ai_provider_id, model, prompt, .. } = settings;
     let mut binding = Binding { ai_provider_id, model, ..Binding::default() };
+    // Without a provider of its own, extraction uses the agent's provider or route.
     if binding.ai_provider_id.is_none() {
         let own = Binding::of(agent);
         binding = Binding { model: binding.model.or(own.model), ..own };

@@ -1,5 +1,7 @@
 //! The stored vectors of passages. Each carries a digest of its model's name and its text, so one that is missing or
 //! outdated is computed by the first search that needs it, and no text is ever unfindable.
+//!
+//! A passage is a searchable text: a memory entry, or a chunk of a document.
 
 use super::embeddings::{BATCH, Embedder};
 use super::passages::{Passage, parts};
@@ -24,7 +26,7 @@ const LONGEST: usize = 8000;
 
 /// A stored vector.
 #[derive(Serialize, Deserialize)]
-struct Stored {
+struct StoredVector {
     model: String,
     digest: String,
     /// Little-endian floats, in base64.
@@ -40,11 +42,12 @@ pub(super) async fn score(
     query: &str,
 ) -> Result<()> {
     let asked = embedder.embed(runtime, &[head(query)]).await?.pop().unwrap_or_default();
-    // With the length in the name, a model that changed under its name does not meet its old vectors.
+    // The name includes the vector length, so that a model whose length changes is not compared with its old vectors.
     let model = format!("{}/{}", embedder.name(), asked.len());
     let mut vectors = stored(runtime, project, &model, passages).await?;
     if vectors.iter().any(Option::is_none) {
         let _only_one = runtime.state::<super::State>().embedding.lock().await;
+        // Read again under the lock: another search may have computed them meanwhile.
         vectors = stored(runtime, project, &model, passages).await?;
         let missing: Vec<usize> = (0..passages.len()).filter(|at| vectors[*at].is_none()).collect();
         for batch in missing.chunks(BATCH) {
@@ -64,6 +67,7 @@ pub(super) async fn score(
     Ok(())
 }
 
+/// The start of a text, as much as is embedded.
 pub(super) fn head(text: &str) -> &str {
     text.char_indices().nth(LONGEST).map_or(text, |(end, _)| &text[..end])
 }
@@ -83,7 +87,7 @@ async fn stored(
     let records = parts(runtime, project, TYPE, WHOLE, wholes.into_iter().collect()).await?;
     let mut by_digest = HashMap::new();
     for record in &records {
-        match record.decode::<Stored>() {
+        match record.decode::<StoredVector>() {
             Ok(stored) => drop(by_digest.insert(stored.digest, stored.vector)),
             // The passage is embedded again.
             Err(error) => tracing::warn!("{error}"),
@@ -96,6 +100,7 @@ async fn stored(
     Ok(passages.iter().map(vector).collect())
 }
 
+/// Builds the stored object for a passage's vector.
 fn object(model: &str, passage: &Passage, vector: &[f32]) -> NewObject {
     let bytes: Vec<u8> = vector.iter().flat_map(|number| number.to_le_bytes()).collect();
     let link = |field: &str, to: &str| Link { field: field.to_owned(), to: to.to_owned() };
@@ -103,7 +108,7 @@ fn object(model: &str, passage: &Passage, vector: &[f32]) -> NewObject {
         id: new_id("emb"),
         type_name: TYPE.to_owned(),
         project: Some(passage.part.project.clone()),
-        doc: json!(Stored {
+        doc: json!(StoredVector {
             model: model.to_owned(),
             digest: digest(model, &passage.text),
             vector: BASE64_STANDARD.encode(bytes)
@@ -120,6 +125,7 @@ async fn save(runtime: &Runtime, objects: Vec<NewObject>) -> Result<(), Error> {
             if let Some(old) = tx.raw.find(object.project.as_ref(), TYPE, &object.keys[0])? {
                 tx.raw.delete(&old.id)?;
             }
+            // The first link is the entry or document, which may have been deleted during the embedding call.
             if tx.raw.get(&object.links[0].to)?.is_some() {
                 tx.raw.insert(object)?;
             }

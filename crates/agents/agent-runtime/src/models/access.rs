@@ -1,4 +1,4 @@
-//! Where each kind of provider is, and how a request to it is authenticated.
+//! Builds the URL for each kind of AI provider, chooses its protocol, and authenticates requests to it.
 
 use super::settings::{Api, Kind, Settings};
 use crate::cloud_auth::{self, AwsKeys, ServiceAccount};
@@ -15,11 +15,12 @@ const UNRESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove
 const GOOGLE_SCOPE: &str = "https://www.googleapis.com/auth/cloud-platform";
 const VERTEX_REGION: &str = "us-central1";
 
+/// The AWS region for Bedrock.
 fn region(settings: &Settings) -> &str {
     settings.config.region.as_deref().unwrap_or("us-east-1")
 }
 
-/// The location at Vertex. A model that the default region serves stays there, since `global` may send data anywhere.
+/// The Vertex AI location. A model that the default region serves stays there, since `global` may send data anywhere.
 fn location(settings: &Settings) -> &str {
     let names_region = settings.base_url.as_ref().is_some_and(|url| url.expose().contains(VERTEX_REGION));
     let is_global = ModelFacts::of(&settings.model).is_global_at_vertex() && !names_region;
@@ -31,7 +32,8 @@ fn is_dated(version: &str) -> bool {
     version.starts_with(|first: char| first.is_ascii_digit())
 }
 
-/// Whether it asks for a dated version of Azure's API, and its base leaves the choice of the path open.
+/// Whether to use Azure's older `/openai/deployments/…` paths: the API version is a date, and the base URL does not fix
+/// the path.
 fn takes_dated_path(settings: &Settings, base: &Url) -> bool {
     let path = base.path().trim_end_matches('/');
     let has_date = settings.config.api_version.as_deref().is_some_and(is_dated)
@@ -39,7 +41,7 @@ fn takes_dated_path(settings: &Settings, base: &Url) -> bool {
     settings.kind == Kind::Azure && has_date && (path.is_empty() || path.ends_with("/openai"))
 }
 
-/// A setting that becomes part of a host name. Any other character could send the key elsewhere.
+/// Validates a setting that becomes a label of a host name. Other characters could send the API key to another host.
 fn label<'a>(settings: &Settings, name: &str, value: &'a str) -> Result<&'a str> {
     if value.is_empty()
         || !value.chars().all(|character| character.is_ascii_alphanumeric() || character == '-')
@@ -51,7 +53,8 @@ fn label<'a>(settings: &Settings, name: &str, value: &'a str) -> Result<&'a str>
     Ok(value)
 }
 
-/// A name as one segment of a path. A request can name the model, and must not reach other paths with the key.
+/// Percent-encodes a name as one path segment. A request can name the model, and must not reach other paths with the
+/// API key.
 fn segment(name: &str) -> Result<String> {
     if matches!(name, "" | "." | "..") {
         return Err(Error::invalid(format!("`{name}` is not the name of a model or a project")));
@@ -59,7 +62,8 @@ fn segment(name: &str) -> Result<String> {
     Ok(utf8_percent_encode(name, UNRESERVED).to_string())
 }
 
-/// The provider's `base_url`, or else its vendor's address.
+/// The provider's `base_url`, or else its vendor's address. Fails if a required API key is missing. `ollama` is the
+/// operator's `OLLAMA_BASE_URL`.
 pub(super) fn base(settings: &Settings, ollama: Option<String>) -> Result<Url> {
     let has_key = settings.secret_id.is_some() || settings.config.api_key.is_some();
     let needs_key = match settings.kind {
@@ -80,6 +84,7 @@ pub(super) fn base(settings: &Settings, ollama: Option<String>) -> Result<Url> {
     base.ok_or_else(|| settings.misconfigured("has an address that is not an http or https URL"))
 }
 
+/// The default base URL for the provider's kind.
 fn vendor(settings: &Settings, ollama: Option<String>) -> Result<String> {
     Ok(match settings.kind {
         Kind::Ollama => ollama.unwrap_or_else(|| "http://localhost:11434".to_owned()),
@@ -153,6 +158,7 @@ impl Credential {
         let Some(secret) = secret.or(settings.config.api_key.as_ref()) else { return Ok(Self::None) };
         secrets.add(secret);
         let text = secret.expose().trim();
+        // Only Bedrock and Vertex take JSON: an object with `apiKey`, or the cloud's own credentials.
         if !matches!(settings.kind, Kind::Bedrock | Kind::Vertex) || !text.starts_with('{') {
             return Ok(Self::Key(Secret::new(text.to_owned())));
         }
@@ -206,6 +212,7 @@ pub(super) fn url(
     let mut url = base.clone();
     let path = base.path().trim_end_matches('/');
     let is_dated_path = takes_dated_path(settings, base);
+    // Add the version prefix that the base URL lacks.
     let version = match settings.kind {
         Kind::Ollama | Kind::Anthropic if !path.ends_with("/v1") => "/v1",
         Kind::Azure if path.is_empty() && is_dated_path => "/openai",

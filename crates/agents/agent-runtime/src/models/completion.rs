@@ -1,4 +1,4 @@
-//! Turns what a protocol has read into a [`Completion`]. No I/O.
+//! Turns a provider's decoded response (a draft) into a [`Completion`]. No I/O.
 
 use super::protocols::Draft;
 use super::reasoning::Block;
@@ -16,7 +16,8 @@ use std::collections::HashSet;
 /// How deeply a provider's own data may be nested, to be stored inside a message.
 const DEEPEST: usize = 16;
 
-/// The answer without secrets, and with ids that `earlier` does not have.
+/// Builds the completion: redacts secrets, gives each tool call an id that `earlier` does not have, and corrects the
+/// finish reason.
 pub(super) fn of(draft: Draft, request: &Request<'_>, earlier: &[Message], secrets: &Redactor) -> Completion {
     let Draft { mut blocks, finish, tokens } = draft;
     let calls = earlier.iter().flat_map(|message| match message {
@@ -27,6 +28,7 @@ pub(super) fn of(draft: Draft, request: &Request<'_>, earlier: &[Message], secre
     let mut content = String::new();
     let mut tool_calls = Vec::new();
     for block in &mut blocks {
+        // Collect the text and the calls. `opaque` is the provider's own data in the block, which is sent back later.
         let opaque = match block {
             Block::Thought(data) => data,
             Block::Text { text, extra } => {
@@ -51,16 +53,19 @@ pub(super) fn of(draft: Draft, request: &Request<'_>, earlier: &[Message], secre
         }
     }
     blocks.retain(|block| *block != Block::Thought(Json::Null));
-    // An unusual id is known as this model's own only through the reasoning.
+    // Keep the reasoning if it has provider data, or if a call has an unusual id: only the reasoning shows later that
+    // the id came from this model.
     let mut is_needed = blocks.iter().any(|block| !block.opaque().is_null())
         || tool_calls.iter().any(|call| !Ids::Plain.take(&call.id));
+    // The output schema was sent as a forced tool, so that call's arguments are the answer.
     if request.answers_by_tool
         && let Some(answer) = std::mem::take(&mut tool_calls).first()
     {
         content = as_text(&answer.args);
         is_needed = false;
     }
-    // llama-server calls every response completed, and some servers give any answer with calls the reason `tool_calls`.
+    // llama-server reports every response as completed, and some servers report `tool_calls` for any answer with calls.
+    // Truncation is then detected from the token count.
     let may_hide_limit =
         request.api == Api::Responses || (request.api == Api::ChatCompletions && !tool_calls.is_empty());
     let finish_reason = match finish {

@@ -1,4 +1,5 @@
-//! Sends one request and reads its answer: whole, as server-sent events, or as AWS's event stream.
+//! Sends one request to a model provider and decodes its response: a JSON body, server-sent events, or AWS's event
+//! stream.
 
 use super::protocols::{Decoder, Draft, error_message};
 use crate::egress::{self, Arriving, Events, HttpResponse, Outbound};
@@ -16,11 +17,13 @@ const AWS_EVENTS: &[u8] = b"application/vnd.amazon.eventstream";
 /// An answer that is being read.
 pub(super) struct Exchange<'a> {
     pub(super) decoder: Box<dyn Decoder>,
+    /// Gets each piece of the answer's text as it arrives.
     pub(super) tell: &'a (dyn Fn(&str) + Send + Sync),
     pub(super) secrets: &'a Redactor,
 }
 
 impl Exchange<'_> {
+    /// Sends the request, and decodes the response according to its content type.
     pub(super) async fn run(mut self, runtime: &Runtime, request: Outbound) -> Result<Draft> {
         let arriving = runtime.egress.open(request).await?;
         if !arriving.status.is_success() {
@@ -46,6 +49,7 @@ impl Exchange<'_> {
         self.decoder.finish().ok_or_else(|| self.broken("its answer ended too early"))
     }
 
+    /// Feeds server-sent events to the decoder, until `[DONE]` or the end of the body.
     async fn read_events(&mut self, mut arriving: Arriving) -> Result<()> {
         let mut events = Events::default();
         while let Some(piece) = arriving.next().await? {
@@ -60,7 +64,7 @@ impl Exchange<'_> {
         Ok(())
     }
 
-    /// The decoder gets each event as `{type: payload}`.
+    /// Feeds AWS's binary event stream to the decoder, each event as `{type: payload}`.
     async fn read_frames(&mut self, mut arriving: Arriving) -> Result<()> {
         let mut frames = MessageFrameDecoder::new();
         let mut buffer = BytesMut::new();
@@ -73,6 +77,7 @@ impl Exchange<'_> {
                 let headers =
                     parse_response_headers(&message).map_err(|error| self.broken(&error.to_string()))?;
                 let name = headers.smithy_type.as_str();
+                // An exception frame is reported like the corresponding HTTP error.
                 if headers.message_type.as_str() != "event" {
                     let status = match name {
                         "throttlingException" => 429,
@@ -92,21 +97,25 @@ impl Exchange<'_> {
         serde_json::from_slice(bytes).map_err(|_| self.broken("its answer is not JSON"))
     }
 
+    /// Decodes one event, and passes on the text that it adds.
     fn take(&mut self, event: &Json) -> Result<()> {
         let text = self.decoder.event(event).map_err(|problem| self.broken(&problem))?;
         (self.tell)(&text);
         Ok(())
     }
 
-    /// A provider's text for a message. Secrets go first, so that none is cut in two and missed.
+    /// Redacts and truncates a provider's text for an error message. Redaction comes first, so that no secret is cut in
+    /// two and missed.
     fn shortened(&self, text: &str) -> String {
         egress::excerpt(&self.secrets.redact(text), 1000).to_owned()
     }
 
+    /// The transient error for a response that is malformed or broke off.
     fn broken(&self, problem: &str) -> Error {
         Error::new(Code::AiProviderError, self.shortened(problem)).transient(true)
     }
 
+    /// The error for an HTTP error status, with the provider's own message.
     fn refusal(&self, status: u16, body: &[u8]) -> Error {
         let text = String::from_utf8_lossy(body);
         let body = egress::json_or_text(&text);

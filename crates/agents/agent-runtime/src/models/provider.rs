@@ -1,4 +1,5 @@
-//! One call of one provider's model.
+//! Calls one model at one provider. If the provider rejects a feature of the request, such as a sampling setting, the
+//! call is repeated without it. Each dropped feature is a [`Concession`].
 
 use super::access::{self, Credential};
 use super::exchange::Exchange;
@@ -21,9 +22,9 @@ const LARGEST: usize = 8 << 20;
 /// The largest streamed answer. Each token comes in a frame of a few hundred bytes.
 const LARGEST_STREAM: usize = 64 << 20;
 
-/// The properties that an error may show. One that came from a secret is no string here.
+/// The properties that an error may show. A value from a secret is still encrypted here, and so is not a string.
 #[derive(Deserialize)]
-struct Shown {
+struct PublicProperties {
     #[serde(default)]
     name: Json,
     #[serde(default)]
@@ -51,10 +52,12 @@ struct Call<'a> {
     timeout: Duration,
     credential: Credential,
     secrets: Redactor,
+    /// Whether any text has been passed to `on_text`.
     has_told: AtomicBool,
 }
 
 impl Call<'_> {
+    /// Redacts a piece of the answer, and passes it to the streaming callback.
     fn tell(&self, text: &str) {
         if let Some(on_text) = self.on_text
             && !text.is_empty()
@@ -94,7 +97,7 @@ impl Endpoint {
         let opened = runtime.open(record)?;
         let settings = Settings::read(record, &opened, model)?;
         let base = access::base(&settings, runtime.variable("OLLAMA_BASE_URL"))?;
-        let Shown { name, base_url } = record.properties()?;
+        let PublicProperties { name, base_url } = record.properties()?;
         // Only the origin: a login, a path or a query may hold a key.
         let is_secret = settings.base_url.is_some() && !base_url.is_string();
         let place =
@@ -110,7 +113,8 @@ impl Endpoint {
         })
     }
 
-    /// Asks once, and again without what the provider refuses. The key is read now, and is in nothing that comes back.
+    /// Calls the model, retrying without any features that the provider rejects. The API key is read for each call, and
+    /// is redacted from the answer and from errors.
     pub(super) async fn ask(
         &self,
         runtime: &Runtime,
@@ -128,12 +132,14 @@ impl Endpoint {
         let mut call = Call { runtime, prompt, on_text, timeout, credential, secrets, has_told };
         let answered = Box::pin(self.negotiate(&mut call)).await;
         let completion = answered.map_err(|error| self.failure(error).redacted(&call.secrets))?;
+        // A server may ignore `stream`. The callback then gets the whole text at once.
         if !call.has_told.load(Ordering::Relaxed) {
             call.tell(&completion.content);
         }
         Ok(completion)
     }
 
+    /// Chooses the protocol for a call, given the features that the provider has rejected so far.
     fn api(&self, prompt: &Prompt, conceded: &[Concession]) -> Api {
         let has_stop = !prompt.options.stop.is_empty();
         match access::api(&self.settings, &self.base) {
@@ -144,6 +150,7 @@ impl Endpoint {
         }
     }
 
+    /// Sends the request, and drops one rejected feature after another until it succeeds or nothing is left to drop.
     async fn negotiate(&self, call: &mut Call<'_>) -> Result<Completion> {
         let host = self.base.origin().ascii_serialization();
         let mut conceded = self.conceded.lock().unwrap_or_else(PoisonError::into_inner).clone();
@@ -154,7 +161,7 @@ impl Endpoint {
             let request = Request::new(&self.settings, &host, api, call.prompt, stream, &conceded);
             let error = match self.attempt(call, &request).await {
                 Ok(completion) => {
-                    // The reasoning of the next call may be in order.
+                    // Remember the concessions for later calls, except this one: their reasoning may be valid.
                     conceded.retain(|concession| *concession != Concession::Reasoning);
                     *self.conceded.lock().unwrap_or_else(PoisonError::into_inner) = conceded;
                     return Ok(completion);
@@ -171,7 +178,7 @@ impl Endpoint {
                 .concession(status, &error.message)
                 .filter(|concession| !conceded.contains(concession))
             else {
-                // A server without the Responses API has said more with its first refusal.
+                // If the server has no Responses API either, its first error is the more useful one.
                 return Err(if matches!(status, 404 | 405) { before_switch.unwrap_or(error) } else { error });
             };
             tracing::warn!(provider = self.settings.id, ?concession, "a model refused part of a request");
@@ -182,6 +189,7 @@ impl Endpoint {
         }
     }
 
+    /// Encodes, authenticates and sends one request, and decodes the answer.
     async fn attempt(&self, call: &mut Call<'_>, request: &Request<'_>) -> Result<Completion> {
         let Self { settings, base, .. } = self;
         let url = access::url(settings, base, &call.credential, request.api, request.stream)?;
@@ -201,6 +209,8 @@ impl Endpoint {
         Ok(completion::of(draft, request, &call.prompt.messages, &call.secrets))
     }
 
+    /// Turns a failed call into `AI_PROVIDER_ERROR`, with the provider's name and the class of failure that decides on
+    /// retries.
     fn failure(&self, error: Error) -> Error {
         let error = error.with("ai_provider_id", self.settings.id.as_str());
         // The request was not sent, for a reason that the error gives.

@@ -27,6 +27,7 @@ impl Block {
 /// It is sent back only to the provider and model that gave it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Reasoning {
+    /// A digest of the provider, address, protocol and model that gave the answer.
     origin: String,
     /// The answer's blocks in their order, which a signature may cover.
     pub(super) parts: Vec<Part>,

@@ -4,13 +4,15 @@ use super::ToolCall;
 use super::reasoning::{Block, Part, Reasoning};
 use formwork_model::Json;
 
+/// Converts a stored tool call to a block.
 fn called(call: &ToolCall, extra: Json) -> Block {
     // Providers parse the arguments again, and would reject a model's malformed ones.
     let arguments = if call.args.is_object() { call.args.to_string() } else { "{}".to_owned() };
     Block::Call { id: call.id.clone(), name: call.tool_name.clone(), arguments, extra }
 }
 
-/// The blocks of a stored answer. The message decides: its text may have been changed, and calls removed.
+/// Rebuilds the blocks of a stored answer, in the order that its reasoning data recorded. The stored message takes
+/// precedence, since its text may have been changed and its calls removed.
 pub(super) fn blocks(mut text: &str, calls: &[ToolCall], reasoning: Option<&Reasoning>) -> Vec<Block> {
     let parts = reasoning.map_or(&[][..], |reasoning| &reasoning.parts);
     let last_text = parts.iter().rposition(|part| matches!(part, Part::Text { .. }));
@@ -20,6 +22,7 @@ pub(super) fn blocks(mut text: &str, calls: &[ToolCall], reasoning: Option<&Reas
         match part {
             Part::Thought(data) => blocks.push(Block::Thought(data.clone())),
             Part::Text { bytes, extra } => {
+                // The last text block takes all remaining text, in case its length has changed.
                 let split = if Some(index) == last_text { None } else { text.split_at_checked(*bytes) };
                 let (own, rest) = split.unwrap_or((text, ""));
                 if !own.is_empty() {
@@ -33,6 +36,7 @@ pub(super) fn blocks(mut text: &str, calls: &[ToolCall], reasoning: Option<&Reas
             }
         }
     }
+    // Add the text and calls that the reasoning data does not mention, with the text before the calls.
     if !text.is_empty() {
         let at = blocks.iter().position(|block| matches!(block, Block::Call { .. }));
         blocks.insert(at.unwrap_or(blocks.len()), Block::text(text));

@@ -16,24 +16,26 @@ const FEWEST_TOKENS: u64 = 16;
 /// accepts: it may be new, or the name of a deployment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Concession {
-    /// Chat completions, for the Responses API.
+    /// The chat completions protocol. The Responses API is used instead.
     ChatCompletions,
     /// `temperature` and `top_p`.
     Sampling,
-    /// A forced tool, which is then demanded in words.
+    /// A forced tool choice. The instructions ask for the tool instead.
     ForcedTool,
-    /// The answer's schema, likewise.
+    /// The output schema's own field. A forced tool or the instructions carry the schema instead.
     Schema,
     /// Earlier reasoning, which Claude refuses once the instructions, tools or history before it have changed.
     Reasoning,
 }
 
+/// A prompt after it has been adapted, ready for a protocol to encode.
 pub(super) struct Request<'a> {
     pub(super) settings: &'a Settings,
     pub(super) facts: ModelFacts,
     pub(super) api: Api,
     pub(super) stream: bool,
-    /// Stands for the provider, its address, the protocol and the model.
+    /// A digest of the provider, its address, the protocol and the model. Reasoning is sent back only to the same
+    /// origin.
     pub(super) origin: String,
     pub(super) instructions: Option<String>,
     pub(super) turns: Vec<Turn>,
@@ -41,13 +43,15 @@ pub(super) struct Request<'a> {
     pub(super) tool_choice: ToolChoice,
     /// The answer's schema, as the protocol takes it.
     pub(super) schema: Option<Json>,
+    /// Whether the output schema is sent as a forced tool, whose arguments are the answer.
     pub(super) answers_by_tool: bool,
     pub(super) temperature: Option<f64>,
     pub(super) options: Options,
 }
 
 impl<'a> Request<'a> {
-    /// `host` is the origin of the provider's URL.
+    /// Adapts a prompt to the model and protocol, without the `conceded` features. `host` is the origin of the
+    /// provider's URL.
     pub(super) fn new(
         settings: &'a Settings,
         host: &str,
@@ -98,6 +102,7 @@ impl<'a> Request<'a> {
         }
         request.fit_ends();
         request.fit_sampling(conceded.contains(&Concession::Sampling));
+        // Claude cannot be forced to call a tool while extended thinking is enabled.
         let may_force = !conceded.contains(&Concession::ForcedTool)
             && request.facts.takes_forced_tool()
             && request.thinking() != Some("enabled");
@@ -110,7 +115,7 @@ impl<'a> Request<'a> {
         request
     }
 
-    /// A text in the part of `config` that is passed on.
+    /// The string at a JSON pointer in the part of `config` that is passed through to the provider.
     fn passed(&self, pointer: &str) -> Option<&'a str> {
         self.settings.config.rest.expose().pointer(pointer)?.as_str()
     }
@@ -122,12 +127,14 @@ impl<'a> Request<'a> {
         kind.filter(|kind| self.facts.is_claude() && *kind != "disabled")
     }
 
+    /// Appends a paragraph to the instructions.
     fn instruct(&mut self, more: &str) {
         let before = self.instructions.take().map(|text| text + "\n\n");
         self.instructions = Some(before.unwrap_or_default() + more);
     }
 
-    /// Some models take only a conversation that a user begins and ends. A shortened history may be neither.
+    /// Adds filler user turns for models that require a user to begin or end the conversation. A shortened history may
+    /// do neither.
     fn fit_ends(&mut self) {
         let is_strict = matches!(self.api, Api::Gemini | Api::Converse);
         if is_strict && matches!(self.turns.first(), Some(Turn::Model(_))) {
@@ -138,6 +145,7 @@ impl<'a> Request<'a> {
         }
     }
 
+    /// Drops or clamps `temperature` and `top_p` to what the model accepts.
     fn fit_sampling(&mut self, is_refused: bool) {
         let effort = self.options.reasoning_effort.as_deref().or_else(|| self.passed("/reasoning/effort"));
         if is_refused || !self.facts.takes_sampling(effort) || self.thinking().is_some() {
@@ -152,6 +160,7 @@ impl<'a> Request<'a> {
         }
     }
 
+    /// Replaces a forced tool choice with a sentence in the instructions.
     fn request_tool_in_instructions(&mut self) {
         match std::mem::take(&mut self.tool_choice) {
             ToolChoice::Auto => {}
@@ -193,6 +202,7 @@ impl<'a> Request<'a> {
     /// The feature to drop after a refusal with this status and text. It is always something that this request has.
     pub(super) fn concession(&self, status: u64, said: &str) -> Option<Concession> {
         let said = said.to_ascii_lowercase();
+        // Providers name the rejected feature only in their message, so look for known phrases.
         let says = |words: &[&str]| words.iter().any(|word| said.contains(word));
         let is_unsupported = says(&["support", "deprecated", "unavailable", "not permitted", "not allowed"]);
         let is_vendors = matches!(self.settings.kind, Kind::Openai | Kind::Xai);

@@ -1,4 +1,7 @@
-//! Which models are asked, in which order and how often.
+//! Chooses the model to call, with retries and fallbacks.
+//!
+//! A model route is an ordered list of targets, each a provider and a model. A target that fails repeatedly is skipped
+//! for a cooldown period (a circuit breaker).
 
 use super::provider::{Class, Endpoint, FailureFacts};
 use super::{Binding, Completion, OnText, Prompt};
@@ -38,6 +41,7 @@ struct Target {
 }
 
 impl Target {
+    /// The provider's id and the model, under which failures are counted.
     fn key(&self) -> (String, String) {
         (self.endpoint.settings.id.clone(), self.endpoint.settings.model.clone())
     }
@@ -75,13 +79,14 @@ pub(crate) struct Models {
 }
 
 /// A model's answer, and how it came about.
-pub(crate) struct Answered {
+pub(crate) struct RoutedAnswer {
     pub(crate) completion: Completion,
     pub(crate) used: ModelUse,
     /// The route's decisions; null without a route.
     pub(crate) routing: Json,
 }
 
+/// Loads a provider, and checks its settings for a model.
 async fn endpoint(runtime: &Runtime, project: &ProjectId, id: &str, model: Option<&str>) -> Result<Endpoint> {
     let missing = || Error::wire(WireCode::AiProviderNotFound, format!("AI provider '{id}' not found."));
     Endpoint::of(runtime, &runtime.find(project, "ai_provider", id).await?.ok_or_else(missing)?, model)
@@ -129,12 +134,12 @@ impl Models {
         Ok(Self { targets, route: Some(route) })
     }
 
-    /// The model that is asked first, unless it rests.
+    /// The first target's model, which is asked first unless it is cooling down.
     pub(crate) fn first_model(&self) -> &str {
         self.targets.first().map_or("", |target| &target.endpoint.settings.model)
     }
 
-    /// Asks, and records the usage. The answer may be cut off or empty.
+    /// Calls the models as [`Self::ask`] does, and records the usage. The answer may be cut off or empty.
     pub(crate) async fn complete(
         &self,
         runtime: &Runtime,
@@ -142,13 +147,13 @@ impl Models {
         prompt: &Prompt,
         on_text: Option<OnText<'_>>,
     ) -> Result<Completion> {
-        let Answered { completion, used, .. } = Box::pin(self.ask(runtime, prompt, on_text)).await?;
+        let RoutedAnswer { completion, used, .. } = Box::pin(self.ask(runtime, prompt, on_text)).await?;
         let attribution = attribution.clone();
         runtime.write(move |tx| usage::record(tx, &attribution, &used)).await?;
         Ok(completion)
     }
 
-    /// The indexes of the targets that do not rest; the first one if all do.
+    /// The indexes of the targets that are not cooling down, or the first target if all are.
     fn available_targets(&self, state: &State) -> Vec<usize> {
         let failures = state.lock();
         let rests = |target: &Target| {
@@ -166,7 +171,8 @@ impl Models {
         }
     }
 
-    /// Notes an attempt's outcome, and says whether another may follow.
+    /// Updates a target's count of failures, and returns whether another attempt may follow. `class` is `None` after a
+    /// success, or a failure that is not worth retrying.
     fn note(&self, state: &State, target: &Target, class: Option<Class>) -> bool {
         let Some(route) = &self.route else { return class.is_some() };
         if class.is_none() {
@@ -180,13 +186,14 @@ impl Models {
         class.is_some_and(|class| route.retry_on.contains(&class))
     }
 
-    /// Asks until a model answers. A stream that has delivered text is not tried again.
+    /// Tries each target in order, with its retries, until one answers. A stream that has delivered text is not tried
+    /// again.
     pub(crate) async fn ask(
         &self,
         runtime: &Runtime,
         prompt: &Prompt,
         on_text: Option<OnText<'_>>,
-    ) -> Result<Answered> {
+    ) -> Result<RoutedAnswer> {
         let spoke = AtomicBool::new(false);
         let tell = |text: &str| {
             spoke.store(true, Ordering::Relaxed);
@@ -216,7 +223,7 @@ impl Models {
                         let tokens = completion.tokens;
                         let used = ModelUse { ai_provider_id, provider, model, tokens };
                         let routing = self.routing(Some(index), fallbacks, &attempts);
-                        return Ok(Answered { completion, used, routing });
+                        return Ok(RoutedAnswer { completion, used, routing });
                     }
                     Err(error) if self.route.is_some() => {
                         last = error.with("routing", self.routing(None, fallbacks, &attempts));
@@ -231,6 +238,7 @@ impl Models {
         Err(last)
     }
 
+    /// The record of a route's attempts, or null without a route. `index` is the target that answered.
     fn routing(&self, index: Option<usize>, fallbacks: usize, attempts: &[Json]) -> Json {
         let Some(route) = &self.route else { return Json::Null };
         json!({ "route_id": route.id, "target_index": index, "fallbacks": fallbacks, "attempts": attempts })

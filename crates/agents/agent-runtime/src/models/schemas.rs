@@ -1,4 +1,5 @@
-//! Users' JSON Schemas in the subsets that providers take. Values are checked against the originals afterwards. No I/O.
+//! Rewrites users' JSON Schemas into the subsets that model providers accept. Values are validated against the
+//! originals afterwards. No I/O.
 
 use formwork_model::Json;
 use serde_json::{Map, json};
@@ -52,6 +53,7 @@ fn describe(schema: &mut Schema, keyword: &str) {
 pub(super) fn of_tool(schema: &Json) -> Json {
     let mut top = schema.as_object().cloned().unwrap_or_default();
     let mut properties = top.get("properties").and_then(Json::as_object).cloned().unwrap_or_default();
+    // Flatten top-level unions: offer the properties of all branches, and move the union into the description.
     let branches = UNIONS.iter().filter_map(|keyword| top.get(*keyword)).flat_map(super::items);
     for (name, inner) in branches.filter_map(|branch| branch["properties"].as_object()).flatten() {
         properties.entry(name).or_insert_with(|| inner.clone());
@@ -75,8 +77,8 @@ pub(super) fn of_tool(schema: &Json) -> Json {
     schema
 }
 
-/// The schema for Claude's `output_config`, whose objects are closed. `None` if that would lose answers, or if it has
-/// references, which may be circular.
+/// Rewrites a schema for Claude's `output_config`, in which objects allow no additional properties. `None` if that
+/// would exclude valid answers, or if the schema has references, which may be circular.
 pub(super) fn for_claude(schema: &Json) -> Option<Json> {
     let mut schema = schema.clone();
     let mut fits = true;
@@ -93,6 +95,7 @@ pub(super) fn for_claude(schema: &Json) -> Option<Json> {
         fits &= !has_type(schema, "array") || schema.get("items").is_some_and(Json::is_object);
         let is_closed = schema.shift_remove("additionalProperties").is_some();
         schema.retain(|keyword, _| !keyword.starts_with('$'));
+        // Keywords that Claude does not support move into the description.
         let others = schema.keys().filter(|keyword| !CLAUDE_KEYWORDS.contains(&keyword.as_str()));
         for keyword in others.cloned().collect::<Vec<_>>() {
             describe(schema, &keyword);
@@ -101,6 +104,7 @@ pub(super) fn for_claude(schema: &Json) -> Option<Json> {
             let count = schema.get("properties").and_then(Json::as_object).map_or(0, Map::len);
             optional += count
                 .saturating_sub(schema.get("required").map_or(0, |required| super::items(required).len()));
+            // Closing a free-form object would allow only `{}`.
             fits &= count > 0 || is_closed;
             schema.insert("additionalProperties".to_owned(), json!(false));
         }

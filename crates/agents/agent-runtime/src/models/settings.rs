@@ -75,6 +75,7 @@ pub(super) struct Config {
     pub(super) rest: Secret<Json>,
 }
 
+/// Deserialises a string as a [`Secret`]. An empty string counts as absent.
 fn secret_text<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Secret<String>>, D::Error> {
     Ok(Some(String::deserialize(from)?).filter(|text| !text.is_empty()).map(Secret::new))
 }
@@ -111,6 +112,7 @@ fn misconfigured(id: &str, problem: &str) -> Error {
 }
 
 impl Settings {
+    /// Parses and validates a provider's decrypted properties. `model` overrides its `default_model`.
     pub(super) fn read(record: &Record, opened: &Secret<Json>, model: Option<&str>) -> Result<Self> {
         let Properties { provider, default_model, secret_id, base_url, config } =
             record.parse(opened.expose())?;

@@ -1,4 +1,4 @@
-//! A conversation as one protocol can take it, whichever providers wrote it. No I/O.
+//! Converts a conversation to the turns that one protocol accepts, whichever providers produced its messages. No I/O.
 
 use super::reasoning::Block;
 use super::{Image, Message, replay};
@@ -22,7 +22,7 @@ impl Turn {
     }
 }
 
-/// Which ids of calls a model takes from other models.
+/// The form of tool call id that a model accepts from other models.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Ids {
     /// Any characters.
@@ -38,6 +38,7 @@ fn is_plain(letter: char) -> bool {
 }
 
 impl Ids {
+    /// Whether `id` has this form.
     pub(super) fn take(self, id: &str) -> bool {
         let fits = (1..=LONGEST_ID).contains(&id.len());
         match self {
@@ -48,7 +49,7 @@ impl Ids {
     }
 }
 
-/// How a conversation is told.
+/// The requirements of a model and protocol on the conversation.
 #[derive(Clone, Copy)]
 pub(super) struct Style<'a> {
     /// Whose reasoning is sent back, if anyone's.
@@ -58,7 +59,7 @@ pub(super) struct Style<'a> {
     pub(super) calls_as_text: bool,
 }
 
-/// A name that a model made up, as every protocol takes it.
+/// Sanitises a tool name, which a model may have made up, so that every protocol accepts it.
 fn fit_name(name: &str) -> String {
     let fitted: String = name
         .chars()
@@ -68,6 +69,8 @@ fn fit_name(name: &str) -> String {
     if fitted.is_empty() { "_".to_owned() } else { fitted }
 }
 
+/// Converts messages to turns. Call ids that the model would reject, or that repeat, are replaced in calls and results
+/// alike.
 pub(super) fn turns(messages: &[Message], style: Style<'_>) -> Vec<Turn> {
     let mut sent_as = HashMap::<String, String>::new();
     let mut used = HashSet::new();

@@ -15,6 +15,7 @@ impl Tool {
         let mut open = Vec::<Self>::new();
         let mut seen = BTreeSet::new();
         let mut next: Option<Self> = None;
+        // Chain the digest through this tool and every tool that its steps reach. `seen` ends cycles.
         loop {
             let tool = next.as_ref().unwrap_or(self).definition();
             let steps = &tool.pipeline.steps;

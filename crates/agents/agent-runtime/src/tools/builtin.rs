@@ -1,4 +1,6 @@
 //! `builtin` tools: the API's own operations, called in this process with the caller's permissions.
+//!
+//! Each operation of the OpenAPI document is an action, named by its `operationId` in kebab case.
 
 use super::definition::Definition;
 use super::{Arguments, Scope, context, http, template};
@@ -31,6 +33,7 @@ const ALIASES: [(&str, &str); 8] = [
     ("start-orchestration-run", "start-run"),
 ];
 
+/// An API operation, as a tool calls it.
 struct Operation {
     method: Method,
     path: String,
@@ -82,6 +85,7 @@ fn operations(runtime: &Runtime) -> &'static BTreeMap<String, Operation> {
     })
 }
 
+/// Converts `createAgent` to `create-agent`.
 fn kebab(operation_id: &str) -> String {
     let mut name = String::new();
     for letter in operation_id.chars() {
@@ -112,6 +116,8 @@ fn inlined(document: &Json, schema: &Json, depth: usize) -> Json {
 }
 
 impl Operation {
+    /// Merges an operation's body fields and parameters into one input schema, without the fields that models may not
+    /// set.
     fn of(document: &Json, name: &str, method: &str, path: &str, operation: Documented) -> Self {
         let body = inlined(document, &operation.request_body["content"]["application/json"]["schema"], 3);
         let mut properties = body["properties"].as_object().cloned().unwrap_or_default();
@@ -154,7 +160,8 @@ impl Operation {
                 None => segment.to_owned(),
             });
         }
-        // Nothing more can change a plain read, so an argument that is meant for a guardrail does not fail it.
+        // A GET without query parameters takes no other input. Drop the rest, so that an argument meant only for a
+        // guardrail does not fail the request.
         if self.method == Method::GET && self.query.is_empty() {
             arguments.clear();
         }
@@ -177,6 +184,7 @@ pub(super) fn is_for_models(action: &str, field: &str) -> bool {
     }
 }
 
+/// Looks up an action by its name or its alias.
 fn operation(runtime: &Runtime, action: &str) -> Result<&'static Operation> {
     let alias = ALIASES.iter().find(|(theirs, _)| *theirs == action);
     operations(runtime)
@@ -194,6 +202,7 @@ pub(super) fn spec(runtime: &Runtime, action: &str) -> Result<ToolSpec> {
     })
 }
 
+/// Calls an action through the server's router, without a network request, and returns the response body.
 pub(super) async fn call(
     scope: &Scope<'_>,
     tool: &Definition,
@@ -201,6 +210,7 @@ pub(super) async fn call(
     mut arguments: Arguments,
 ) -> Result<Json> {
     let operation = operation(scope.runtime, action)?;
+    // Restrict the caller: to the agent's boundary policy, one level less of depth, and this project.
     let mut caller = scope.caller.bounded(scope.boundary);
     caller.lineage.depth_left =
         Some(caller.lineage.depth_left.unwrap_or(DEPTH).checked_sub(1).ok_or_else(too_deep)?);

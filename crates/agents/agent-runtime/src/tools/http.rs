@@ -29,6 +29,7 @@ pub(super) async fn request(
     let url = url.ok_or_else(|| Error::invalid(format!("The tool `{name}` has no `{part}.url`")))?;
     let headers = target.headers().collect::<Vec<_>>();
     let has_auth = !target.auth.is_null();
+    // Load every secret that the URL, the headers or `auth` names in a `{{secret:…}}` token.
     let mut ids = template::secret_ids(url);
     ids.extend(headers.iter().flat_map(|(_, value)| template::secret_ids(value)));
     for_each_text(&target.auth, &mut |text| ids.extend(template::secret_ids(text)));
@@ -40,6 +41,7 @@ pub(super) async fn request(
         values.secrets.insert(id.to_owned(), secret);
     }
     let sent_context = context::narrowed(values.context, tool.context_keys.as_deref());
+    // If the request may carry credentials, an argument must not choose its host.
     let guarded = has_auth || !secrets.is_empty() || !headers.is_empty() || !sent_context.is_empty();
     let url = Url::parse(values.url(url, arguments, guarded)?.expose())
         .map_err(|error| Error::invalid(format!("The URL of the tool `{name}` is not valid: {error}")))?;
@@ -69,6 +71,7 @@ pub(super) async fn request(
     Ok((request, has_auth.then(|| Auth::parse(auth.expose())).transpose()?))
 }
 
+/// Calls an `http` tool. Arguments that the URL does not use go into the body, or the query if the method has no body.
 pub(super) async fn call(
     scope: &Scope<'_>,
     tool: &Definition,
@@ -101,6 +104,7 @@ pub(super) async fn call(
     // The URL as it is declared: the filled one may hold secrets.
     let about =
         |error: Error| error.with("tool_url", execute.url.clone()).with("tool_method", method.as_str());
+    // Authentication comes last, because a signature covers the final request.
     if let Some(auth) = auth {
         request = Box::pin(auth.apply(scope.runtime, request, secrets)).await.map_err(about)?;
     }

@@ -58,6 +58,7 @@ impl Link {
         }
     }
 
+    /// The error to report: the stored failure of the transport if there is one, and else `problem`, redacted.
     fn error(&self, problem: &dyn std::fmt::Display) -> Error {
         locked(&self.failure).take().unwrap_or_else(|| {
             let problem = self.secrets.redact(&problem.to_string()).into_owned();
@@ -75,6 +76,7 @@ impl Link {
         if let Some(session) = arriving.headers.get(SESSION) {
             locked(&self.headers).insert(SESSION, session.clone());
         }
+        // Only a JSON-RPC request gets a response; notifications and responses do not.
         if message.get("method").is_none() || message.get("id").is_none() {
             return Ok(());
         }
@@ -123,7 +125,7 @@ impl Link {
         Err(self.error(&format!("its stream could not be resumed, so the tool may have run ({problem})")))
     }
 
-    /// Sends a request, which must succeed.
+    /// Sends a request, and turns a status other than 2xx into an error.
     async fn open(&self, request: Outbound) -> Result<Arriving> {
         let arriving = self.egress.open(request).await?;
         if arriving.status.is_success() {
@@ -180,6 +182,7 @@ impl Link {
     }
 }
 
+/// The `rmcp` transport. Messages from HTTP responses go into `inbox`, and `rmcp` reads them from `arrived`.
 struct Http {
     link: Arc<Link>,
     inbox: mpsc::Sender<ServerJsonRpcMessage>,
@@ -213,6 +216,7 @@ impl Transport<RoleClient> for Http {
     }
 }
 
+/// Opens a session with the tool's MCP server, and completes the handshake.
 async fn connect(
     scope: &Scope<'_>,
     tool: &Definition,
@@ -235,7 +239,7 @@ async fn connect(
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Listed {
+struct ListedTool {
     name: String,
     description: Option<String>,
     input_schema: Json,
@@ -253,8 +257,8 @@ pub(super) async fn list(
     let mut listed = serde_json::to_value(listed?.items).unwrap_or_default();
     egress::redact(secrets, &mut listed);
     let listed =
-        Vec::<Listed>::deserialize(listed).map_err(|_| link.error(&"its list of tools is not valid"))?;
-    let specs = listed.into_iter().map(|Listed { name, description, input_schema }| ToolSpec {
+        Vec::<ListedTool>::deserialize(listed).map_err(|_| link.error(&"its list of tools is not valid"))?;
+    let specs = listed.into_iter().map(|ListedTool { name, description, input_schema }| ToolSpec {
         name,
         description: description.unwrap_or_default(),
         parameters: input_schema,
@@ -262,6 +266,7 @@ pub(super) async fn list(
     Ok(specs.filter(|spec| tool.allows(&spec.name)).collect())
 }
 
+/// Calls one action on the tool's MCP server, in a new session.
 pub(super) async fn call(
     scope: &Scope<'_>,
     tool: &Definition,
@@ -279,5 +284,6 @@ pub(super) async fn call(
     if answer.is_error == Some(true) {
         return Err(link.error(&answer.text()));
     }
+    // The result goes straight to a model only if an agent made the call, with no pipeline or mapping in between.
     Ok(answer.result(scope.gate.is_of_agent() && scope.pipelines == 0 && tool.output_mapping.is_null()))
 }

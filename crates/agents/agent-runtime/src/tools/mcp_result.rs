@@ -1,4 +1,5 @@
-//! The answer of an MCP tool as a result. No part of it is dropped without a trace. No I/O.
+//! Converts the content parts of an MCP tool's response into one JSON result. A part that cannot be passed on is
+//! described instead of dropped. No I/O.
 
 use crate::egress::json_or_text;
 use base64::Engine as _;
@@ -35,7 +36,7 @@ struct Part {
 }
 
 impl Part {
-    /// A part that is not plain text, in words.
+    /// Renders a resource, link or media part as text. Binary data is replaced with its description and size.
     fn described(self) -> String {
         let Self { text, uri, name, description, mime_type, data, .. } = match self.resource {
             Some(resource) => *resource,
@@ -77,7 +78,8 @@ impl McpResult {
         [texts, others].concat().join("\n")
     }
 
-    /// The result. An answer without text is its list of parts, except for a model, which cannot read base64.
+    /// Merges the parts into one value. Without any text, that is the list of parts, unless it is `for_model`, since a
+    /// model cannot read base64.
     pub(super) fn result(self, for_model: bool) -> Json {
         let (texts, mut others) = self.split();
         let value = match self.structured_content {
@@ -95,6 +97,7 @@ impl McpResult {
                 value
             }
         };
+        // Attach the other parts: as a member if the value is an object, and otherwise as further lines of text.
         let text = match value {
             value if others.is_empty() => return value,
             Json::Object(mut members) if !members.contains_key(MORE) => {

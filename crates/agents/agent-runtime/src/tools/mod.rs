@@ -1,4 +1,8 @@
-//! Tools: `http`, `builtin`, `mcp`, `pipeline` and `client`.
+//! Calls tools, which are of five kinds: `http`, `builtin` (this API), `mcp`, `pipeline` and `client` (run by the
+//! client).
+//!
+//! A `builtin` or `mcp` tool has several actions. Presets are arguments that the tool's definition fixes. Guardrails
+//! are rules that allow a call, block it or hold it for approval.
 
 mod approved;
 mod builtin;
@@ -94,12 +98,14 @@ impl<'s> Scope<'s> {
         }
     }
 
+    /// How long one tool call may take.
     fn time_limit(&self) -> Duration {
         let millis =
             self.runtime.variable("SOAT_TOOL_CALL_TIMEOUT_MS").and_then(|text| text.parse::<u32>().ok());
         millis.filter(|millis| *millis > 0).map_or(TIME_LIMIT, |millis| Duration::from_millis(millis.into()))
     }
 
+    /// Awaits `work`, and fails with a transient error after the time limit.
     async fn in_time<T>(&self, tool: &Tool, work: impl Future<Output = Result<T>>) -> Result<T> {
         let limit = self.time_limit();
         tokio::time::timeout(limit, work).await.unwrap_or_else(|_| {
@@ -136,7 +142,7 @@ impl Tool {
         Self::inline_with(properties, Redactor::new())
     }
 
-    /// The same, with the encrypted values of the object that holds it.
+    /// An inline tool that also redacts `secrets`, the encrypted values of the object that contains it.
     pub(crate) fn inline_with(properties: &Json, mut secrets: Redactor) -> Result<Self> {
         let definition = Definition::read(properties)?;
         let Definition { execute, mcp, .. } = definition.expose();
@@ -158,7 +164,8 @@ impl Tool {
         self.definition().kind
     }
 
-    /// The action that is meant. It may be left out if the tool lists only one.
+    /// Resolves and checks the action of a call. It may be omitted if the tool lists only one. `None` for kinds without
+    /// actions.
     pub(crate) fn action<'a>(&'a self, named: Option<&'a str>) -> Result<Option<&'a str>> {
         let name = self.name();
         let action = match (self.kind(), named, self.definition().actions.as_deref()) {
@@ -173,7 +180,7 @@ impl Tool {
         Err(Error::invalid(format!("The tool `{name}` does not offer the action `{action}`")))
     }
 
-    /// The given arguments with the presets over them. Only the presets' own texts are searched for tokens.
+    /// Merges the presets over the given arguments. `{{context:…}}` tokens are filled in only in the presets.
     pub(crate) fn arguments(&self, caller: &Caller, given: Json) -> Result<Arguments> {
         let mut arguments = match given {
             Json::Null => Arguments::new(),
@@ -192,7 +199,7 @@ impl Tool {
         Ok(arguments)
     }
 
-    /// The same for arguments from a model, which may not set every field of a built-in action.
+    /// Like [`Self::arguments`], but first drops the fields of a built-in action that a model may not set.
     pub(crate) fn model_arguments(
         &self,
         caller: &Caller,
@@ -236,7 +243,7 @@ impl Tool {
         })
     }
 
-    /// A result as the tool's `output_mapping` makes it.
+    /// Applies the tool's `output_mapping` to a result.
     pub(crate) fn reshape(&self, output: &Json, input: &Arguments) -> Result<Json> {
         match &self.definition().output_mapping {
             Json::Null => Ok(output.clone()),
@@ -244,6 +251,7 @@ impl Tool {
         }
     }
 
+    /// Runs the call according to the tool's kind, and adds the secrets that it uses to `secrets`.
     async fn dispatch(
         &self,
         scope: &Scope<'_>,
@@ -292,6 +300,7 @@ struct Body {
     tool_context: Json,
 }
 
+/// Handles `POST /tools/{id}/call`.
 async fn call_route(runtime: Arc<Runtime>, request: Call) -> Result<Reply> {
     let mut caller = request.caller()?;
     let tool = runtime.named(&caller, "tool", request.id(0)).await?;

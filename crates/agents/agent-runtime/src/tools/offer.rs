@@ -33,7 +33,8 @@ impl Offer {
         self.tool.as_ref()?.id.as_ref()
     }
 
-    /// Whether the model has no argument to choose.
+    /// Whether the tool's declared arguments are all preset, or there are none, so that the model has nothing to
+    /// choose.
     pub(crate) fn is_complete(&self) -> bool {
         let schema = &self.spec.parameters;
         let is_declared = self.tool.as_ref().is_some_and(|tool| {
@@ -77,7 +78,8 @@ impl Offer {
             Kind::Mcp => {
                 let mut secrets = tool.secrets.clone();
                 match scope.in_time(&tool, Box::pin(mcp::list(scope, definition, &mut secrets))).await {
-                    // A deleted secret does not come back, as a server that is down may.
+                    // A deleted secret is permanent, so the agent runs without the tool. Other errors may be temporary,
+                    // and fail the generation.
                     Err(error) if error.code == WireCode::SecretNotFound.as_str() => {
                         warn(error);
                         Vec::new()
@@ -135,7 +137,7 @@ pub(crate) fn check_arguments(tool: &str, schema: &Json, arguments: &Json) -> Re
     }
 }
 
-/// A name of at most 64 letters, digits, `_` and `-`.
+/// Converts a name to at most 64 letters, digits, `_` and `-`. One that is empty or too long ends in a hash.
 fn fit(name: &str) -> String {
     let fitted: String =
         name.chars().map(|c| if c.is_ascii_alphanumeric() || c == '-' { c } else { '_' }).collect();

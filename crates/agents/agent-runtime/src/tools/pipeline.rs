@@ -9,6 +9,7 @@ use serde_json::json;
 /// How deep pipelines may call pipelines.
 const DEEPEST: u32 = 5;
 
+/// Runs the steps in order. Returns the pipeline's `output` mapping, or without one the last step's result.
 pub(super) async fn call(scope: &Scope<'_>, tool: &Tool, arguments: Arguments) -> Result<Json> {
     if scope.pipelines >= DEEPEST {
         return Err(Error::new(
@@ -17,6 +18,7 @@ pub(super) async fn call(scope: &Scope<'_>, tool: &Tool, arguments: Arguments) -
         ));
     }
     let pipeline = &tool.definition().pipeline;
+    // Mappings read the pipeline's arguments as `input`, and earlier results as `steps.<id>`.
     let mut data = json!({ "input": arguments, "steps": {} });
     let mut last = Json::Null;
     for step in &pipeline.steps {
@@ -38,6 +40,7 @@ pub(super) async fn call(scope: &Scope<'_>, tool: &Tool, arguments: Arguments) -
     if pipeline.output.is_null() { Ok(last) } else { logic::map(&pipeline.output, &data) }
 }
 
+/// Calls one step's stored or inline tool, with the step's input mapping applied to `data`.
 async fn run(scope: &Scope<'_>, pipeline: &Tool, step: &Step, data: &Json) -> Result<Json> {
     let tool = match &step.tool_id {
         Some(id) => Tool::load(scope.runtime, scope.project, id).await?,

@@ -1,4 +1,5 @@
-//! The tokens and placeholders in a tool's own texts. Each text is read once, so nothing that is filled in is read again.
+//! Fills in the templates of a tool's definition: `{{secret:ID}}` and `{{context:KEY}}` tokens, and `{name}`
+//! placeholders for arguments. Each text is scanned once, so an inserted value is never expanded again.
 
 use super::context;
 use crate::models::as_text;
@@ -20,7 +21,7 @@ enum Part<'t> {
     Argument(&'t str, &'t str),
 }
 
-/// The part that a text begins with, if that is not plain text, and its length.
+/// Parses the token or placeholder at the start of `text`, and returns it with its length.
 fn special(text: &str) -> Option<(Part<'_>, usize)> {
     let inner = |open: &str, close: &str| {
         let rest = text.strip_prefix(open)?;
@@ -37,6 +38,7 @@ fn special(text: &str) -> Option<(Part<'_>, usize)> {
     )
 }
 
+/// Splits a template into plain text, tokens and placeholders.
 fn parts(text: &str) -> Vec<Part<'_>> {
     let mut parts = Vec::new();
     let mut plain_from = 0;
@@ -103,6 +105,7 @@ impl Values<'_> {
         Ok(Secret::new(filled))
     }
 
+    /// Appends one part to `filled`. A placeholder, and the token of a secret that was not loaded, are kept as written.
     fn push(&self, part: Part<'_>, filled: &mut String) -> Result<()> {
         match part {
             Part::Text(text) | Part::Argument(_, text) => filled.push_str(text),
@@ -140,6 +143,7 @@ impl Values<'_> {
                      before the placeholder, or a fixed domain after it."
                 )));
             }
+            // After the `?`, a value only needs encoding. Before it, the value must be a safe path segment.
             match arguments.get(name).filter(|value| filled.contains('?') && !value.is_null()) {
                 Some(value) => filled.push_str(&encode(&as_text(value))),
                 None => filled.push_str(&segment(name, arguments.get(name))?),

@@ -1,4 +1,4 @@
-//! Usage, prices and quotas.
+//! Records the token usage and cost of model calls. The submodules hold prices, quotas, thresholds and reports.
 
 mod prices;
 mod quotas;
@@ -131,6 +131,7 @@ pub struct ModelUse {
 pub fn record(tx: &mut Tx<'_>, attribution: &Attribution, used: &ModelUse) -> Result<()> {
     let Attribution { caller: StoredCaller { project, lineage, .. }, .. } = attribution;
     let now = tx.now()?;
+    // Price the call at the current rates. The event keeps them, so later price changes do not alter it.
     let book = prices::Book::read(tx, project, used, now)?;
     let Tokens { input_tokens, cached_tokens, output_tokens } = used.tokens;
     let counted = [(INPUT, input_tokens), (OUTPUT, output_tokens), (CACHED, cached_tokens)];
@@ -145,6 +146,7 @@ pub fn record(tx: &mut Tx<'_>, attribution: &Attribution, used: &ModelUse) -> Re
         ),
         ..totals::Total::default()
     };
+    // Update the running totals that quotas and thresholds read: the project's, the agent's and the end user's.
     let agent = attribution.agent_id.as_deref();
     let actor = attribution.actor_id.as_deref();
     for subject in [Some(project.as_str()), agent, actor].into_iter().flatten() {

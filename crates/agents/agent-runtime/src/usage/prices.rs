@@ -1,4 +1,5 @@
-//! Prices. An AI provider's own price wins over its project's, which wins over the server's price book.
+//! The prices of model tokens, and their routes. An AI provider's own price wins over its project's, which wins over
+//! the server's price book.
 
 use super::{CACHED, Component, INPUT, METER, ModelUse};
 use crate::listing::{query, scan};
@@ -38,6 +39,7 @@ struct Price {
 }
 
 impl Book {
+    /// Loads the prices that apply to a model call at `now`: tier by tier, and within a tier the latest first.
     pub(super) fn read(
         tx: &mut Tx<'_>,
         project: &ProjectId,
@@ -68,7 +70,7 @@ impl Book {
         Ok(Self(book))
     }
 
-    /// A quantity with its cost. Cached tokens without a price of their own cost what other input does.
+    /// Prices a quantity of one kind of token. Cached tokens without a price of their own cost as much as other input.
     #[expect(clippy::cast_precision_loss, reason = "counts of tokens are far below 2^52")]
     pub(super) fn component(&self, name: &str, quantity: u64) -> Component {
         let find = |name: &str| self.0.iter().find(|(_, price)| price.component == name);
@@ -82,6 +84,7 @@ impl Book {
     }
 }
 
+/// Reads every page of a query.
 fn all(tx: &mut Tx<'_>, mut query: ListQuery) -> Result<Vec<StoredObject>> {
     let mut found = Vec::new();
     loop {
@@ -119,7 +122,8 @@ struct Body {
     prices: Vec<Given>,
 }
 
-/// Writes a price of an AI provider, or of the server. One that is in effect never changes: costs were counted by it.
+/// Writes a price of an AI provider (`owner`), or else of the server. A price that is in effect cannot change, because
+/// recorded costs are based on it.
 fn set(tx: &mut Tx<'_>, owner: Option<&Record>, mut price: Given, now: Timestamp) -> Result<Json> {
     let from = price.effective_from.as_deref().map(str::parse::<jiff::Timestamp>).transpose();
     let from =
@@ -146,6 +150,7 @@ fn set(tx: &mut Tx<'_>, owner: Option<&Record>, mut price: Given, now: Timestamp
     let key = UniqueKey { key: "price".to_owned(), value };
     let project = owner.map(|owner| owner.project.clone());
     let doc = json!({ "properties": price, PROVIDER_ID: owner.map(|owner| &owner.id) });
+    // Setting the same price again changes nothing. A different one may replace only a future price.
     if let Some(old) = tx.raw.find(project.as_ref(), type_name, &key)? {
         if old.doc == doc {
             return Ok(shown(&old));
@@ -169,6 +174,7 @@ fn set(tx: &mut Tx<'_>, owner: Option<&Record>, mut price: Given, now: Timestamp
     })?))
 }
 
+/// A stored price as the API shows it.
 fn shown(price: &StoredObject) -> Json {
     let mut shown = price.doc["properties"].clone();
     shown["id"] = json!(price.id);
@@ -177,6 +183,7 @@ fn shown(price: &StoredObject) -> Json {
     shown
 }
 
+/// Writes all prices of a request in one transaction, with its audit entry.
 async fn set_all(runtime: &Runtime, call: &Call, owner: Option<Record>, audit: AuditRecord) -> Result<Reply> {
     let Body { prices: given } = call.body()?;
     if given.len() > MOST {
@@ -191,18 +198,21 @@ async fn set_all(runtime: &Runtime, call: &Call, owner: Option<Record>, audit: A
     Ok(Reply::Json(200, json!({ "prices": written.await? })))
 }
 
+/// Responds with all prices that match a query.
 async fn listed(runtime: &Runtime, query: ListQuery) -> Result<Reply> {
     let mut prices = Vec::new();
     scan(runtime, query, |price| prices.push(shown(&price))).await?;
     Ok(Reply::Json(200, json!({ "prices": prices })))
 }
 
+/// Lists an AI provider's own prices.
 async fn of_provider(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let provider = runtime.readable(&call.caller()?, READ_PROVIDER, "ai_provider", call.id(0)).await?;
     listed(&runtime, query(OF_PROVIDER, vec![provider.project.clone()], Some((PROVIDER_ID, &provider.id))))
         .await
 }
 
+/// Sets an AI provider's own prices.
 async fn set_of_provider(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let caller = call.caller()?;
     let provider = runtime.named(&caller, "ai_provider", call.id(0)).await?;
@@ -210,10 +220,12 @@ async fn set_of_provider(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     set_all(&runtime, &call, Some(provider), permit.0).await
 }
 
+/// Lists the server's prices. Any authenticated caller may read them.
 async fn book(runtime: Arc<Runtime>, _: Call) -> Result<Reply> {
     listed(&runtime, query(OF_SERVER, Vec::new(), None)).await
 }
 
+/// Sets the server's prices. They apply to all projects, so only an unrestricted admin may do this.
 async fn set_book(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let principal = call.caller()?.principal;
     let audit = AuditRecord {

@@ -1,4 +1,7 @@
 //! Enforces quotas: requests when they arrive, tokens and cost before a generation starts.
+//!
+//! A generation is one run of an agent, and an actor is the end user that an agent talks to. A quota in `monitor` mode
+//! reports a breach, and refuses nothing.
 
 use super::Attribution;
 use super::totals::{self, Total};
@@ -56,7 +59,7 @@ struct Announced {
     announced_window: Option<String>,
 }
 
-/// A quota, and whose totals it limits in the case at hand.
+/// A quota, with the `subject` (a project, key, agent or actor) whose totals it limits for this request.
 struct Budget {
     record: Record,
     quota: Quota,
@@ -67,8 +70,10 @@ fn quota_of(runtime: &Runtime, record: &Record) -> Result<Quota> {
     record.parse(runtime.open(record)?.expose())
 }
 
-/// The budgets of the quotas that apply. `party` gives the key, agent or actor that a scope is about. Without a
-/// `scope_ref` each actor has a budget, while keys and agents share the project's.
+/// Finds the quotas that apply: those on requests if `of_requests`, and else those on tokens and cost.
+///
+/// `party` gives the key, agent or actor for a scope. Without a `scope_ref`, each actor has its own budget, while keys
+/// and agents share the project's.
 async fn budgets<'p>(
     runtime: &Runtime,
     project: &ProjectId,
@@ -94,10 +99,12 @@ impl Budget {
         self.quota.mode == Mode::Enforce
     }
 
+    /// Whether the total has reached the limit.
     fn is_spent(&self, total: &Total) -> bool {
         self.quota.limit.as_f64().is_some_and(|limit| total.amount(self.quota.metric) >= limit)
     }
 
+    /// The quota's details, for an error or an event.
     fn facts(&self, now: Timestamp) -> Json {
         let Quota { metric, limit, window, .. } = &self.quota;
         json!({
@@ -106,6 +113,7 @@ impl Budget {
         })
     }
 
+    /// The `QUOTA_EXCEEDED` error, with the time until the window resets.
     fn refusal(&self, now: Timestamp) -> Error {
         let Quota { metric, limit, window, .. } = &self.quota;
         let resets = window.resets_at(now);
@@ -119,6 +127,7 @@ impl Budget {
         error.with("retry_after_seconds", (resets.0 - now.0 + 999) / 1000)
     }
 
+    /// Whether `quota.exceeded` has already been sent in the current window.
     fn is_announced(&self, record: &Record, now: Timestamp) -> Result<bool> {
         Ok(record.system_part::<Announced>()?.announced_window == Some(self.quota.window.key(now)))
     }
@@ -157,7 +166,8 @@ impl Budget {
         events::emit(tx, &Event { project, name: "quota.exceeded", resource_type: TYPE, resource_id, data })
     }
 
-    /// Files an exception for a cost quota over usage without a price, and returns the refusal if it blocks.
+    /// Raises an exception, for a person to review, because a cost quota's window has calls without a price. Returns
+    /// the error to refuse with, if the quota blocks in that case.
     async fn unpriced(self, runtime: &Runtime, total: &Total, now: Timestamp) -> Result<Option<Error>> {
         let message = format!(
             "Quota '{}' limits cost, but {} model calls in its window had no price. Set the model's prices and wait for \
@@ -184,6 +194,7 @@ pub async fn admit(runtime: &Runtime, attribution: &Attribution) -> Result<()> {
     let now = runtime.now();
     let agent = attribution.agent_id.as_deref();
     let actor = attribution.actor_id.as_deref();
+    // Check every quota, even after a refusal, so that each breach is announced. The first refusal is returned.
     let mut refusal = None;
     for budget in
         budgets(runtime, project, false, |scope| if scope == Scope::Actor { actor } else { agent }).await?
@@ -205,6 +216,7 @@ pub async fn admit(runtime: &Runtime, attribution: &Attribution) -> Result<()> {
 /// Counts a request of a project's API key against the `requests` quotas. Logins are never counted, so a quota cannot
 /// lock people out.
 pub(crate) async fn admit_request(runtime: &Runtime, principal: &Principal) -> Result<()> {
+    // The caller is its own owner unless it uses a key or token.
     if principal.actor == principal.owner {
         return Ok(());
     }
@@ -234,6 +246,7 @@ pub(crate) async fn count_request(runtime: &Runtime, project: ProjectId, key: Ac
                 totals::add(tx, &project, subject, now, &Total { requests: 1, ..Total::default() })?;
             }
         }
+        // The refusal is returned as a value, because an error would roll back the announcement.
         Ok(refusal)
     };
     runtime.write(count).await?.map_or(Ok(()), Err)

@@ -1,4 +1,6 @@
 //! Reads usage events: as a list, summed by a dimension, and as the receipt of a generation or a run.
+//!
+//! A usage event records the tokens and cost of one model call. A generation is one run of an agent.
 
 use super::window::Window;
 use super::{CACHED, Component, EVENT, INDEXED, INPUT, METER, OUTPUT, UsageEvent};
@@ -53,6 +55,7 @@ const DIMENSIONS: [(&str, Dimension); 7] = [
 #[derive(Default)]
 struct Sum(BTreeMap<String, (u64, Option<f64>)>);
 
+/// Adds two optional costs. The result is `None` only if both are.
 fn plus(sum: Option<f64>, more: Option<f64>) -> Option<f64> {
     more.map(|more| more + sum.unwrap_or(0.0)).or(sum)
 }
@@ -104,6 +107,7 @@ async fn list(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     LIST.page(&runtime, &call).await
 }
 
+/// Parses a query parameter as a time, or as a date at midnight UTC.
 fn moment(call: &Call, name: &str) -> Result<Option<Timestamp>> {
     let read = |text: &str| {
         let time = text.parse::<jiff::Timestamp>().or_else(|_| format!("{text}T00:00:00Z").parse());
@@ -114,10 +118,12 @@ fn moment(call: &Call, name: &str) -> Result<Option<Timestamp>> {
     call.query(name).map(read).transpose()
 }
 
+/// Handles `GET /usage`: sums a project's usage over a period, by group and in total.
 async fn sum(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let caller = call.caller()?;
     let project = caller.project(call.query("project_id"))?;
     drop(runtime.authorise_any(&caller, SUM, &project, SRN_TYPE).await?);
+    // Fails with 404 if the project does not exist.
     runtime.settings(&project).await?;
     let group_by = call.query("group_by").unwrap_or("model");
     let Some((_, group_of)) = DIMENSIONS.into_iter().find(|(name, _)| *name == group_by) else {
@@ -150,6 +156,7 @@ async fn sum(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     Ok(Reply::Json(200, report))
 }
 
+/// Handles `GET /usage/receipt`: lists and sums the model calls of one generation or orchestration run.
 async fn receipt(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let caller = call.caller()?;
     let (type_name, id) = match (call.query("generation_id"), call.query("orchestration_run_id")) {

@@ -39,6 +39,7 @@ pub(super) fn check(tx: &mut Tx<'_>, project: &ProjectId, now: Timestamp) -> Res
         let key = Some(threshold.window.key(now));
         let used =
             totals::get(tx, project, project.as_str(), threshold.window, now)?.amount(threshold.metric);
+        // Skip a threshold that has already fired in this window, or is not reached.
         if threshold.fired_window_key == key || threshold.level.as_f64().is_none_or(|level| used < level) {
             continue;
         }
@@ -65,6 +66,7 @@ async fn create(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let caller = call.caller()?;
     let project = caller.project(call.body::<Within>()?.project_id.as_deref())?;
     let permit = runtime.authorise_any(&caller, MANAGE, &project, "usage").await?;
+    // Fails with 404 if the project does not exist.
     runtime.settings(&project).await?;
     let threshold: Threshold = call.body()?;
     if threshold.metric == Metric::Requests || threshold.level.as_f64().is_none_or(|level| level <= 0.0) {

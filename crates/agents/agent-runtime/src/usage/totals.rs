@@ -1,4 +1,6 @@
 //! Running totals of the current windows, so that checking a quota reads one object however much was used.
+//!
+//! A window is a fixed period, such as the current hour. A subject is the id of a project, agent, end user or API key.
 
 use super::window::{Metric, Window};
 use crate::{Result, Runtime, Tx};
@@ -30,6 +32,7 @@ impl Total {
     }
 }
 
+/// The key by which a subject's totals are found.
 fn unique(subject: &str) -> UniqueKey {
     UniqueKey { key: "subject".to_owned(), value: subject.to_owned() }
 }
@@ -42,6 +45,7 @@ impl Record for Totals {
     const TYPE: &'static str = "usage_total";
 }
 
+/// The total of the window that contains `now`, or zero if there is none.
 fn within(totals: Option<&StoredRecord<Totals>>, window: Window, now: Timestamp) -> Total {
     totals.and_then(|totals| totals.doc.0.get(&window.key(now))).cloned().unwrap_or_default()
 }
@@ -88,6 +92,7 @@ pub(super) fn add(
         };
         (window.key(now), total)
     };
+    // Only the current windows are written back, which drops past ones.
     let totals = Totals(Window::ALL.into_iter().map(sum).collect());
     // The subject is only a key, and no part of the document.
     let keys = vec![unique(subject)];

@@ -1,4 +1,5 @@
-//! The metrics and windows of quotas and thresholds. All windows are fixed and in UTC: a minute, an hour, a day and a calendar month.
+//! The metrics and windows of quotas and usage thresholds. All windows are fixed and in UTC: a minute, an hour, a day
+//! and a calendar month.
 
 use formwork_model::Timestamp;
 use formwork_platform::records::iso;
@@ -30,8 +31,9 @@ pub(super) enum Window {
 impl Window {
     pub(super) const ALL: [Self; 4] = [Self::Minute, Self::Hour, Self::Day, Self::Month];
 
-    /// Names the window that a moment is in: the part of the time that all its moments share.
+    /// Identifies the window that contains `now`, by the prefix of the ISO 8601 time that all its moments share.
     pub(super) fn key(self, now: Timestamp) -> String {
+        // Only the lengths of these examples matter.
         let shared = match self {
             Self::Minute => "2026-01-31T23:59",
             Self::Hour => "2026-01-31T23",
@@ -53,6 +55,7 @@ impl Window {
     }
 }
 
+/// The start of the next calendar month, in UTC.
 fn next_month(now: Timestamp) -> Option<Timestamp> {
     let today = Offset::UTC.to_datetime(jiff::Timestamp::from_millisecond(now.0).ok()?).date();
     let first = today.first_of_month().checked_add(1.month()).ok()?;

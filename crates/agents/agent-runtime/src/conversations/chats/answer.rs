@@ -8,26 +8,30 @@ use serde::Deserialize as _;
 use serde_json::json;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Fails for an unexplained empty answer. The client learns of a cut-off or filtered one from its
-/// `finish_reason`.
+/// Fails if the model's answer is empty without an explanation. A truncated or filtered answer passes, because its
+/// `finish_reason` tells the client why, and so does any answer to a prompt with stop sequences.
 pub(super) fn check(completion: &Completion, prompt: &Prompt) -> Result<()> {
     let is_told = matches!(completion.finish_reason, Finish::Length | Finish::ContentFilter);
     if is_told || !prompt.options.stop.is_empty() { Ok(()) } else { completion.check() }
 }
 
+/// The associated data that binds encrypted reasoning to one project.
 fn encryption_context(project: &ProjectId) -> String {
     format!("reasoning:{project}")
 }
 
-/// The reasoning that an earlier answer gave its client, if it is intact and this project's.
+/// Decrypts the reasoning data that a client sends back from an earlier answer. `None` if it was altered or belongs to
+/// another project.
 pub(super) fn unseal(runtime: &Runtime, project: &ProjectId, sealed: &str) -> Option<Reasoning> {
     Reasoning::deserialize(runtime.unseal(&encryption_context(project), sealed).ok()?).ok()
 }
 
+/// The finish reason in OpenAI's spelling, such as `tool_calls`.
 fn finish_reason(completion: &Completion) -> String {
     completion.finish_reason.as_str().replace('-', "_")
 }
 
+/// OpenAI's `usage` object, in which `prompt_tokens` includes the cached tokens.
 fn usage(Tokens { input_tokens, cached_tokens, output_tokens }: Tokens) -> Json {
     let input = input_tokens.saturating_add(cached_tokens);
     json!({
@@ -43,6 +47,7 @@ pub(super) struct Envelope {
     project: ProjectId,
     /// The model that is asked first. Another of its route may answer.
     model: String,
+    /// Whether a chunk has been built yet.
     has_begun: AtomicBool,
 }
 
@@ -57,7 +62,8 @@ impl Envelope {
         json!({ "id": self.id, "object": object, "created": self.created, "model": model, "choices": choices })
     }
 
-    /// The client keeps the conversation, so the first call carries the reasoning, encrypted.
+    /// The tool calls in OpenAI's format. The server stores no conversation, so the first call carries the model's
+    /// reasoning data, encrypted, for the client to send back.
     fn calls(&self, runtime: &Runtime, completion: &Completion) -> Vec<Json> {
         let calls = completion.tool_calls.iter().map(|call| {
             let function = json!({ "name": call.tool_name, "arguments": as_text(&call.args) });
@@ -71,6 +77,7 @@ impl Envelope {
         calls
     }
 
+    /// The complete `chat.completion` response, for a request that does not stream.
     pub(super) fn whole(&self, runtime: &Runtime, completion: &Completion) -> Json {
         let mut message = json!({ "role": "assistant", "content": completion.content });
         if !completion.tool_calls.is_empty() {
@@ -83,6 +90,7 @@ impl Envelope {
         whole
     }
 
+    /// One `chat.completion.chunk`. Only the first chunk of a stream names the role.
     fn chunk(&self, model: &str, mut delta: Json, finish_reason: Option<&str>) -> Json {
         if !self.has_begun.swap(true, Ordering::Relaxed) {
             delta["role"] = json!("assistant");
@@ -94,11 +102,12 @@ impl Envelope {
         )
     }
 
+    /// The chunk for one piece of streamed text.
     pub(super) fn text(&self, text: &str) -> Json {
         self.chunk(&self.model, json!({ "content": text }), None)
     }
 
-    /// The chunks after the text. `counts` adds one with the usage.
+    /// The chunks after the text: the tool calls, the finish reason and, if `counts` is set, the token usage.
     pub(super) fn ending(&self, runtime: &Runtime, completion: &Completion, counts: bool) -> Vec<Json> {
         let model = &completion.model;
         let calls = self.calls(runtime, completion).into_iter().enumerate().map(|(index, mut call)| {

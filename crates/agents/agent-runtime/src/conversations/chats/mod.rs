@@ -24,20 +24,20 @@ const MOST_PROVIDERS: usize = 500;
 
 /// The properties of a chat or a provider that a completion needs.
 #[derive(Deserialize)]
-struct Stored {
+struct ChatSettings {
     ai_provider_id: Option<String>,
     model: Option<String>,
     instructions: Option<String>,
     default_model: Option<String>,
 }
 
-impl Stored {
+impl ChatSettings {
     fn of(runtime: &Runtime, record: &Record) -> Result<Self> {
         record.parse(runtime.open(record)?.expose())
     }
 }
 
-/// The chat or provider that a request is for, its permit, and the model that the request names.
+/// Finds and authorises the chat or provider that a request addresses. Also returns the model that the request names.
 async fn target(runtime: &Runtime, caller: &Caller, body: &Body) -> Result<(Record, Permit, Option<String>)> {
     let model = body.model.as_deref();
     // OpenAI's clients must send a `model`, so it can be an id, with the provider's model after a slash.
@@ -57,6 +57,7 @@ async fn target(runtime: &Runtime, caller: &Caller, body: &Body) -> Result<(Reco
     } else {
         runtime.authorise_any(caller, COMPLETE, &record.project, "chat").await?
     };
+    // If `model` supplied the id, only the part after the slash names a model.
     Ok((record, permit, if head == Some(id) { tail } else { model }.map(str::to_owned)))
 }
 
@@ -71,7 +72,7 @@ async fn provider_of(
     let mut providers = runtime.list(&project, "ai_provider", None, MOST_PROVIDERS).await?;
     if providers.len() > 1 {
         providers.retain(|provider| {
-            Stored::of(runtime, provider).is_ok_and(|stored| stored.default_model == model)
+            ChatSettings::of(runtime, provider).is_ok_and(|stored| stored.default_model == model)
         });
     }
     let [provider] = <[Record; 1]>::try_from(providers).map_err(|_| {
@@ -80,11 +81,12 @@ async fn provider_of(
     Ok((provider, permit, model))
 }
 
+/// Handles `POST /chat/completions`.
 async fn complete(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let caller = call.caller()?;
     let body = call.body::<Body>()?;
     let (target, permit, model) = Box::pin(target(&runtime, &caller, &body)).await?;
-    let stored = Stored::of(&runtime, &target)?;
+    let stored = ChatSettings::of(&runtime, &target)?;
     let ai_provider_id =
         if target.type_name == "chat" { stored.ai_provider_id } else { Some(target.id.clone()) };
     let binding = Binding { ai_provider_id, model_route_id: None, model: model.or(stored.model) };
@@ -95,7 +97,7 @@ async fn complete(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let prompt = Box::pin(body.prompt(&runtime, &caller, &target.project, stored.instructions)).await?;
     runtime.write(move |tx| tx.audit(permit)).await?;
     let attribution = Attribution::new(&caller, &target.project);
-    // A refusal is plain JSON, so it must come before a stream opens.
+    // Check the quotas before a stream opens, because a refusal is a plain JSON response.
     usage::admit(&runtime, &attribution).await?;
     let envelope = Envelope::new(&runtime, target.project, models.first_model());
     if streams {
@@ -106,6 +108,7 @@ async fn complete(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     Ok(Reply::Json(200, envelope.whole(&runtime, &completion)))
 }
 
+/// Calls the model in the background, and responds with its answer as server-sent events.
 fn stream(
     runtime: &Runtime,
     attribution: Attribution,
@@ -118,7 +121,7 @@ fn stream(
     let (frames, mut arriving) = mpsc::unbounded_channel();
     let handle = runtime.handle();
     runtime.spawn(async move {
-        // A client that has gone stops nothing: the call is paid for, and must be recorded.
+        // A disconnected client does not cancel the call: it is billed anyway, so its usage must be recorded.
         let send = |frame: String| drop(frames.send(frame));
         let on_text = |text: &str| send(envelope.text(text).to_string());
         let done = models.complete(&handle, &attribution, &prompt, Some(&on_text)).await;

@@ -10,6 +10,7 @@ use serde_json::json;
 /// OpenAI's own limit.
 const MOST_TOOLS: usize = 128;
 
+/// The request body of `POST /chat/completions`.
 #[derive(Deserialize)]
 pub(super) struct Body {
     pub(super) chat_id: Option<String>,
@@ -107,6 +108,7 @@ enum Role {
     Tool,
 }
 
+/// A message as the request gives it.
 #[derive(Deserialize)]
 struct Given {
     role: Role,
@@ -117,6 +119,7 @@ struct Given {
     tool_call_id: Option<String>,
 }
 
+/// A tool call in an assistant message of the request.
 #[derive(Deserialize)]
 struct GivenCall {
     id: String,
@@ -124,12 +127,14 @@ struct GivenCall {
     extra_content: Option<Extra>,
 }
 
+/// The function of such a call. Its `arguments` are JSON text.
 #[derive(Deserialize)]
 struct Called {
     name: String,
     arguments: String,
 }
 
+/// The `extra_content` of a tool call, in which an earlier answer carried the model's encrypted reasoning data.
 #[derive(Deserialize)]
 struct Extra {
     formwork: Option<String>,
@@ -151,10 +156,12 @@ struct TextPart {
 enum ParsedMessage {
     Instructions(String),
     Message(Message),
-    /// One that a generation takes too, in that form. It may have images, or name a document or a tool.
+    /// A user or assistant message in the format of an agent's generate request, which `generation::read_messages`
+    /// resolves. It may have images, or name a document or a tool.
     Common(Json),
 }
 
+/// The text of the message at `index`. Text parts are joined with line breaks.
 fn text_of(content: &Json, index: usize) -> Result<String> {
     match Text::deserialize(content) {
         Ok(Text::Plain(text)) => Ok(text.unwrap_or_default()),
@@ -168,6 +175,7 @@ fn text_of(content: &Json, index: usize) -> Result<String> {
 /// Reads the messages, in which the results of a message's calls must directly follow it.
 fn read(runtime: &Runtime, project: &ProjectId, messages: Vec<Given>) -> Result<Vec<ParsedMessage>> {
     let mut all = Vec::new();
+    // The tool calls of the last assistant message that have no result yet.
     let mut open = Vec::<ToolCall>::new();
     let ensure_no_open_calls = |open: &[ToolCall]| match open.first() {
         Some(call) => {
@@ -196,6 +204,7 @@ fn read(runtime: &Runtime, project: &ProjectId, messages: Vec<Given>) -> Result<
                 })
             }
             (Role::Assistant, calls) if !calls.is_empty() => {
+                // Reasoning data that cannot be decrypted is dropped, and does not fail the request.
                 let sealed = calls.iter().find_map(|call| call.extra_content.as_ref()?.formwork.as_deref());
                 let reasoning = sealed.and_then(|sealed| super::answer::unseal(runtime, project, sealed));
                 let call = |GivenCall { id, function, .. }| ToolCall {
@@ -225,6 +234,7 @@ fn read(runtime: &Runtime, project: &ProjectId, messages: Vec<Given>) -> Result<
     Ok(all)
 }
 
+/// Checks the number and names of the tools, and that `tool_choice` can be satisfied.
 fn check_tools(tools: &[Tool], choice: &ToolChoice) -> Result<()> {
     if tools.len() > MOST_TOOLS {
         return Err(Error::invalid(format!("`tools` can have {MOST_TOOLS} functions at most")));
@@ -251,6 +261,7 @@ fn check_tools(tools: &[Tool], choice: &ToolChoice) -> Result<()> {
 }
 
 impl Body {
+    /// Rejects options that are out of range or unsupported.
     fn check(&self) -> Result<()> {
         let outside =
             |value: Option<f64>, most: f64| value.is_some_and(|value| !(0.0..=most).contains(&value));
@@ -290,7 +301,8 @@ impl Body {
         };
         check_tools(&self.tools, &tool_choice)?;
         let read = read(runtime, project, self.messages)?;
-        // The others keep their places, so that an error names the right index.
+        // Resolve images, documents and tool outputs. Other messages are replaced with placeholders, so that an error
+        // names the right index.
         let common = read.iter().map(|parsed| match parsed {
             ParsedMessage::Common(message) => message.clone(),
             _ => json!({ "role": "user", "content": "-" }),

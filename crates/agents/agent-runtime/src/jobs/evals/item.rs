@@ -1,6 +1,6 @@
-//! One item of an eval run: a generation, then each scorer.
+//! Evaluates one dataset item of an eval run: runs the agent on its input, and then applies each scorer to the answer.
 
-use super::record::{About, Case, Eval, Item, Score, Scored, Scorer};
+use super::record::{Case, Eval, Item, ItemMetadata, ItemResult, Score, Scorer};
 use super::scoring::{self, Reply};
 use crate::generation::{self, Request};
 use crate::jobs::{ask, call_tool, needs_client, starter};
@@ -27,16 +27,16 @@ pub(super) struct RunContext {
     pub(super) keeps_content: bool,
 }
 
-/// The result of an item. A failure is a result too.
-pub(super) async fn result(runtime: &Runtime, setting: &RunContext, item: &Record) -> Result<Scored> {
+/// Evaluates an item and returns its result. A failure of the agent or a scorer is recorded in the result.
+pub(super) async fn result(runtime: &Runtime, setting: &RunContext, item: &Record) -> Result<ItemResult> {
     let shown: Item = item.parse(&item.shown()?)?;
-    let mut result = Scored {
+    let mut result = ItemResult {
         eval_id: setting.eval_id.clone(),
         eval_run_id: setting.run.id.clone(),
         dataset_item_id: item.id.clone(),
         input: Some(shown.input).filter(Json::is_array),
         expected_output: shown.expected_output.as_str().map(str::to_owned),
-        ..Scored::default()
+        ..ItemResult::default()
     };
     match score(runtime, setting, item, &mut result).await {
         Ok(scores) => {
@@ -53,16 +53,18 @@ pub(super) async fn result(runtime: &Runtime, setting: &RunContext, item: &Recor
     Ok(result)
 }
 
+/// Runs the agent on an item and scores its answer. Stores the generation's id and the answer in `result`.
 async fn score(
     runtime: &Runtime,
     setting: &RunContext,
     item: &Record,
-    result: &mut Scored,
+    result: &mut ItemResult,
 ) -> Result<Vec<Score>> {
     let RunContext { run, agent, .. } = setting;
     if item.doc.get("sealed").is_some() {
         return Err(Error::invalid("The item holds a secret, which is never sent to a model or a scorer"));
     }
+    // Act as whoever started the run, with their current permissions.
     let caller = starter(runtime, run).await?;
     let key = format!("{}:{}", run.id, item.id);
     let Item { input, expected_output, metadata } = item.properties()?;
@@ -86,8 +88,13 @@ async fn score(
         return Err(Error::new(Code::GuardrailApprovalRequired, message));
     }
     let expected = expected_output.as_str().map(str::to_owned);
-    let case =
-        Case { input, output: outcome.content, expected, item: About { metadata }, object: outcome.object };
+    let case = Case {
+        input,
+        output: outcome.content,
+        expected,
+        item: ItemMetadata { metadata },
+        object: outcome.object,
+    };
     let mut scores = Vec::new();
     for (index, scorer) in setting.eval.expose().scorers.iter().enumerate() {
         let mut score =
@@ -101,6 +108,7 @@ async fn score(
     Ok(scores)
 }
 
+/// Applies one scorer to an answer. `key` is the idempotency key for a scorer that calls a tool.
 async fn run_scorer(
     runtime: &Runtime,
     caller: &Caller,
@@ -138,6 +146,7 @@ async fn run_scorer(
             let cosine = Box::pin(knowledge::similarity(runtime, &case.output, expected)).await?;
             (Some(*pass_threshold), Reply { score: cosine.clamp(0.0, 1.0).into(), ..Reply::default() })
         }
+        // The other scorers need no I/O.
         _ => return scoring::local(scorer, case, &setting.output_schema),
     };
     scoring::from_reply(scorer, threshold, &reply)

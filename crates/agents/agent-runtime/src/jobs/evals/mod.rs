@@ -19,7 +19,7 @@ use formwork_platform::records::iso;
 use formwork_platform::work::queue::{self, Kind};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use item::RunContext;
-use record::{Change, EvalRunProperties, Scored};
+use record::{Change, EvalRunProperties, ItemResult};
 use serde::Deserialize;
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -42,6 +42,7 @@ pub(super) fn routes() -> Vec<Route> {
     vec![run.permission(RUN).answers_with(201, Some(schema("EvalRun"))).refuses(&[409]).patient()]
 }
 
+/// Handles `POST /evals/{id}/runs`. With `wait`, it responds when the run has ended.
 async fn run_eval(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     #[derive(Deserialize)]
     struct Body {
@@ -76,6 +77,7 @@ pub(super) async fn start(
     mut properties: Json,
     mut permit: Permit,
 ) -> Result<Record> {
+    // The run acts as this caller, with one level less of call depth.
     let stored = one_deeper(caller, &eval.project)?;
     properties["eval_id"] = json!(eval.id);
     runtime
@@ -91,6 +93,7 @@ pub(super) async fn start(
             queue::push(tx.raw, Kind::EvalRun, &run.id)?;
             permit.0.subject.clone_from(&run.id);
             tx.audit(permit)?;
+            // A request that waits carries out the run itself, so the worker need not be woken.
             if run.properties::<EvalRunProperties>()?.wait != Some(true) {
                 tx.wake();
             }
@@ -110,6 +113,7 @@ pub(super) async fn carry_out(runtime: &Runtime, lease: &Lease) -> Result<()> {
     let run = begun.await?;
     let ending = match score_all(runtime, lease, run).await {
         Ok(Some(ending)) => ending,
+        // The process is stopping. Another will resume the run.
         Ok(None) => return lease.release(runtime).await,
         // The store failed or the claim ended: that says nothing about the run.
         Err(error) if error.is(Code::LeaseLost) || error.status >= 500 => return Err(error),
@@ -132,11 +136,13 @@ pub(super) async fn carry_out(runtime: &Runtime, lease: &Lease) -> Result<()> {
         .await
 }
 
-async fn results_of(runtime: &Runtime, run: &Record, id: &str) -> Result<Vec<Scored>> {
+/// Loads the item results of the run with this `id`. `run` supplies only the project.
+async fn results_of(runtime: &Runtime, run: &Record, id: &str) -> Result<Vec<ItemResult>> {
     let results = runtime.list(&run.project, "eval_result", Some(("eval_run_id", id)), MOST_ITEMS).await?;
     results.iter().map(Record::properties).collect()
 }
 
+/// Loads the eval, the tested version of the agent and the content setting, which all items share.
 async fn setting(runtime: &Runtime, run: Record) -> Result<RunContext> {
     #[derive(Default, Deserialize)]
     #[serde(default)]
@@ -144,6 +150,7 @@ async fn setting(runtime: &Runtime, run: Record) -> Result<RunContext> {
         output_schema: Json,
         trace_content_mode: Option<String>,
     }
+    // Fail the whole run if its starter has lost access.
     starter(runtime, &run).await?;
     let EvalRunFacts { agent_id, agent_version, .. } = run.system_part()?;
     let eval_id = run.properties::<EvalRunProperties>()?.eval_id.unwrap_or_default();
@@ -157,7 +164,7 @@ async fn setting(runtime: &Runtime, run: Record) -> Result<RunContext> {
     Ok(RunContext { run, agent, agent_version, eval_id, eval, output_schema, keeps_content })
 }
 
-/// How the run ends; `None` if the process stops first.
+/// Scores the remaining items and aggregates all results. `None` if the process is stopping.
 async fn score_all(runtime: &Runtime, lease: &Lease, run: Record) -> Result<Option<Change>> {
     let setting = &setting(runtime, run).await?;
     let run = &setting.run;
@@ -181,6 +188,7 @@ async fn score_all(runtime: &Runtime, lease: &Lease, run: Record) -> Result<Opti
     Ok(Some(Change::Completed { passed, aggregate_scores: sums, item_count: results.len() }))
 }
 
+/// Evaluates one item, and stores its result together with the run's new counts.
 async fn score_item(runtime: &Runtime, lease: &Lease, setting: &RunContext, item: Record) -> Result<()> {
     if runtime.stopping.is_triggered() {
         return Ok(());
@@ -188,7 +196,7 @@ async fn score_item(runtime: &Runtime, lease: &Lease, setting: &RunContext, item
     let result = item::result(runtime, setting, &item).await?;
     let has_failed = result.error.is_some();
     if has_failed && runtime.stopping.is_triggered() {
-        // The stop may be what it failed of.
+        // The shutdown may have caused the failure, so leave the item for the resumed run.
         return Ok(());
     }
     let id = derived_id(&runtime.key, "evres", &format!("{}:{}", lease.id, item.id));

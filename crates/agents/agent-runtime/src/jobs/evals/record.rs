@@ -1,4 +1,7 @@
 //! The records that an eval run reads and writes.
+//!
+//! An eval tests an agent on each item of a dataset. The `system` part of a record holds the fields that the server
+//! writes.
 
 use formwork_model::{ActorId, Json};
 use formwork_secret::Wipe;
@@ -113,7 +116,7 @@ impl EvalRunFacts {
         matches!(self.status.as_str(), "completed" | "failed")
     }
 
-    /// Earlier releases let a run pass with items in error.
+    /// Whether the run passed with no item in error. Earlier releases stored `passed` even with such items.
     pub(in crate::jobs) fn has_passed(&self) -> bool {
         self.passed && self.errored_count == 0
     }
@@ -143,13 +146,13 @@ pub(super) struct Case {
     pub(super) input: Json,
     pub(super) output: String,
     pub(super) expected: Option<String>,
-    pub(super) item: About,
+    pub(super) item: ItemMetadata,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) object: Option<Json>,
 }
 
 #[derive(Default, Serialize)]
-pub(super) struct About {
+pub(super) struct ItemMetadata {
     pub(super) metadata: Json,
 }
 
@@ -167,7 +170,7 @@ pub(super) struct Score {
 /// The properties of an item's result. Its content is not read back, since sums do not need it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct Scored {
+pub(super) struct ItemResult {
     pub(super) eval_id: String,
     pub(super) eval_run_id: String,
     pub(super) dataset_item_id: String,

@@ -1,6 +1,8 @@
-//! Scores and their sums. No I/O.
+//! Scores an agent's answers in an eval (a test on a dataset), and aggregates the scores of a run. No I/O.
+//!
+//! A judge is a model that grades an answer.
 
-use super::record::{Case, Score, Scored, Scorer};
+use super::record::{Case, ItemResult, Score, Scorer};
 use crate::{Code, Error, Result, logic};
 use formwork_json_schema::{JsonSchema, Verdict};
 use formwork_model::Json;
@@ -18,6 +20,7 @@ pub(super) struct Reply {
 }
 
 impl Reply {
+    /// Parses an assessment. Anything but an object gives an empty one.
     pub(super) fn of(reply: Json) -> Self {
         Some(reply)
             .filter(Json::is_object)
@@ -30,7 +33,7 @@ pub(super) fn failed(message: impl Into<String>) -> Error {
     Error::new(Code::ScorerFailed, message)
 }
 
-/// The verdict of a scorer that calls nothing. `agent_schema` is the agent's `output_schema`.
+/// Scores an answer with a scorer that needs no model or tool. `agent_schema` is the agent's `output_schema`.
 pub(super) fn local(scorer: &Scorer, case: &Case, agent_schema: &Json) -> Result<Score> {
     let output = &case.output;
     let passed = match scorer {
@@ -57,7 +60,8 @@ pub(super) fn local(scorer: &Scorer, case: &Case, agent_schema: &Json) -> Result
     })
 }
 
-/// Fills in a judge's prompt in one pass, so that an answer cannot bring placeholders of its own.
+/// Fills in `{{input}}`, `{{output}}` and `{{expected}}` in a judge's prompt. It makes one pass, so that placeholders
+/// inside an answer are not expanded.
 pub(super) fn judge_prompt(template: &str, case: &Case) -> String {
     let case = json!(case);
     let mut prompt = String::new();
@@ -90,7 +94,7 @@ pub(super) fn judge_reply(text: &str) -> Result<Reply> {
     Ok(Reply { passed: Json::Null, ..Reply::of(reply) })
 }
 
-/// The verdict in a reply `{score, passed, reasoning}`. Without `passed`, the scorer's threshold decides.
+/// Converts an assessment `{score, passed, reasoning}` to a score. Without `passed`, the threshold decides.
 pub(super) fn from_reply(scorer: &Scorer, threshold: Option<f64>, reply: &Reply) -> Result<Score> {
     let name = scorer.name().to_owned();
     let score = reply.score.as_f64().filter(|score| (0.0..=1.0).contains(score));
@@ -102,18 +106,19 @@ pub(super) fn from_reply(scorer: &Scorer, threshold: Option<f64>, reply: &Reply)
     Ok(Score { scorer: name, score, passed, reasoning })
 }
 
-/// The mean of some numbers; `None` of none.
+/// The mean of the values, or `None` if there are none.
 fn mean(values: impl Iterator<Item = f64>) -> Option<f64> {
     let (sum, count) = values.fold((0.0, 0.0), |(sum, count), value| (sum + value, count + 1.0));
     (count > 0.0).then(|| sum / count)
 }
 
+/// The fraction of the verdicts that are true, or `None` if there are none.
 fn rate(verdicts: impl Iterator<Item = bool>) -> Option<f64> {
     mean(verdicts.map(|passed| f64::from(u8::from(passed))))
 }
 
 /// The mean score and the pass rate of each scorer.
-fn by_scorer<'r>(results: &[&'r Scored]) -> BTreeMap<&'r str, (f64, f64)> {
+fn by_scorer<'r>(results: &[&'r ItemResult]) -> BTreeMap<&'r str, (f64, f64)> {
     let mut scores = BTreeMap::<&str, Vec<&Score>>::new();
     for score in results.iter().flat_map(|result| &result.scores) {
         scores.entry(&score.scorer).or_default().push(score);
@@ -124,13 +129,13 @@ fn by_scorer<'r>(results: &[&'r Scored]) -> BTreeMap<&'r str, (f64, f64)> {
     scores.into_iter().filter_map(|(name, all)| Some((name, sums(&all)?))).collect()
 }
 
-fn without_errors(results: &[Scored]) -> Vec<&Scored> {
+fn without_errors(results: &[ItemResult]) -> Vec<&ItemResult> {
     results.iter().filter(|result| result.error.is_none()).collect()
 }
 
-/// The `aggregate_scores` of a run, and whether it passed. An item in error is in no sum, and keeps the run from
-/// passing: it might have been the one that fails.
-pub(super) fn aggregate(results: &[Scored], threshold: Option<f64>) -> (Json, Option<bool>) {
+/// The `aggregate_scores` of a run, and whether it passed (`None` without a threshold). An item in error is left out of
+/// the aggregates, and keeps the run from passing, because that item might have failed.
+pub(super) fn aggregate(results: &[ItemResult], threshold: Option<f64>) -> (Json, Option<bool>) {
     let scored = without_errors(results);
     let pass_rate = rate(scored.iter().map(|result| result.passed));
     let shown = |(name, (mean, rate)): (&str, (f64, f64))| {
@@ -143,12 +148,13 @@ pub(super) fn aggregate(results: &[Scored], threshold: Option<f64>) -> (Json, Op
 }
 
 /// The differences to a baseline, over the items that both runs scored.
-pub(super) fn compare(results: &[Scored], baseline_id: &str, baseline: &[Scored]) -> Json {
+pub(super) fn compare(results: &[ItemResult], baseline_id: &str, baseline: &[ItemResult]) -> Json {
     let current = without_errors(results);
     let baseline = without_errors(baseline);
-    let by_item: BTreeMap<&str, &Scored> =
+    let by_item: BTreeMap<&str, &ItemResult> =
         baseline.iter().map(|result| (&*result.dataset_item_id, *result)).collect();
-    let (now, before): (Vec<&Scored>, Vec<&Scored>) =
+    // Pair each result with the baseline's result for the same item.
+    let (now, before): (Vec<&ItemResult>, Vec<&ItemResult>) =
         current.iter().filter_map(|result| Some((*result, *by_item.get(&*result.dataset_item_id)?))).unzip();
     let earlier = by_scorer(&before);
     let deltas = by_scorer(&now).into_iter().filter_map(|(name, (mean, rate))| {
@@ -158,7 +164,7 @@ pub(super) fn compare(results: &[Scored], baseline_id: &str, baseline: &[Scored]
             json!({ "mean_delta": mean - mean_before, "pass_rate_delta": rate - rate_before }),
         ))
     });
-    let pass_rate = |results: &[&Scored]| rate(results.iter().map(|result| result.passed));
+    let pass_rate = |results: &[&ItemResult]| rate(results.iter().map(|result| result.passed));
     json!({
         "run_id": baseline_id,
         "compared_item_count": now.len(),
@@ -172,25 +178,25 @@ pub(super) fn compare(results: &[Scored], baseline_id: &str, baseline: &[Scored]
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::jobs::evals::record::About;
+    use crate::jobs::evals::record::ItemMetadata;
 
     fn scorer(declared: &Json) -> Scorer {
         Scorer::deserialize(declared).expect("a scorer")
     }
 
-    fn result(item: &str, passed: Option<bool>) -> Scored {
+    fn result(item: &str, passed: Option<bool>) -> ItemResult {
         let score = |passed| Score {
             scorer: "s".into(),
             score: f64::from(u8::from(passed)),
             passed,
             reasoning: None,
         };
-        Scored {
+        ItemResult {
             dataset_item_id: item.to_owned(),
             scores: passed.map(score).into_iter().collect(),
             passed: passed == Some(true),
             error: passed.is_none().then(|| "broken".to_owned()),
-            ..Scored::default()
+            ..ItemResult::default()
         }
     }
 
@@ -199,7 +205,7 @@ mod tests {
         let case = Case {
             output: " {\"Ä\": 1}\n".to_owned(),
             expected: Some("{\"Ä\": 1}".to_owned()),
-            item: About { metadata: json!({ "n": 2 }) },
+            item: ItemMetadata { metadata: json!({ "n": 2 }) },
             ..Case::default()
         };
         for (declared, passed) in [

@@ -1,4 +1,7 @@
-//! Calls the tool or agent of an ingestion rule, and serves the two addresses that a tool may be given.
+//! Calls a converter: the tool or agent that an ingestion rule names for turning a file into text.
+//!
+//! Also serves the two signed URLs that a converter tool may be given, one to download the file and one to deliver its
+//! text later.
 
 use super::work::{Backing, bytes_of};
 use crate::generation::Request;
@@ -38,7 +41,7 @@ pub(super) async fn convert(
         if error.code == WireCode::InternalError.as_str() {
             return error;
         }
-        // A tool's error may quote its input.
+        // A tool's error may quote its input, so the message is dropped if the rule has secrets.
         let why: String =
             if rule.has_secrets { String::new() } else { error.message.chars().take(500).collect() };
         Error::new(
@@ -56,6 +59,7 @@ pub(super) async fn convert(
             input["file"] = json!({
                 "id": file.id, "filename": file.filename, "content_type": file.content_type, "size": file.bytes.len(),
             });
+            // Builds a signed URL and its token. `None` if the server has no public URL.
             let address = |purpose, path: &str| {
                 let base = runtime.variable("FORMWORK_PUBLIC_URL")?;
                 let id = &document.id;
@@ -91,6 +95,7 @@ pub(super) async fn convert(
     }
 }
 
+/// Asks an agent to transcribe the file. A PDF or an image is attached, and anything else is sent as text.
 async fn of_agent(
     runtime: &Runtime,
     caller: &Caller,
@@ -111,6 +116,7 @@ async fn of_agent(
         Message::user(format!("{TRANSCRIBE}\n\n{text}"))
     };
     let agent = runtime.get(&document.project, "agent", id).await?;
+    // `extract: false` keeps the file's content out of the agent's memory.
     let request = Request { messages: vec![message], extract: Some(false), ..Request::default() };
     let outcome = ask(runtime, caller, &agent, request).await?;
     if !outcome.pending.is_empty() {
@@ -122,7 +128,8 @@ async fn of_agent(
     Ok(outcome.content)
 }
 
-/// The document of a converter's request, if its token is that of the open attempt.
+/// Verifies the token of a converter's request, and that its attempt is still open. Returns the document and the
+/// attempt's id.
 async fn authenticated(runtime: &Runtime, call: &Call, purpose: Purpose) -> Result<(Record, String)> {
     let token = call.query("token").unwrap_or_default();
     let attempt = token.split('.').next().unwrap_or_default();
@@ -138,6 +145,7 @@ async fn authenticated(runtime: &Runtime, call: &Call, purpose: Purpose) -> Resu
     Ok((document, attempt.to_owned()))
 }
 
+/// The error for a converter's request whose attempt is over.
 fn ended() -> Error {
     Error::new(
         Code::IngestionCallbackConflict,
@@ -145,10 +153,12 @@ fn ended() -> Error {
     )
 }
 
+/// The document's open attempt, if it has this id.
 fn open_attempt(document: &Record, id: &str) -> Result<Attempt> {
     Attempt::of(document)?.filter(|open| open.id == id).ok_or_else(ended)
 }
 
+/// Serves the file to a converter that has the signed download URL.
 async fn download(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let (document, _) = authenticated(&runtime, &call, Purpose::Download).await?;
     let file = bytes_of(&runtime, &document.project, &document.system_part::<Backing>()?.file_id).await?;
@@ -161,6 +171,7 @@ async fn download(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     }))
 }
 
+/// Receives the text from a converter that answered `pending`, and ends the attempt.
 async fn callback(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let (document, attempt) = authenticated(&runtime, &call, Purpose::Callback).await?;
     let output: Json = serde_json::from_slice(&call.request.raw).unwrap_or_default();

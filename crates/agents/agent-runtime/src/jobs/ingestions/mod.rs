@@ -1,4 +1,5 @@
-//! The routes of ingestion. Each attempt is durable work on its document.
+//! The routes of ingestion, which turns an uploaded file into a searchable document. They queue an attempt on the
+//! document, and `work` runs it.
 
 mod converter;
 mod work;
@@ -43,6 +44,7 @@ struct Owner {
     document_id: Option<String>,
 }
 
+/// Fails if the file already belongs to a document.
 fn ensure_not_ingested(file: &Record) -> Result<()> {
     let Owner { document_id: Some(document) } = file.system_part()? else { return Ok(()) };
     let message = format!(
@@ -54,7 +56,8 @@ fn ensure_not_ingested(file: &Record) -> Result<()> {
         .with("document_id", document))
 }
 
-/// The document without its text: 201 once its attempt has ended, and 202 before.
+/// Responds with the document without its text: 201 if its attempt has ended, and else 202. With `wait`, it first waits
+/// for the attempt, though not for a converter's callback.
 async fn answer(runtime: &Runtime, mut document: Record, wait: bool) -> Result<Reply> {
     if wait {
         document = worker::wait_for_work(runtime, &document, Duration::ZERO).await?.record;
@@ -71,6 +74,7 @@ async fn answer(runtime: &Runtime, mut document: Record, wait: bool) -> Result<R
     Ok(Reply::Json(if matches!(status, Status::Pending | Status::Processing) { 202 } else { 201 }, shown))
 }
 
+/// Handles `POST /documents/ingest`: creates a document for a file, and queues its ingestion.
 async fn ingest(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let caller = call.caller()?;
     let wait = call.flag("wait")?;
@@ -86,8 +90,10 @@ async fn ingest(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     ensure_not_ingested(&source)?;
     let File { filename, content_type, path } = source.parse(&source.shown()?)?;
     let content_type = media_type(content_type.as_deref(), filename.as_deref());
+    // Fail before queueing anything if the file's type is unsupported or its bytes cannot be read.
     Plan::of(&runtime, &source.project, &content_type).await?;
     work::bytes_of(&runtime, &source.project, &source.id).await?;
+    // The document's path is the prefix and the file name, with single slashes.
     let moved = |prefix: String| {
         let parts = prefix.split('/').chain([filename.as_deref().unwrap_or(&source.id)]);
         parts.filter(|part| !part.is_empty()).flat_map(|part| ["/", part]).collect::<String>()
@@ -101,6 +107,7 @@ async fn ingest(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let state = Attempt::begin(state, one_deeper(&caller, &source.project)?, chunking);
     let actor = caller.actor().clone();
     let created = runtime.write(move |tx| {
+        // Check again inside the transaction, in case of a concurrent request for the same file.
         let source = tx.get(&source.project, "file", &source.id)?;
         ensure_not_ingested(&source)?;
         tx.audit(permit)?;
@@ -111,6 +118,7 @@ async fn ingest(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     answer(&runtime, created.await?, wait).await
 }
 
+/// Handles `POST /documents/{id}/ingest`: starts a new attempt, which replaces any open one.
 async fn reingest(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let caller = call.caller()?;
     let wait = call.flag("wait")?;
@@ -125,7 +133,7 @@ async fn reingest(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let begun = runtime.write(move |tx| {
         tx.audit(permit)?;
         let document = tx.get(&document.project, DOCUMENT, &document.id)?;
-        // A document that was created from a text has no other source, so it is only cut again.
+        // A document that was created from text has no file to read, so it is only split into chunks again.
         let Some(before) = Ingestion::of(&document)? else {
             return tx.update(document, json!(chunking), &stored.actor);
         };

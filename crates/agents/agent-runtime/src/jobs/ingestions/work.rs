@@ -1,4 +1,6 @@
 //! Runs one attempt at turning a document's file into text.
+//!
+//! The worker holds a lease, an exclusive claim on the document. A converter is a tool or agent that extracts text.
 
 use super::converter;
 use crate::ingestion::{self, Attempt, Chunking, Converted, Pages, Plan};
@@ -11,7 +13,7 @@ use formwork_platform::{FileBytes, Platform};
 use serde::Deserialize;
 use std::time::Duration;
 
-/// After this many starts a file is given up: it may be what ends the processes.
+/// An attempt fails after this many starts, because the file itself may be crashing the processes.
 const MOST_STARTS: u32 = 3;
 /// How long a converter has to call back.
 const CALLBACK_TIME: Duration = Duration::from_secs(30 * 60);
@@ -22,15 +24,18 @@ pub(super) struct Backing {
     pub(super) file_id: String,
 }
 
+/// Loads a file of a project. No permission is checked.
 pub(super) async fn bytes_of(runtime: &Runtime, project: &ProjectId, file: &str) -> Result<FileBytes> {
     let platform = Platform::new(runtime.store.clone(), runtime.key.clone());
     Ok(platform.rest_download(Some(std::slice::from_ref(project)), file).await?)
 }
 
+/// Runs the open attempt of a claimed document, and stores its text, its failure, or that a callback is awaited.
 pub(in crate::jobs) async fn carry_out(runtime: &Runtime, lease: &Lease) -> Result<()> {
     let started = lease.write(runtime, |tx, document| {
         let failure = match Attempt::of(&document)? {
             None => return Ok(queue::remove(tx.raw, &document.id).map(|()| None)?),
+            // A deferred attempt becomes due again only when the time for its callback is over.
             Some(attempt) if attempt.is_deferred => {
                 Error::new(Code::ConversionTimeout, "The converter did not call back within 30 minutes.")
             }

@@ -1,4 +1,7 @@
 //! Drives a claimed run: executes the tasks of its [`Progress`] and stores it before and after each side effect.
+//!
+//! A run is one execution of an orchestration, which is a graph of nodes. A task is one node to execute, and the lease
+//! is this process's exclusive claim on the run. A pure node has no effect outside the run.
 
 use super::graph::Graph;
 use super::nodes::{Effects, Execution};
@@ -31,6 +34,7 @@ pub(in crate::jobs) async fn advance(runtime: &Runtime, lease: &Lease, run: Reco
         }
         let mut progress = progress_of(&run)?;
         if let Some(progress) = &mut progress {
+            // Nodes that are still marked as running were interrupted in another process.
             progress.take_over();
             wake_nodes(tx, progress)?;
         }
@@ -40,6 +44,7 @@ pub(in crate::jobs) async fn advance(runtime: &Runtime, lease: &Lease, run: Reco
     let (claimed_at, progress) = begun.await?;
     let graph = match graph_of(runtime, &run).await {
         Ok(graph) => graph,
+        // A server fault is retried when the lease runs out. Any other error fails the run.
         Err(error) if error.status >= 500 => return Err(error),
         Err(error) => {
             return suspend_or_finish(runtime, lease, None, Next::Fail { error: error.to_json() }).await;
@@ -67,11 +72,13 @@ fn wake_nodes(tx: &mut Tx<'_>, progress: &mut Progress) -> Result<bool> {
                 record.properties::<Approval>()?.status != guardrails::Status::Pending
             }
             Some(record) if record.type_name == RUN => record.system_part::<RunFacts>()?.status.has_ended(),
+            // A record that has been deleted counts as ended.
             _ => true,
         })
     })
 }
 
+/// Executes the tasks of one round concurrently, and records each result as it arrives.
 async fn round(
     runtime: &Runtime,
     lease: &Lease,
@@ -88,6 +95,7 @@ async fn round(
         let node = graph.node(&task.node);
         executions.extend(node.map(|node| Execution { runtime, lease, run, node, task, state, trace_id }));
     }
+    // Store that the nodes are running before any side effect, so that a takeover knows they were interrupted.
     if executions.iter().any(|execution| !execution.node.is_pure()) {
         save(runtime, lease, progress, None).await?;
     }
@@ -100,13 +108,14 @@ async fn round(
     }
     let mut finished = stream::iter(pending).buffer_unordered(AT_ONCE);
     while let Some((node, result, effects)) = finished.next().await {
-        // The stop may be what it failed of, so the next process repeats the attempt.
+        // The shutdown may have caused the failure, so the next process repeats the attempt.
         if result.is_err() && runtime.stopping.is_triggered() {
             continue;
         }
         if let Some((trace_id, tokens)) = effects.generation {
             progress.count(trace_id, tokens);
         }
+        // Record the node's approvals first, since a node that has any is not retried.
         progress.hold(node, effects.approvals);
         progress.settle(node, result, runtime.now());
         if !node.is_pure() {
@@ -116,6 +125,7 @@ async fn round(
     Ok(())
 }
 
+/// Stores the progress, and emits a node's event in the same transaction.
 async fn save(
     runtime: &Runtime,
     lease: &Lease,
@@ -133,7 +143,8 @@ async fn save(
         .await
 }
 
-/// Stores how the run rests or ends, and gives up the claim.
+/// Stores that the run sleeps, waits for input or has ended, and gives up the claim. Wakes a parent that waits for its
+/// end.
 async fn suspend_or_finish(
     runtime: &Runtime,
     lease: &Lease,

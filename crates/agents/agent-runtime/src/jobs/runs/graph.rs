@@ -1,4 +1,6 @@
 //! An orchestration's graph, and which edges a run follows.
+//!
+//! A node's artifact is its result. A `condition` node's artifact has a `label`, which an edge's `condition` can match.
 
 use super::spec::Node;
 use super::state::StateSchema;
@@ -25,6 +27,7 @@ struct Edge {
     activation_condition: Option<Activation>,
 }
 
+/// Whether a node waits for all edges of an activation group, or for any one.
 #[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Activation {
@@ -46,6 +49,7 @@ pub(super) enum Decision {
 impl Edge {
     /// Whether it is followed from a node that ended with this artifact and decision.
     fn is_followed(&self, artifact: &Json, decision: Option<Decision>) -> bool {
+        // A refused node follows only the edges whose condition names its decision.
         let has_run = decision.is_none_or(|decision| decision == Decision::Approved);
         let Some(wanted) = &self.condition else { return has_run };
         let is_labelled =
@@ -71,7 +75,7 @@ impl Graph {
         self.nodes.iter().filter(move |node| !sources.contains(&*node.id))
     }
 
-    /// Whether a decision on a node is a refusal that no edge is meant for.
+    /// Whether a decision on a node is a refusal that no outgoing edge handles.
     pub(super) fn ends_branch(&self, node: &str, decision: Decision) -> bool {
         let is_meant = |edge: &Edge| edge.from == node && edge.is_followed(&Json::Null, Some(decision));
         decision != Decision::Approved && !self.edges.iter().any(is_meant)
@@ -88,6 +92,7 @@ impl Graph {
             let decision = decisions.get(&edge.from).copied();
             artifacts.get(&edge.from).is_some_and(|artifact| edge.is_followed(artifact, decision))
         };
+        // The edges of one `activation_group` into a node form a join, which by default waits for all of its sources.
         let is_joined = |edge: &Edge| {
             let is_member =
                 |other: &&Edge| other.to == edge.to && other.activation_group == edge.activation_group;

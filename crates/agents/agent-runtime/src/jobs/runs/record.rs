@@ -94,6 +94,7 @@ impl Change {
         Self { status, ..Self::default() }
     }
 
+    /// Stores the status change on the run, with the progress if given.
     pub(super) fn write(&self, tx: &mut Tx<'_>, run: &Record, progress: Option<&Progress>) -> Result<Record> {
         #[derive(Serialize)]
         struct Both<'a> {
@@ -144,6 +145,7 @@ pub(super) async fn graph_of(runtime: &Runtime, run: &Record) -> Result<Graph> {
     let version = runtime.reader.find_object(Some(&run.project), "orchestration_version", &key).await?;
     let version =
         version.and_then(Record::of).ok_or_else(|| Error::not_found("orchestration_version", &key.value))?;
+    // `sealed` lists the paths of the version's encrypted values.
     let mut sealed = version.doc["sealed"].as_array().into_iter().flatten();
     if sealed.any(|path| path[1] == "nodes" || path[1] == "edges") {
         return Err(Error::invalid(
@@ -151,7 +153,7 @@ pub(super) async fn graph_of(runtime: &Runtime, run: &Record) -> Result<Graph> {
              resource and refer to it from the tool that needs it.",
         ));
     }
-    // Not an internal fault, after which the run would be taken up again for ever.
+    // Report this as invalid input. After an internal error, the run would be retried for ever.
     let unreadable = |error: Error| Error::invalid(format!("The run cannot go on: {}", error.message));
     let Content { mut graph, state_schema } = version.properties::<Version>().map_err(unreadable)?.properties;
     if facts.checks_state {

@@ -59,6 +59,7 @@ pub(in crate::jobs) fn routes() -> Vec<Route> {
     ]
 }
 
+/// Handles `POST /orchestration-runs`: queues a run, and waits for it if asked to.
 async fn start_run(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     #[derive(Deserialize)]
     struct Body {
@@ -70,6 +71,7 @@ async fn start_run(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let Body { project_id: named, asked } = call.body()?;
     let id = &asked.orchestration_id;
     let project = caller.project(named.as_deref());
+    // A named project must be within the credential's scope. Otherwise the orchestration determines the project.
     if named.is_some() {
         project.clone()?;
     }
@@ -78,6 +80,7 @@ async fn start_run(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         found.type_name == "orchestration" && is_there && caller.sees(&found.project)
     });
     let Some(orchestration) = found else {
+        // A caller who may not start runs gets 403, whether or not the orchestration exists.
         if let Ok(project) = project {
             runtime.authorise_any(&caller, START, &project, "orchestration").await?;
         }
@@ -117,6 +120,7 @@ async fn wait_for_run(runtime: &Runtime, run: &Record) -> Result<Record> {
     Ok(run)
 }
 
+/// Loads the run that a request names, with the error code for runs if it is missing.
 async fn named_run(runtime: &Runtime, caller: &Caller, id: &str) -> Result<Record> {
     runtime.named(caller, RUN, id).await.map_err(|error| match error.status {
         404 => Error::wire(WireCode::OrchestrationRunNotFound, format!("Orchestration run not found: {id}")),
@@ -141,7 +145,8 @@ fn ensure_not_paused(tx: &mut Tx<'_>, run: &Record) -> Result<()> {
     Err(Error::new(Code::OrchestrationRunPaused, message))
 }
 
-/// The run goes on as whoever started it, not as whoever answers.
+/// Gives a waiting `human` or `webhook` node its result, and waits for the run. The run continues as its starter, not
+/// as the caller who answers.
 async fn submit_input(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     #[derive(Default, Deserialize)]
     #[serde(default)]
@@ -178,6 +183,7 @@ async fn resume(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let run = named_run(&runtime, &caller, call.id(0)).await?;
     let permit = runtime.authorise(&caller, RESUME, &run).await?;
     let mut adoption = None;
+    // The run has no stored starter, so this caller becomes it, and must be allowed to start runs.
     if run.system_part::<RunFacts>()?.caller.is_none() {
         runtime.authorise(&caller, START, &run).await?;
         caller.add_tool_context(&run.properties::<RunProperties>()?.tool_context)?;
@@ -209,6 +215,7 @@ pub(crate) fn approval_decided(
     run: &str,
     is_approved: bool,
 ) -> Result<()> {
+    // Check the run and each of its ancestors. A rejection or expiry needs no check.
     let mut next = is_approved.then(|| run.to_owned());
     while let Some(id) = next {
         let facts = tx.find(project, RUN, &id)?.map(|run| run.system_part::<RunFacts>()).transpose()?;
@@ -224,7 +231,8 @@ pub(crate) fn approval_decided(
     Ok(work::runs::wake(tx.raw, tx.key, run)?)
 }
 
-/// Continues a run after a decision, also without an agent process, and waits a little for it to rest.
+/// Continues a run in the background after a decision, so that no worker is needed, and waits briefly for it to end or
+/// pause.
 pub(crate) async fn go_on(runtime: &Runtime, project: ProjectId, run: String) {
     let handle = runtime.handle();
     let work = runtime.spawn(async move {

@@ -1,4 +1,4 @@
-//! A node as it is declared. The platform checked it when it was written.
+//! The declaration of a node of an orchestration. The platform validated it when the orchestration was stored.
 
 use formwork_model::Json;
 use formwork_rules::Backoff;
@@ -7,7 +7,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Map;
 use std::time::Duration;
 
-/// JSON Logic by name.
+/// JSON Logic expressions, by the name of the value that each computes.
 pub(super) type Mapping = Map<String, Json>;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

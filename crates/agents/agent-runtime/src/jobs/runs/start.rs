@@ -1,4 +1,4 @@
-//! Starting a run.
+//! Creates and queues an orchestration run, and validates its input.
 
 use super::record::{RUN, RunProperties};
 use crate::jobs::{one_deeper, set};
@@ -31,6 +31,7 @@ pub(super) struct StartedBy {
 }
 
 impl StartedBy {
+    /// Captures the caller for the run with this id, with one level less of call depth and the tool context encrypted.
     pub(super) fn new(runtime: &Runtime, caller: &Caller, project: &ProjectId, run: &str) -> Result<Self> {
         Ok(Self {
             caller: one_deeper(caller, project)?,
@@ -71,6 +72,7 @@ pub(in crate::jobs) async fn start(
             if let Some(earlier) = tx.find(&project, RUN, &id)? {
                 return Ok(earlier);
             }
+            // A parent that is executing a node has a queue entry, unless it has been cancelled.
             if let Some(parent) = &first.parent_run_id
                 && queue::get(tx.raw, parent)?.is_none()
             {

@@ -9,7 +9,7 @@ use serde_json::json;
 const OWN: [&str; 2] = ["input", "nodes"];
 /// Keywords that a later node may still satisfy.
 const INCOMPLETE: [&str; 4] = ["required", "dependentRequired", "dependencies", "minProperties"];
-/// The same, where they judge the whole state.
+/// Keywords that a later node may still satisfy, if they apply to the state as a whole.
 const COMBINED: [&str; 3] = ["anyOf", "oneOf", "not"];
 
 /// The names in a path, which may begin with `state.`.
@@ -17,7 +17,7 @@ pub(super) fn names(path: &str) -> Vec<&str> {
     path.strip_prefix("state.").unwrap_or(path).split('.').collect()
 }
 
-/// Writes a value. Whatever is not an object on the way becomes one.
+/// Sets the value at a path, and replaces anything on the way that is not an object with one.
 pub(super) fn write(mut place: &mut Json, names: &[&str], value: Json) {
     for name in names {
         if !place.is_object() {
@@ -28,6 +28,7 @@ pub(super) fn write(mut place: &mut Json, names: &[&str], value: Json) {
     *place = value;
 }
 
+/// An orchestration's compiled `state_schema`.
 pub(super) struct StateSchema {
     schema: JsonSchema,
     /// Those of [`OWN`] that the schema does not name, and so does not see.

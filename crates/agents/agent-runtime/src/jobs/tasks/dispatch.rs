@@ -1,4 +1,7 @@
-//! One attempt at the action of a task's state, as whoever last moved the task.
+//! Makes one attempt at the action of a workflow task's state, as the caller who last moved the task.
+//!
+//! The action calls an agent or a tool, or starts an orchestration run. A task's `standing` is its stored workflow
+//! state.
 
 use crate::generation::{self, ApprovalProgress, Outcome, Request};
 use crate::jobs::{ask, authorise_work, call_tool, needs_client, runs};
@@ -30,7 +33,7 @@ pub(super) struct Job {
 pub(super) enum Step {
     /// It has a result.
     Done { result: Json, generation_id: Option<String> },
-    /// Its run exists, and decides.
+    /// An orchestration run was started, whose end determines the outcome.
     Started,
     /// Its agent's calls wait for these approvals.
     Waits { generation_id: Option<String>, approvals: Vec<String>, pause: Duration },
@@ -48,6 +51,7 @@ pub(super) fn mapped(mapping: &Json, data: &Json) -> Result<Map<String, Json>> {
     mapping.as_object().map_or(Ok(Map::new()), |members| logic::members(members, data))
 }
 
+/// Runs the action, or checks on the approvals that an earlier call of its agent is waiting for.
 pub(super) async fn perform(runtime: &Runtime, job: &Job) -> Result<Step> {
     let Job { task, standing, dispatch, secrets, key } = job;
     if !standing.approvals.is_empty() {
@@ -71,6 +75,7 @@ pub(super) async fn perform(runtime: &Runtime, job: &Job) -> Result<Step> {
             answered(ask(runtime, &caller, &agent, request).await?)
         }
         Target::Tool { tool_id, operation_id } => {
+            // The result is stored on the task, so the secrets of the input are redacted from it.
             let mut hidden = Redactor::new();
             if let Some(secrets) = secrets {
                 crate::redaction::add_all(&mut hidden, secrets.values.expose());
@@ -87,6 +92,7 @@ pub(super) async fn perform(runtime: &Runtime, job: &Job) -> Result<Step> {
             let orchestration = runtime.get(&task.project, "orchestration", orchestration_id).await?;
             let permit = authorise_work(runtime, &caller, runs::START, &orchestration).await?;
             runs::check_input(runtime, &orchestration, &input)?;
+            // The run's id was stored before this attempt, so a repeated attempt starts no second run.
             let id = standing.awaited_run().unwrap_or_default().to_owned();
             let new = runs::NewRun { id, properties: json!({ "input": input }), parent: None, permit };
             runs::start(runtime, &caller, &orchestration, new).await?;
@@ -123,6 +129,7 @@ fn messages(input: &Json) -> Json {
     json!([{ "role": "user", "content": content }])
 }
 
+/// Converts the outcome of an agent's run into the attempt's result, or into a wait for its approvals.
 fn answered(outcome: Outcome) -> Result<Step> {
     if !outcome.pending.is_empty() {
         return Err(needs_client(&outcome));
@@ -141,7 +148,7 @@ fn answered(outcome: Outcome) -> Result<Step> {
     Ok(Step::Done { result, generation_id })
 }
 
-/// An agent whose call waits for an approval has not done its work, so the task waits too.
+/// Checks on the approvals of the agent's calls. The task waits until they are decided and the agent has finished.
 async fn after_approvals(runtime: &Runtime, Job { task, standing, .. }: &Job) -> Result<Step> {
     let waits = |pending: Vec<String>| {
         let generation_id = standing.active_dispatch.as_ref().and_then(|dispatch| dispatch.id.clone());

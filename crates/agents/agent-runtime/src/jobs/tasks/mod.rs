@@ -2,6 +2,9 @@
 //!
 //! The platform moves a task and queues it. [`advance`] then makes one attempt at its action, and `outcome` stores the
 //! result and takes the next transition in one transaction.
+//!
+//! A task moves through the states of a workflow. It stalls if it stays in one state beyond that state's time limit.
+//! Its `standing` is its stored workflow state, and the lease is this process's exclusive claim on it.
 
 mod dispatch;
 mod moves;
@@ -19,7 +22,7 @@ use formwork_model::{ActorId, Timestamp, WireCode};
 use formwork_platform::work::tasks::{self, ActiveDispatch, Automation, TaskState, Work, WorkflowVersion};
 use serde_json::json;
 
-/// Does what is due for a claimed task.
+/// Announces a due stall of a claimed task, makes the attempt that is due, and stores its outcome.
 pub(super) async fn advance(runtime: &Runtime, lease: &Lease) -> Result<()> {
     let Some(job) = lease.write(runtime, begin).await? else { return Ok(()) };
     let step = tokio::select! {
@@ -30,6 +33,7 @@ pub(super) async fn advance(runtime: &Runtime, lease: &Lease) -> Result<()> {
         Err(_) if runtime.stopping.is_triggered() => return lease.release(runtime).await,
         // A fault of the store says nothing about the attempt, which is made again when the lease has run out.
         Err(error) if error.transient && error.code == WireCode::InternalError.as_str() => return Err(error),
+        // After an approval a call may have run, so the failure is not retried.
         Err(error) => Step::Failed { error, is_final: !job.standing.approvals.is_empty() },
         Ok(step) => step,
     };
@@ -55,6 +59,7 @@ fn begin(tx: &mut Tx<'_>, task: Record) -> Result<Option<Job>> {
     let task =
         if TaskState::of(&task)?.stalls_at.is_some_and(|due| due <= now) { stall(tx, &task)? } else { task };
     let mut standing = TaskState::of(&task)?;
+    // The action's run exists already, so only its state needs checking.
     if standing.awaited_run().map(|run| tx.raw.get(run)).transpose()?.flatten().is_some() {
         return outcome::settle(tx, &task, Step::Started).map(|()| None);
     }
@@ -68,6 +73,7 @@ fn begin(tx: &mut Tx<'_>, task: Record) -> Result<Option<Job>> {
     };
     let key = format!("{}:{}:{}", task.id, standing.visits, attempt.number);
     let mut task = task;
+    // A task that only checks on its approvals keeps the dispatch that asked for them.
     if standing.approvals.is_empty() {
         let kind = action.dispatch.target.work();
         // The run's id is stored before the run, so that a move can cancel it and a takeover finds it.

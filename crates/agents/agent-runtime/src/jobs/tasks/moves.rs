@@ -1,4 +1,5 @@
-//! Transitions with their approvals, and the limit on moves that no person makes.
+//! Moves a workflow task along a transition, holds transitions that need approval, and limits consecutive automated
+//! moves.
 
 use crate::guardrails::{Approval, ApprovalSubject, EXPIRES_IN, Filing, Status};
 use crate::{Code, Error, Record, Result, Tx};
@@ -43,8 +44,10 @@ pub(super) fn take(tx: &mut Tx<'_>, task: &Record, request: Move) -> Result<Reco
     Ok(Record { object, project: task.project.clone() })
 }
 
-/// Moves or releases the task that waits for an approval, in the transaction of the decision.
+/// Applies the decision on approval `id` to the task that waits for it, in the decision's transaction. An approval
+/// takes the transition; otherwise the task stays in its state.
 pub(crate) fn decided(tx: &mut Tx<'_>, id: &str, approval: &Approval) -> Result<()> {
+    // An expiry has no person behind it, so the approval itself is named as the actor.
     let actor = ActorId::from(approval.resolved_by.as_deref().unwrap_or(id));
     for task in tasks::awaiting(tx.raw, id)? {
         let why = match (approval.status, &approval.resolution_reason) {

@@ -1,4 +1,7 @@
 //! Stores the outcome of an attempt at a workflow task's action, and takes the transition that follows from it.
+//!
+//! A task's `standing` is its stored workflow state. The action is the agent, tool or orchestration that its state
+//! runs.
 
 use super::dispatch::{Step, data, mapped};
 use super::moves;
@@ -42,7 +45,7 @@ struct Settling {
     cause: Cause,
 }
 
-/// Ends the claim on the task.
+/// Stores the outcome of an attempt, and then waits, retries or takes a transition. This ends the claim on the task.
 pub(super) fn settle(tx: &mut Tx<'_>, task: &Record, step: Step) -> Result<()> {
     let standing = TaskState::of(task)?;
     let action = WorkflowVersion::of(tx.raw, tx.key, task)?.action(&standing.state).ok().flatten();
@@ -76,12 +79,14 @@ pub(super) fn settle(tx: &mut Tx<'_>, task: &Record, step: Step) -> Result<()> {
     }
 }
 
-/// An error of the request or the data, as opposed to a fault of the store.
+/// Returns an error of the request or data as `Ok`, to be recorded. An internal error stays `Err`, and aborts the
+/// transaction.
 fn refusal(error: Error) -> Result<Error> {
     if error.code == WireCode::InternalError.as_str() { Err(error) } else { Ok(error) }
 }
 
 impl Settling {
+    /// Checks the action's orchestration run, and keeps waiting, completes or fails accordingly.
     fn follow_run(mut self, tx: &mut Tx<'_>) -> Result<()> {
         let id = self.standing.awaited_run().unwrap_or_default().to_owned();
         let run = tx.find(&self.task.project, "orchestration_run", &id)?;
@@ -117,16 +122,19 @@ impl Settling {
         Ok(self.standing.schedule(tx.raw, &self.task.id)?)
     }
 
+    /// Keeps the attempt running, and checks it again after `pause`.
     fn wait(mut self, tx: &mut Tx<'_>, pause: Duration) -> Result<()> {
         let due = after(tx.now()?, pause);
         self.standing.attempt = self.standing.attempt.map(|attempt| Attempt { due, ..attempt });
         self.save(tx, Automation::Running)
     }
 
+    /// Emits the event `tasks.<what>`, with `more` added to its data.
     fn announce(&self, tx: &mut Tx<'_>, what: &str, more: Json) -> Result<()> {
         Ok(tasks::announce(tx.raw, tx.key, &self.task, what, more)?)
     }
 
+    /// Records a failed attempt. Schedules a retry if one is allowed, and otherwise takes the `on_failure` transition.
     fn fail(mut self, tx: &mut Tx<'_>, error: &Error, is_final: bool) -> Result<()> {
         let number = self.standing.attempt.map_or(1, |attempt| attempt.number);
         let shown = error.to_json();
@@ -154,7 +162,8 @@ impl Settling {
         self.announce(tx, "automation_rejected", more)
     }
 
-    /// The work is done, so whatever goes wrong here is neither retried nor a case for `on_failure`.
+    /// Stores the result, and takes the matching `on_complete` transition. The action has succeeded, so an error here
+    /// is neither retried nor routed to `on_failure`.
     fn complete(mut self, tx: &mut Tx<'_>, result: Json) -> Result<()> {
         let mut data = data(&self.task, &self.standing);
         let fits = depth(&result) <= DEEPEST && result.to_string().len() <= LARGEST;
@@ -177,6 +186,7 @@ impl Settling {
             },
             Err(error) => (None, refusal(error)?),
         };
+        // No transition could be taken, so the task stays in its state with the reason.
         self.standing.automation_status = Some(Automation::Unrouted);
         self.standing.automation_error = error.to_json();
         self.save(tx, Automation::Completed)?;
@@ -202,6 +212,7 @@ impl Settling {
         Ok(None)
     }
 
+    /// The author of an automated move: the task's stored caller, marked as automation.
     fn mover(&self) -> Result<Mover> {
         let StoredCaller { actor, .. } = self.task.parse(&self.standing.caller)?;
         Ok(Mover {
@@ -213,6 +224,7 @@ impl Settling {
         })
     }
 
+    /// Moves the task along a transition, as automation.
     fn take(&self, tx: &mut Tx<'_>, transition: &str, comment: Option<String>) -> Result<()> {
         let transition = transition.to_owned();
         let cause = self.cause.clone();

@@ -1,4 +1,5 @@
-//! Creating and moving tasks. These routes replace the platform's, because a task keeps its caller for its actions.
+//! The routes that create and move workflow tasks. They replace the platform's routes, because a task must store its
+//! caller, as whom the actions of its states run.
 
 use super::moves;
 use crate::jobs::schema;
@@ -64,7 +65,8 @@ pub(in crate::jobs) fn routes() -> Vec<Route> {
     ]
 }
 
-/// The caller as a task keeps it: with the limits of the work that moves the task, but not as a part of that work.
+/// The caller to store on a task. It keeps the restrictions of the work that moves the task, but not its run,
+/// generation or trace.
 pub(in crate::jobs) fn kept(caller: &Caller, project: &ProjectId) -> StoredCaller {
     let Lineage { policy_ids, mut boundaries, trigger_id, causes, depth_left, .. } = caller.lineage.clone();
     boundaries.dedup();
@@ -72,6 +74,7 @@ pub(in crate::jobs) fn kept(caller: &Caller, project: &ProjectId) -> StoredCalle
     StoredCaller { lineage, ..caller.stored(project) }
 }
 
+/// Describes who moves a task, with the caller to store and the request's validated tool context.
 fn mover(call: &Call, caller: &Caller, kept: &StoredCaller, context: Option<&Json>) -> Result<Mover> {
     let context =
         context.map(|given| tool_context::refuse_reserved(given).and_then(|()| tool_context::parse(given)));
@@ -85,6 +88,7 @@ fn mover(call: &Call, caller: &Caller, kept: &StoredCaller, context: Option<&Jso
     })
 }
 
+/// Handles `POST /tasks`.
 async fn create(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     #[derive(Deserialize)]
     struct Body {
@@ -98,6 +102,7 @@ async fn create(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let Body { project_id, state, tool_context, properties } = call.body()?;
     let workflow = properties.get("workflow_id").and_then(Json::as_str).unwrap_or_default();
     let workflow = runtime.reader.object(workflow).await?.filter(|found| found.type_name == "workflow");
+    // Without `project_id`, use the workflow's project, provided that the caller may create tasks there.
     let home =
         workflow.and_then(|workflow| workflow.project).filter(|home| caller.may_any(CREATE, home, TYPE));
     let project = match home {
@@ -105,6 +110,7 @@ async fn create(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         _ => caller.project(project_id.as_deref())?,
     };
     let permit = runtime.authorise_any(&caller, CREATE, &project, TYPE).await?;
+    // Starting in a chosen state skips transitions, so it needs the permission to move tasks.
     if state.is_some() {
         drop(runtime.authorise_any(&caller, MOVE, &project, TYPE).await?);
     }
@@ -132,11 +138,13 @@ async fn create(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     Ok(Reply::Json(201, created.await?))
 }
 
+/// Returns a function that replaces a generic 404 with `TASK_NOT_FOUND`.
 fn not_found(id: &str) -> impl FnOnce(Error) -> Error {
     let missing = Error::wire(WireCode::TaskNotFound, format!("Task not found: {id}"));
     move |error| if error.status == 404 { missing } else { error }
 }
 
+/// Handles `POST /tasks/{id}/transitions`.
 async fn transition(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     #[derive(Deserialize)]
     struct Body {
@@ -157,7 +165,8 @@ async fn transition(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     if let Ok(earlier) = task.parse::<StoredCaller>(&TaskState::of(&task)?.caller)
         && call.is_from_tool()
     {
-        // The task's chain limits such moves. The depth limits only tasks that create each other.
+        // A move by a tool uses up no call depth, because the limit on consecutive automated moves covers it. The depth
+        // limits only tasks that create each other.
         kept.lineage.depth_left = earlier.lineage.depth_left;
     }
     let by = mover(&call, &caller, &kept, tool_context.as_ref())?;

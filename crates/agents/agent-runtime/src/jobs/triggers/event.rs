@@ -1,11 +1,11 @@
-//! The checks that a firing for an event passes before it starts anything.
+//! The permission and quota checks for a firing (one activation of a trigger) that an event has caused.
 
 use super::types::HeldEvent;
 use crate::{Caller, Error, Record, Result, Runtime, usage};
 use formwork_model::{ActorId, ProjectId, WireCode};
 use formwork_platform::{Platform, rest_routes, work};
 
-/// The action of reading the subject of an event, and its type in resource names.
+/// The permission for reading an event's subject, and the subject's type as policies name it.
 fn read_permission(resource_type: &str) -> Option<(String, &'static str)> {
     let type_name = match resource_type {
         "exception" => return Some(("exceptions:GetException".to_owned(), "exception")),
@@ -17,8 +17,8 @@ fn read_permission(resource_type: &str) -> Option<(String, &'static str)> {
     Some((route.permission(route.get), Platform::srn_type(&type_name.into())?))
 }
 
-/// Checks that a trigger's creator may read the event's subject, and counts the firing as a request of its project.
-/// The trigger's policy limits what a firing does, not what it is told, so `creator` comes without it.
+/// Checks that the trigger's creator may read the event's subject, and counts the firing against the project's request
+/// quota. The trigger's policy restricts actions, not which events it receives, so `creator` comes without that policy.
 pub(super) async fn admit(
     runtime: &Runtime,
     creator: &Caller,
@@ -27,12 +27,14 @@ pub(super) async fn admit(
     event: &HeldEvent,
 ) -> Result<()> {
     let HeldEvent { resource_type, resource_id, data } = event;
+    // A message is authorised through its conversation.
     let id = if resource_type == work::MESSAGE { data["conversationId"].as_str() } else { None };
     let subject = runtime.reader.object(id.unwrap_or(resource_id)).await?.and_then(Record::of);
     let unknown = || Error::internal(format!("no permission covers events about a {resource_type}"));
     let (action, srn_type) = read_permission(resource_type).ok_or_else(unknown)?;
     let is_named =
         |subject: &Record| Platform::srn_type(&subject.type_name.as_str().into()) == Some(srn_type);
+    // If the subject is deleted or is not a platform object, the permission is needed for its whole type.
     let may = match subject.filter(is_named) {
         Some(subject) => creator.may(&action, &subject),
         None => creator.may_any(&action, project, srn_type),

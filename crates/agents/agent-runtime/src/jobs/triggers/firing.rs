@@ -1,4 +1,7 @@
 //! Runs a firing, which is one activation of a trigger, with the permissions of the trigger's creator.
+//!
+//! A trigger's target is the agent, tool, orchestration or eval that it starts. The lease is this process's exclusive
+//! claim on the firing.
 
 use super::event;
 use super::types::{Fired, Firing, Queued, Started, Status, TargetType, Trigger, TriggerState};
@@ -48,6 +51,7 @@ pub(super) async fn check(runtime: &Runtime, record: &Record, given: &Json) -> R
     let trigger = Trigger::of(runtime, record)?;
     let opened = runtime.open(record)?;
     ensure_active(record, &trigger)?;
+    // The creator must still have access. The given input overrides the trigger's own, member by member.
     creator(runtime, record, Lineage::default()).await?;
     let parts = [&opened.expose()[INPUT], given].into_iter().filter_map(Json::as_object);
     let input = Json::Object(parts.flat_map(Map::clone).collect());
@@ -58,16 +62,18 @@ pub(super) async fn check(runtime: &Runtime, record: &Record, given: &Json) -> R
     }
 }
 
+/// Validates an input against the orchestration's `input_schema`, with the trigger's error code.
 fn check_schema(runtime: &Runtime, orchestration: &Record, input: &Json) -> Result<()> {
     let checked = runs::check_input(runtime, orchestration, input);
     checked.map_err(|error| Error { meta: error.meta, ..invalid_input(error.message) })
 }
 
+/// Loads the object that the trigger starts.
 async fn target(runtime: &Runtime, record: &Record, trigger: &Trigger) -> Result<Record> {
     runtime.get(&record.project, trigger.target_type.type_name(), &trigger.target_id).await
 }
 
-/// The caller that a trigger acts as: the credential that last set what it does.
+/// Restores the caller that a trigger acts as: the credential that last changed its behaviour.
 async fn creator(runtime: &Runtime, trigger: &Record, lineage: Lineage) -> Result<Caller> {
     let actor = trigger.system_part::<TriggerState>()?.created_by.unwrap_or_else(|| "".into());
     let stored = StoredCaller { actor: actor.clone(), project: trigger.project.clone(), lineage };
@@ -133,7 +139,7 @@ pub(in crate::jobs) async fn carry_out(runtime: &Runtime, lease: &Lease) -> Resu
         .await
 }
 
-/// The input of a firing, with the data of its event once that has been admitted.
+/// Decrypts a firing's input. For an event, adds the event's data after checking that the creator may read it.
 async fn admitted_input(
     runtime: &Runtime,
     lease: &Lease,
@@ -161,6 +167,7 @@ async fn admitted_input(
     Ok(Secret::new(input))
 }
 
+/// Starts the trigger's target as its creator, and waits for the result unless the target is an eval.
 async fn start_target(runtime: &Runtime, lease: &Lease, firing: Record) -> Result<Fired> {
     let record = runtime.get(&firing.project, "trigger", &firing.properties::<Firing>()?.trigger_id).await?;
     let trigger = Trigger::of(runtime, &record)?;
@@ -187,6 +194,7 @@ async fn start_target(runtime: &Runtime, lease: &Lease, firing: Record) -> Resul
             let output = call(runtime, &caller, &trigger, &firing, input).await?;
             Ok(fired(None, Started { status: "completed".to_owned(), output, error: Json::Null }))
         }
+        // `sealed` lists the encrypted values of a record.
         _ if firing.doc.get("sealed").is_some() => Err(invalid_input(
             "The trigger's input holds a secret, which only a tool may receive: a model would see it, and a run would \
              store it. Put it in a `secret` resource and refer to it from the tool that needs it.",
@@ -212,6 +220,7 @@ async fn start_target(runtime: &Runtime, lease: &Lease, firing: Record) -> Resul
         TargetType::Orchestration => {
             let permit = authorise_work(runtime, &caller, runs::START, &target).await?;
             check_schema(runtime, &target, input)?;
+            // The id is derived from the firing, so a firing that is repeated after a crash finds its run.
             let id = derived_id(&runtime.key, "orch_run", &firing.id);
             let new = runs::NewRun { id, properties: json!({ "input": input }), parent: None, permit };
             let run = runs::start(runtime, &caller, &target, new).await?;

@@ -1,4 +1,7 @@
-//! Triggers: requests and schedules that fire one. The platform fires those of events, and [`firing`] carries a firing out.
+//! Fires triggers from API requests, signed webhook requests and schedules.
+//!
+//! A firing is the queued record of one activation. The platform creates the firings for events, and [`firing`] runs
+//! them all.
 
 mod event;
 mod firing;
@@ -50,12 +53,14 @@ pub(super) fn routes() -> Vec<Route> {
     ]
 }
 
+/// Creates a firing of the trigger, and queues it.
 fn enqueue(tx: &mut Tx<'_>, trigger: &Record, firing: &NewFiring<'_>) -> Result<Record> {
     let object = firing.record(tx.raw, tx.key, trigger)?;
     queue::push(tx.raw, Kind::Firing, &object.id)?;
     Ok(Record { object, project: trigger.project.clone() })
 }
 
+/// Handles `POST /triggers/{id}/fire`. By default it waits for the firing to end.
 async fn fire(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     #[derive(Deserialize)]
     struct Body {
@@ -77,6 +82,7 @@ async fn fire(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let queued = runtime.write(move |tx| {
         let trigger = tx.get(&trigger.project, "trigger", &trigger.id)?;
         tx.audit(permit)?;
+        // A request that waits runs the firing itself, so the worker need not be woken.
         if !wait {
             tx.wake();
         }
@@ -108,7 +114,7 @@ pub(super) async fn fire_scheduled(runtime: &Runtime, lease: &Lease) -> Result<(
         .await
 }
 
-/// An inbound request. Its signature stands in for a token.
+/// Handles an inbound webhook request, which is authenticated by its signature instead of a token.
 async fn receive(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let found = runtime.reader.object(call.id(0)).await?.and_then(Record::of);
     let trigger = found.filter(|found| {
@@ -122,7 +128,7 @@ async fn receive(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let timed = verify(&runtime, &trigger, &call)?;
     let input = input_of(&call.request.raw)?;
     firing::check(&runtime, &trigger, &input).await?;
-    // The same signed request is the same firing.
+    // A timestamped signature determines the firing's id, so a replayed request finds the earlier firing.
     let id = timed.map(|signed| derived_id(&runtime.key, "trg_fire", &format!("{}:{signed}", trigger.id)));
     let queued = runtime.write(move |tx| {
         let sealed = trigger.system_part::<TriggerState>()?.signing_secret;
@@ -131,6 +137,7 @@ async fn receive(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
             if let Some(earlier) = tx.find(&trigger.project, "trigger_firing", id)? {
                 return Ok(earlier);
             }
+            // Remember that the sender uses timestamps with this secret. `verify` then refuses plain signatures.
             if trigger.system_part::<TriggerState>()?.timed_signatures_of != sealed {
                 trigger = set(
                     tx,
@@ -148,8 +155,8 @@ async fn receive(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     Ok(Reply::Json(202, json!({ "firing_id": firing.id, "trigger_id": trigger_id, "status": status })))
 }
 
-/// Checks the signature of a request, and returns it if it has a time. A signature without one can be replayed, so it
-/// is no longer accepted once the sender has shown that it can send the other.
+/// Verifies the signature of a request, and returns it if it is timestamped. A plain signature can be replayed, so it
+/// is refused once the sender has used a timestamped one with the current secret.
 fn verify<'c>(runtime: &Runtime, trigger: &Record, call: &'c Call) -> Result<Option<&'c str>> {
     let header = |name: &str| call.request.headers.get(name).map(|value| value.to_str().unwrap_or_default());
     let refused = |message: String| Err(Error::wire(WireCode::Unauthorized, message));

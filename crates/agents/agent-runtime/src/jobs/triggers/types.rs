@@ -1,4 +1,6 @@
 //! Triggers and firings as the runtime reads them. Their `input` may hold secrets, and is not part of these types.
+//!
+//! A firing is one activation of a trigger. The system part of a record holds the fields that only the server writes.
 
 use crate::{Record, Result, Runtime};
 use formwork_model::{ActorId, Json};
@@ -66,7 +68,8 @@ pub(super) struct TriggerState {
     /// The encrypted signing secret.
     #[serde(skip_serializing)]
     pub(super) signing_secret: Json,
-    /// The same, once a request was signed with a time under that secret.
+    /// A copy of `signing_secret`, made when a request first has a timestamped signature. While the two are equal,
+    /// plain signatures are refused.
     pub(super) timed_signatures_of: Json,
 }
 

@@ -1,4 +1,4 @@
-//! Anthropic's Messages API.
+//! Encodes requests for Anthropic's Messages API, and decodes its responses.
 
 use super::{Decoder, Draft, broke_off, joined, list, non_blank, object, parse, sparse};
 use crate::models::reasoning::Block;
@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 
 pub(super) const VERSION: &str = "2023-06-01";
 
+/// Builds the request body. Null members are removed before it is sent.
 pub(super) fn body(request: &Request<'_>) -> Json {
     let options = &request.options;
     let messages = joined(request.turns.iter().map(turn));
@@ -20,6 +21,7 @@ pub(super) fn body(request: &Request<'_>) -> Json {
         |tool| json!({ "name": tool.name, "description": tool.description, "input_schema": tool.parameters }),
     );
     let is_serial = options.parallel_tool_calls == Some(false) && !request.tools.is_empty();
+    // Parallel calls are disabled inside `tool_choice`, so `auto` is sent only for that purpose.
     let (kind, name) = match &request.tool_choice {
         ToolChoice::Auto => (is_serial.then_some("auto"), None),
         ToolChoice::Required => (Some("any"), None),
@@ -43,6 +45,7 @@ pub(super) fn body(request: &Request<'_>) -> Json {
     })
 }
 
+/// Encodes a turn as its role and content blocks.
 fn turn(turn: &Turn) -> (&'static str, Vec<Json>) {
     let said = |text: &str| non_blank(text).map(|text| json!({ "type": "text", "text": text }));
     match turn {
@@ -162,6 +165,7 @@ pub(super) struct ResponseDecoder {
 }
 
 impl ResponseDecoder {
+    /// Merges the content, token counts and stop reason of a whole or partial message into the answer.
     fn take(&mut self, Message { content, stop_reason, usage }: Message) -> Result<(), String> {
         self.blocks.extend(content.into_iter().flatten().enumerate());
         if let Some(Usage { input, written, cached, output }) = usage {
@@ -187,6 +191,7 @@ impl ResponseDecoder {
         Ok(())
     }
 
+    /// Appends a streamed delta to the block at `index`, and returns the answer text that it adds.
     fn take_delta(&mut self, index: usize, delta: Delta) -> String {
         match self.blocks.entry(index).or_insert(Content::Text { text: String::new() }) {
             Content::Text { text } => {
@@ -206,6 +211,7 @@ impl ResponseDecoder {
 }
 
 impl Decoder for ResponseDecoder {
+    /// Decodes a response that was not streamed.
     fn whole(&mut self, body: &Json) -> Result<(), String> {
         let message: Message = parse(body)?;
         message.content.as_ref().ok_or("its answer is not a message")?;
@@ -214,6 +220,7 @@ impl Decoder for ResponseDecoder {
         Ok(())
     }
 
+    /// Decodes one stream event, and returns the answer text that it adds.
     fn event(&mut self, event: &Json) -> Result<String, String> {
         match parse(event)? {
             Event::MessageStart { message } => self.take(message)?,
@@ -230,6 +237,7 @@ impl Decoder for ResponseDecoder {
         Ok(String::new())
     }
 
+    /// Assembles the answer, or returns `None` if no stop reason arrived. Tokens written to the cache count as input.
     fn finish(&mut self) -> Option<Draft> {
         let Self { blocks, finish, mut tokens, written } = std::mem::take(self);
         tokens.input_tokens = tokens.input_tokens.saturating_add(written);

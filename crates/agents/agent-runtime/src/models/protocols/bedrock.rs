@@ -1,4 +1,4 @@
-//! Amazon Bedrock's Converse API.
+//! Encodes requests for Amazon Bedrock's Converse API, and decodes its responses.
 
 use super::{Decoder, Draft, broke_off, joined, list, non_blank, object, parse, sparse};
 use crate::models::reasoning::Block;
@@ -12,6 +12,7 @@ use serde::Deserialize;
 use serde_json::json;
 use std::collections::BTreeMap;
 
+/// Builds the request body. Null members are removed before it is sent.
 pub(super) fn body(request: &Request<'_>) -> Result<Json> {
     let options = &request.options;
     let messages = joined(request.turns.iter().map(turn).collect::<Result<Vec<_>>>()?);
@@ -39,6 +40,7 @@ pub(super) fn body(request: &Request<'_>) -> Result<Json> {
     }))
 }
 
+/// Encodes an image or a PDF as a content block. Fails for a URL.
 fn image(image: &Image) -> Result<Json> {
     let Image::Data { media_type, data } = image else {
         return Err(Error::invalid(
@@ -51,6 +53,7 @@ fn image(image: &Image) -> Result<Json> {
     Ok(json!({ "image": { "format": media_type.trim_start_matches("image/"), "source": { "bytes": data } } }))
 }
 
+/// Encodes a turn as its role and content blocks.
 fn turn(turn: &Turn) -> Result<(&'static str, Vec<Json>)> {
     let said = |text: &str| non_blank(text).map(|text| json!({ "text": text }));
     Ok(match turn {
@@ -68,6 +71,7 @@ fn turn(turn: &Turn) -> Result<(&'static str, Vec<Json>)> {
             ("assistant", blocks.collect())
         }
         Turn::Result { id, content, .. } => {
+            // Blank text is rejected, so a blank result is sent as a quoted JSON string.
             let text = said(&as_text(content)).unwrap_or_else(|| json!({ "text": content.to_string() }));
             ("user", vec![json!({ "toolResult": { "toolUseId": id, "content": [text] } })])
         }
@@ -195,6 +199,7 @@ impl ResponseDecoder {
         text
     }
 
+    /// Merges a whole response, or a stream's closing event, into the answer: content, token counts and stop reason.
     fn end(
         &mut self,
         ConverseResponse { output, stop_reason, usage }: ConverseResponse,
@@ -221,10 +226,12 @@ impl ResponseDecoder {
 }
 
 impl Decoder for ResponseDecoder {
+    /// Decodes a response that was not streamed.
     fn whole(&mut self, body: &Json) -> Result<(), String> {
         self.end(parse(body)?)
     }
 
+    /// Decodes one stream event, and returns the answer text that it adds.
     fn event(&mut self, event: &Json) -> Result<String, String> {
         let Event { content_block_delta, metadata } = parse(event)?;
         metadata.map_or(Ok(()), |answer| self.end(answer))?;
@@ -233,6 +240,7 @@ impl Decoder for ResponseDecoder {
             .unwrap_or_default())
     }
 
+    /// Assembles the answer, or returns `None` if no stop reason arrived.
     fn finish(&mut self) -> Option<Draft> {
         let Self { blocks, finish, tokens } = std::mem::take(self);
         let blocks = blocks.into_values().filter_map(|block| match block {

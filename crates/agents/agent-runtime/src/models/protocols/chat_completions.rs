@@ -1,4 +1,5 @@
-//! OpenAI's chat completions, with what other servers add to them.
+//! Encodes requests for OpenAI's chat completions, and decodes the responses, including the extensions of compatible
+//! servers.
 
 use super::{Decoder, Draft, broke_off, fill, list, parse, sparse, tokens};
 use crate::models::reasoning::Block;
@@ -11,6 +12,7 @@ use formwork_model::Json;
 use serde::Deserialize;
 use serde_json::{Map, json};
 
+/// Builds the request body. Null members are removed before it is sent.
 pub(super) fn body(request: &Request<'_>) -> Json {
     let Request { settings, options, .. } = request;
     let system = request.instructions.iter().map(|text| json!({ "role": "system", "content": text }));
@@ -59,6 +61,7 @@ pub(super) fn body(request: &Request<'_>) -> Json {
     })
 }
 
+/// Encodes a turn as a message.
 fn message(request: &Request<'_>, turn: &Turn) -> Json {
     match turn {
         Turn::User { text, images } if images.is_empty() => json!({ "role": "user", "content": text }),
@@ -80,6 +83,7 @@ fn message(request: &Request<'_>, turn: &Turn) -> Json {
     }
 }
 
+/// Encodes an earlier answer of the model as an assistant message, with its reasoning and tool calls.
 fn answer(request: &Request<'_>, blocks: &[Block]) -> Json {
     let mut message = json!({ "role": "assistant" });
     let mut said = String::new();
@@ -89,6 +93,7 @@ fn answer(request: &Request<'_>, blocks: &[Block]) -> Json {
             Block::Thought(members) => fill(&mut message, members),
             Block::Text { text, .. } => said.push_str(text),
             Block::Call { id, name, arguments, extra } => {
+                // From Gemini 3 on, the first call needs a signature. A stand-in is sent for one that has none.
                 let unsigned = (calls.is_empty() && request.facts.requires_signature())
                     .then(|| json!({ "google": { "thought_signature": super::gemini::UNSIGNED } }));
                 calls.push(present(&json!({
@@ -98,6 +103,7 @@ fn answer(request: &Request<'_>, blocks: &[Block]) -> Json {
             }
         }
     }
+    // Mistral's reasoning has already made `content` a list of parts.
     match &mut message["content"] {
         Json::Array(parts) => {
             parts.extend(super::non_blank(&said).map(|text| json!({ "type": "text", "text": text })));
@@ -105,6 +111,7 @@ fn answer(request: &Request<'_>, blocks: &[Block]) -> Json {
         content => *content = said.into(),
     }
     message["tool_calls"] = list(calls);
+    // DeepSeek requires `reasoning_content` on earlier answers when tools are offered, even if it is empty.
     let is_demanded = request.facts.requires_reasoning_content() && request.settings.kind != Kind::Groq;
     if is_demanded && !request.tools.is_empty() {
         fill(&mut message, &json!({ "reasoning_content": "" }));
@@ -202,6 +209,7 @@ struct Function {
     arguments: Option<Json>,
 }
 
+/// A tool call whose pieces are still arriving.
 #[derive(Default)]
 struct Partial {
     index: Option<u64>,
@@ -237,7 +245,8 @@ fn append(before: &mut Json, piece: Json) {
     }
 }
 
-/// A piece continues the last entry of its type and index, until that has its signature or encrypted data.
+/// Adds a streamed piece to a list of reasoning entries. It continues the last entry if that has the same type and
+/// index, and has no signature or encrypted data yet.
 fn append_entry(entries: &mut Vec<Json>, piece: Json) {
     let is_set = |value: &Json| value.as_str().is_some_and(|text| !text.is_empty());
     let open = entries.last_mut().filter(|last| {
@@ -261,6 +270,7 @@ fn append_entry(entries: &mut Vec<Json>, piece: Json) {
 }
 
 impl ResponseDecoder {
+    /// Records the token counts, if `usage` has them.
     fn count(&mut self, usage: Usage) {
         let Some(input) = usage.prompt_tokens else { return };
         let cached = usage
@@ -272,6 +282,7 @@ impl ResponseDecoder {
         self.tokens = tokens(input, cached.unwrap_or(0), output.unwrap_or(0));
     }
 
+    /// Appends a piece of reasoning to the message member `name`.
     fn think(&mut self, name: &str, piece: Json) {
         if !piece.is_null() {
             append(self.thoughts.entry(name).or_insert(Json::Null), piece);
@@ -302,6 +313,7 @@ impl ResponseDecoder {
         Ok(if is_whole { message } else { delta }.map(|delta| self.take_delta(delta, is_whole)))
     }
 
+    /// Merges a message or delta into the answer, and returns the answer text that it adds.
     fn take_delta(
         &mut self,
         Delta { content, refusal, tool_calls, mut others }: Delta,
@@ -336,8 +348,8 @@ impl ResponseDecoder {
         added
     }
 
-    /// A piece continues the last call with its index. Some servers give every call the index 0, so a new id begins
-    /// a new call.
+    /// Merges a piece of a tool call into the last call with its index. Some servers give every call the index 0, so a
+    /// new id begins a new call.
     fn take_call(&mut self, CallPiece { index, id, function, extra_content }: CallPiece, is_whole: bool) {
         let id = id.unwrap_or_default();
         let Function { name, arguments } = function.unwrap_or_default();
@@ -362,16 +374,19 @@ impl ResponseDecoder {
 }
 
 impl Decoder for ResponseDecoder {
+    /// Decodes a response that was not streamed.
     fn whole(&mut self, body: &Json) -> Result<(), String> {
         self.take(body, true)?.ok_or("its answer is not a chat completion")?;
         self.finish.get_or_insert(Finish::Other);
         Ok(())
     }
 
+    /// Decodes one chunk, and returns the answer text that it adds.
     fn event(&mut self, event: &Json) -> Result<String, String> {
         Ok(self.take(event, false)?.unwrap_or_default())
     }
 
+    /// Assembles the answer, or returns `None` if no finish reason arrived. A refusal counts as filtered content.
     fn finish(&mut self) -> Option<Draft> {
         let Self { content, thoughts, calls, has_refused, finish, tokens } = std::mem::take(self);
         let finish =

@@ -1,4 +1,4 @@
-//! Google's `generateContent`, in the Gemini API and in Vertex AI.
+//! Encodes requests for Google's `generateContent`, in the Gemini API and in Vertex AI, and decodes its responses.
 
 use super::{Decoder, Draft, broke_off, joined, list, non_blank, object, parse, sparse, tokens};
 use crate::models::reasoning::Block;
@@ -17,7 +17,8 @@ pub(super) const UNSIGNED: &str = "skip_thought_signature_validator";
 /// The role of results here. They are sent as a user's turn, but apart from what the user says.
 const RESULTS: &str = "results";
 
-/// A name must not begin with a digit or `-`. One that begins with `_` gets a second, so that names stay apart.
+/// Escapes a tool's name for Gemini, which rejects a leading digit or `-`. Any name that does not begin with a letter
+/// gets a `_` in front, so that distinct names stay distinct.
 fn sent_name(name: &str) -> String {
     if name.starts_with(|first: char| first.is_ascii_alphabetic()) {
         name.to_owned()
@@ -26,10 +27,12 @@ fn sent_name(name: &str) -> String {
     }
 }
 
+/// Reverses [`sent_name`].
 fn own_name(sent: String) -> String {
     sent.strip_prefix('_').filter(|name| sent_name(name) == sent).map(str::to_owned).unwrap_or(sent)
 }
 
+/// Builds the request body. Null members are removed before it is sent.
 pub(super) fn body(request: &Request<'_>) -> Json {
     let options = &request.options;
     let contents = joined(request.turns.iter().map(|next| turn(request, next))).into_iter();
@@ -67,6 +70,7 @@ pub(super) fn body(request: &Request<'_>) -> Json {
     })
 }
 
+/// Encodes an image as a part. For a URL, the media type is guessed from its extension.
 fn image(image: &Image) -> Json {
     match image {
         Image::Data { media_type, data } => json!({ "inlineData": { "mimeType": media_type, "data": data } }),
@@ -82,6 +86,7 @@ fn image(image: &Image) -> Json {
     }
 }
 
+/// Encodes a turn as its role and parts.
 fn turn(request: &Request<'_>, turn: &Turn) -> (&'static str, Vec<Json>) {
     // Vertex rejects the ids of calls.
     let id_of = |id: &String| (request.settings.kind != Kind::Vertex).then(|| id.clone());
@@ -180,6 +185,7 @@ pub(super) struct ResponseDecoder {
     tokens: Tokens,
 }
 
+/// Translates a finish reason. An unknown one is an error.
 fn finish(reason: &str) -> Result<Finish, String> {
     match reason {
         "STOP" => Ok(Finish::Stop),
@@ -209,6 +215,7 @@ impl ResponseDecoder {
             self.blocks.push(Block::Call { id, name, arguments: args.to_string(), extra: signature });
             return String::new();
         }
+        // A thought is not part of the answer's text. It is kept, for sending back, only if it is signed.
         if thought == Some(true) {
             let part = json!({ "text": text, "thought": true, "thoughtSignature": signature });
             self.blocks.extend(thought_signature.map(|_| Block::Thought(part)));
@@ -227,6 +234,7 @@ impl ResponseDecoder {
 }
 
 impl Decoder for ResponseDecoder {
+    /// Decodes a response that was not streamed, which has the same form as a chunk.
     fn whole(&mut self, body: &Json) -> Result<(), String> {
         self.event(body)?;
         if !self.blocks.is_empty() {
@@ -235,6 +243,7 @@ impl Decoder for ResponseDecoder {
         Ok(())
     }
 
+    /// Decodes one chunk, and returns the answer text that it adds.
     fn event(&mut self, event: &Json) -> Result<String, String> {
         let Chunk { candidates, prompt_feedback, usage_metadata } = parse(event)?;
         if let Some(Usage { prompt: Some(prompt), of_tools, cached, answer, thoughts }) = usage_metadata {
@@ -259,6 +268,7 @@ impl Decoder for ResponseDecoder {
             .collect())
     }
 
+    /// Returns the answer, or `None` if no finish reason arrived.
     fn finish(&mut self) -> Option<Draft> {
         let Self { blocks, finish, tokens } = std::mem::take(self);
         Some(Draft { blocks, finish: finish?, tokens })

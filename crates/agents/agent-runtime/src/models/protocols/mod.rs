@@ -1,4 +1,4 @@
-//! The protocols: each writes a request's body and reads an answer. No I/O.
+//! The wire protocols of model providers. Each submodule encodes a request's body and decodes the response. No I/O.
 
 mod anthropic;
 mod bedrock;
@@ -44,6 +44,7 @@ pub(super) fn write(request: &Request<'_>, mut outbound: Outbound) -> Result<Out
         Api::Gemini => gemini::body(request),
         Api::Converse => bedrock::body(request)?,
     });
+    // The provider's extra `config` adds members, but never overrides those of the request.
     fill(&mut body, request.settings.config.rest.expose());
     match request.api {
         Api::Responses => fill(&mut body, &responses::defaults(request)),
@@ -53,6 +54,7 @@ pub(super) fn write(request: &Request<'_>, mut outbound: Outbound) -> Result<Out
     Ok(outbound.json(&body))
 }
 
+/// Creates the decoder for the request's protocol.
 pub(super) fn decoder(request: &Request<'_>) -> Box<dyn Decoder> {
     match request.api {
         Api::ChatCompletions => Box::new(chat_completions::ResponseDecoder::default()),
@@ -86,7 +88,7 @@ fn object(arguments: &str) -> Json {
     serde_json::from_str(arguments).unwrap_or_else(|_| json!({}))
 }
 
-/// Text that is not blank, which most protocols reject.
+/// The text, or `None` if it is blank. Most protocols reject blank text.
 fn non_blank(text: &str) -> Option<&str> {
     Some(text).filter(|text| !text.trim().is_empty())
 }
@@ -110,7 +112,7 @@ pub(super) fn error_message(body: &Json) -> Option<String> {
     Some(super::as_text(error.get("message").unwrap_or(error)))
 }
 
-/// An answer or an event as a type, unless it is an error.
+/// Deserialises a response or an event. If it holds an error object, fails with that message.
 fn parse<T: DeserializeOwned>(body: &Json) -> Result<T, String> {
     error_message(body).map_or(Ok(()), Err)?;
     serde_path_to_error::deserialize(body)

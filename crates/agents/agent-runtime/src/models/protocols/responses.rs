@@ -1,4 +1,4 @@
-//! OpenAI's Responses API, which Azure and xAI have too.
+//! Encodes requests for OpenAI's Responses API, which Azure and xAI have too, and decodes its responses.
 
 use super::{Decoder, Draft, broke_off, list, non_blank, parse, sparse, tokens};
 use crate::models::reasoning::Block;
@@ -12,6 +12,7 @@ use formwork_model::Json;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+/// Builds the request body. Null members are removed before it is sent.
 pub(super) fn body(request: &Request<'_>) -> Result<Json> {
     let options = &request.options;
     if !options.stop.is_empty() {
@@ -70,6 +71,7 @@ struct Extra {
     phase: Option<String>,
 }
 
+/// Encodes a turn as input items.
 fn items(turn: &Turn) -> Vec<Json> {
     match turn {
         Turn::User { text, images } if images.is_empty() => vec![json!({ "role": "user", "content": text })],
@@ -91,6 +93,7 @@ fn items(turn: &Turn) -> Vec<Json> {
     }
 }
 
+/// Encodes one block of an earlier answer as an input item.
 fn item(block: &Block) -> Json {
     let Extra { id: item_id, phase } = Extra::deserialize(block.opaque()).unwrap_or_default();
     present(&match block {
@@ -200,6 +203,7 @@ pub(super) struct ResponseDecoder {
 }
 
 impl ResponseDecoder {
+    /// Takes the finish reason, output items and token counts from the final response.
     fn end(
         &mut self,
         Response { status, error, incomplete_details, output, usage }: Response,
@@ -213,6 +217,7 @@ impl ResponseDecoder {
                 (Some(status), None) => return Err(broke_off(status)),
             },
         );
+        // Keep the streamed items, unless the final response has more.
         if let Some(output) = output.filter(|output| output.len() > self.items.len()) {
             self.items = output;
         }
@@ -225,12 +230,14 @@ impl ResponseDecoder {
 }
 
 impl Decoder for ResponseDecoder {
+    /// Decodes a response that was not streamed.
     fn whole(&mut self, body: &Json) -> Result<(), String> {
         let response: Response = parse(body)?;
         response.output.as_ref().ok_or("its answer is not a response")?;
         self.end(response)
     }
 
+    /// Decodes one stream event, and returns the answer text that it adds.
     fn event(&mut self, event: &Json) -> Result<String, String> {
         match parse(event)? {
             Event::Text { delta } => {
@@ -245,12 +252,15 @@ impl Decoder for ResponseDecoder {
         Ok(String::new())
     }
 
+    /// Converts the output items to blocks, or returns `None` if the final response did not arrive.
     fn finish(&mut self) -> Option<Draft> {
         let Self { streamed, items, finish, tokens } = std::mem::take(self);
         let mut finish = finish?;
         let mut blocks = Vec::new();
         let mut has_thought = false;
         for item in items {
+            // An item's id refers to the reasoning before it, so the id is kept only if that reasoning is sent back
+            // too.
             let extra = move |id: Option<String>, phase| {
                 sparse(&json!(Extra { id: if has_thought { id } else { None }, phase }))
             };
@@ -276,7 +286,8 @@ impl Decoder for ResponseDecoder {
                     extra: extra(id, None),
                 }),
                 Item::Reasoning { id, summary, content, encrypted_content } => {
-                    // One that has only its id refers to what the provider has not stored.
+                    // Reasoning without content cannot be sent back: its id refers to data that the provider has not
+                    // stored.
                     let content = content.filter(|parts| !parts.is_empty());
                     has_thought = encrypted_content.is_some() || content.is_some();
                     let item = json!({
@@ -290,6 +301,7 @@ impl Decoder for ResponseDecoder {
                 Item::Other => {}
             }
         }
+        // Without a message item, use the text that was streamed.
         if !blocks.iter().any(|block| matches!(block, Block::Text { .. })) {
             blocks.push(Block::text(streamed));
         }

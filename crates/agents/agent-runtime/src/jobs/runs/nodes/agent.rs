@@ -1,4 +1,7 @@
-//! `agent` nodes. One ends only when every call of its agent has run or was refused.
+//! Executes the `agent` nodes of an orchestration run. Such a node ends only when every tool call of its agent has run
+//! or was refused.
+//!
+//! A generation is one run of the agent. A decision on an approval starts a follow-up generation.
 
 use super::approval::decided;
 use super::execution::{Effects, Execution};
@@ -19,6 +22,7 @@ use std::time::Duration;
 const PAUSES: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
 
 impl Execution<'_> {
+    /// Runs the node's agent, or continues to wait for the approvals that it has asked for.
     pub(super) async fn agent(&self, effects: &mut Effects) -> Result<NodeOutcome> {
         if !self.task.approvals.is_empty() {
             return self.follow(&self.task.approvals).await;
@@ -38,11 +42,13 @@ impl Execution<'_> {
         self.follow(&effects.approvals).await
     }
 
+    /// Runs one generation with the node's prompt and input.
     async fn generate(&self) -> Result<generation::Outcome> {
         let runtime = self.runtime;
         let project = &self.run.project;
         let mut caller = self.caller().await?;
         let agent = runtime.get(project, "agent", &self.node.agent_id).await?;
+        // Later agent nodes put their traces below the first one's, so that the run has one tree.
         if let Some(first) = self.trace_id
             && caller.lineage.parent_trace_id.is_none()
             && runtime.find(project, "trace", first).await?.is_some()
@@ -60,13 +66,17 @@ impl Execution<'_> {
         ask(runtime, &caller, &agent, request).await
     }
 
+    /// The node's result: the structured answer if the node has an `output_schema`, and else `{content}`.
     fn artifact(&self, outcome: generation::Outcome) -> Json {
         let object = outcome.object.filter(|object| self.node.output_schema.is_some() && object.is_object());
         object.unwrap_or_else(|| json!({ "content": outcome.content }))
     }
 
-    /// The approvals of a generation that ended just before its process did. Asking again would ask for the same
-    /// calls twice. If only agents that it called have asked, it did not end, and theirs are withdrawn.
+    /// Recovers the approvals of an earlier generation of this node, whose process died before the run stored them.
+    /// Running the agent again would request the same calls twice.
+    ///
+    /// If only agents that it called have approvals, the generation did not end. Those are withdrawn, and none are
+    /// returned.
     async fn left_approvals(&self) -> Result<Vec<String>> {
         if !self.task.was_interrupted && self.task.attempt == 1 {
             return Ok(Vec::new());
@@ -83,11 +93,13 @@ impl Execution<'_> {
         withdrawn.await.map(|()| Vec::new())
     }
 
+    /// Turns the state of the approvals and their follow-up generations into the node's outcome.
     async fn follow(&self, approvals: &[String]) -> Result<NodeOutcome> {
         let runtime = self.runtime;
         let project = &self.run.project;
         match Box::pin(after_approvals(runtime, project, approvals)).await? {
             ApprovalProgress::Running => {
+                // Nothing announces the end of a follow-up, so poll with exponential backoff.
                 let pause = PAUSES.1.min(PAUSES.0 * 2_u32.pow(self.task.sleeps.min(10)));
                 Ok(NodeOutcome::Sleep(after(runtime.now(), pause)))
             }

@@ -1,4 +1,4 @@
-//! `approval` nodes, and how any node waits for an approval.
+//! Executes the `approval` nodes of an orchestration run, and lets any node wait for an approval (a person's decision).
 
 use super::execution::{Effects, Execution};
 use crate::guardrails::approvals::APPROVAL;
@@ -35,6 +35,7 @@ pub(super) fn decided(id: &str, approval: &Approval) -> NodeOutcome {
 }
 
 impl Execution<'_> {
+    /// Creates the node's approval and waits for it, or returns the decision once there is one.
     pub(super) async fn approval(&self, effects: &mut Effects) -> Result<NodeOutcome> {
         if let Some(filed) = self.own_approval().await? {
             let approval: Approval = filed.properties()?;
@@ -66,17 +67,20 @@ impl Execution<'_> {
         self.file(filing, effects).await
     }
 
+    /// Identifies this node as the work that waits for an approval.
     pub(super) fn subject(&self) -> ApprovalSubject {
         ApprovalSubject::Node { orchestration_run_id: self.run.id.clone(), node_id: self.node.id.clone() }
     }
 
-    /// An attempt that is repeated after a crash finds its approval under this id.
+    /// The id of this attempt's approval. It is derived, so that an attempt repeated after a crash finds the same
+    /// approval.
     pub(super) fn approval_id(&self) -> String {
         derived_id(&self.runtime.key, "apr", &self.key())
     }
 
     /// The approval that this attempt has filed, if it has.
     pub(super) async fn own_approval(&self) -> Result<Option<Record>> {
+        // An interrupted attempt may have filed its approval without the run having recorded it.
         if self.task.approvals.is_empty() && !self.task.was_interrupted {
             return Ok(None);
         }
@@ -91,6 +95,7 @@ impl Execution<'_> {
         self.await_own(&filed.await?, effects)
     }
 
+    /// Waits for this attempt's own approval, and records it on the run if that has not happened yet.
     pub(super) fn await_own(&self, approval: &Record, effects: &mut Effects) -> Result<NodeOutcome> {
         if self.task.approvals.is_empty() {
             effects.approvals.push(approval.id.clone());
@@ -98,7 +103,7 @@ impl Execution<'_> {
         self.await_approvals(approval, vec![approval.id.clone()])
     }
 
-    /// Waits until one of `all` is decided, and shows the `first`.
+    /// Builds the outcome that waits until one of `all` is decided. The run's `required_action` describes `first`.
     pub(super) fn await_approvals(&self, first: &Record, all: Vec<String>) -> Result<NodeOutcome> {
         #[derive(Deserialize)]
         struct Shown {

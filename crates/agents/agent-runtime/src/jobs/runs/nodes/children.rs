@@ -1,4 +1,4 @@
-//! `sub_orchestration` and `loop` nodes.
+//! Executes the `sub_orchestration` and `loop` nodes of an orchestration run, which start child runs.
 
 use super::execution::Execution;
 use crate::jobs::runs::graph::Decision;
@@ -15,10 +15,11 @@ use std::time::Duration;
 
 const MOST_ITEMS: usize = 1000;
 const MOST_PARALLEL: u64 = 32;
-/// A node sleeps along with a child run that sleeps for longer.
+/// If a child run sleeps for longer than this, the node sleeps too instead of waiting in the process.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// A parent must not go on as if a call had run that was refused in its child.
+/// The outcome of a node whose children have succeeded. A refusal in a child becomes the node's decision, so that the
+/// parent does not continue as if the refused call had run.
 fn ended(refusal: Option<Decision>, artifact: Json) -> NodeOutcome {
     match refusal {
         Some(refusal) => NodeOutcome::Decided(refusal, artifact),
@@ -46,6 +47,7 @@ impl Execution<'_> {
         let AwaitedWork { record: child, goes_on } = wait_for_work(runtime, &child, PATIENCE).await?;
         let facts: RunFacts = child.system_part()?;
         let id = child.object.id;
+        // `goes_on` is the time at which a sleeping child continues. Without one, a live child waits for input.
         let problem = match (goes_on, facts.status) {
             (_, Status::Succeeded) => return Ok(ended(facts.refusal, facts.output)),
             (_, Status::Failed) => {
@@ -63,13 +65,14 @@ impl Execution<'_> {
         Err(error.with("orchestration_run_id", id))
     }
 
-    /// A child run for each item, in batches.
+    /// Runs a child for each item of the collection, in batches of `parallelism`, and collects their outputs.
     pub(super) async fn each_item(&self) -> Result<NodeOutcome> {
         let items = self.items()?;
         let variable = self.node.item_variable.as_deref().unwrap_or("item");
         let parallelism = self.node.parallelism.unwrap_or(5).clamp(1, MOST_PARALLEL);
         let mut results = Vec::new();
         let mut refusal = None;
+        // After a wait, the loop starts again from the first item, and finds the finished children by their ids.
         for batch in items.chunks(usize::try_from(parallelism).unwrap_or(1)) {
             let mut children = Vec::new();
             for (index, item) in batch.iter().enumerate() {
@@ -92,6 +95,7 @@ impl Execution<'_> {
                     }
                 }
             }
+            // The next batch starts only when every child of this one has ended.
             if let Some(time) = sleeps.into_iter().min() {
                 return Ok(NodeOutcome::Sleep(time));
             }
@@ -102,6 +106,7 @@ impl Execution<'_> {
         Ok(ended(refusal, json!({ "results": results })))
     }
 
+    /// Evaluates the node's `collection`: a state path or an expression, by default the state's `items`.
     fn items(&self) -> Result<Vec<Json>> {
         let collection = match &self.node.collection {
             Json::Null => json!({ "var": "items" }),

@@ -37,6 +37,7 @@ impl Execution<'_> {
         format!("{}:{}:{}", self.run.id, self.node.id, self.task.attempt)
     }
 
+    /// Restores the run's starter with their current permissions, and marks their work as coming from this node.
     pub(super) async fn caller(&self) -> Result<Caller> {
         let mut caller = starter(self.runtime, self.run).await?;
         caller.lineage.orchestration_run_id = Some(self.run.id.clone());
@@ -50,6 +51,7 @@ impl Execution<'_> {
         logic::in_run(mapping, self.state)
     }
 
+    /// Describes the input that the node waits for. `default` is the prompt if `prompt` is null.
     pub(super) fn action(&self, kind: WaitKind, prompt: &Json, default: &str) -> Box<RequiredAction> {
         Box::new(RequiredAction {
             kind,
@@ -63,7 +65,7 @@ impl Execution<'_> {
         })
     }
 
-    /// The time after the duration in one of the node's fields.
+    /// The current time plus `duration`. `field` names the node's field in the error.
     pub(super) fn after(&self, field: &str, duration: &str) -> Result<Timestamp> {
         let duration = spec::duration(duration).ok_or_else(|| {
             Error::invalid(format!("`{field}` must be a duration such as `500ms`, `5s`, `2h` or `PT5S`"))

@@ -1,4 +1,4 @@
-//! `knowledge` and `memory_write` nodes.
+//! Executes the `knowledge` and `memory_write` nodes of an orchestration run.
 
 use super::execution::Execution;
 use crate::jobs::runs::spec::lenient;
@@ -9,7 +9,7 @@ use formwork_model::Json;
 use serde::Deserialize;
 use serde_json::{Map, json};
 
-/// The filters that SOAT's nodes read under another name than its search route.
+/// The filter names that nodes accept for compatibility with SOAT, each with the name in a search request.
 const SPELLINGS: [(&str, &str); 2] = [("memoryIds", "memory_ids"), ("memoryTags", "memory_tags")];
 const SOURCES: [&str; 4] = ["manual", "agent", "extraction", "orchestration"];
 
@@ -26,6 +26,7 @@ struct Entry {
 }
 
 impl Execution<'_> {
+    /// Searches documents and memories, with the node's input as the search request.
     pub(super) async fn search(&self) -> Result<Json> {
         let mut search = self.task.input.clone();
         for (theirs, ours) in SPELLINGS {
@@ -38,6 +39,7 @@ impl Execution<'_> {
         Ok(json!({ "results": results }))
     }
 
+    /// Writes the node's input to its memory, and reports whether an entry was created or skipped as a duplicate.
     pub(super) async fn remember(&self) -> Result<Json> {
         let entry = Entry::deserialize(&self.task.input).map_err(|_| {
             Error::invalid("`input_mapping` may have only one of `sourceType` and `source_type`")

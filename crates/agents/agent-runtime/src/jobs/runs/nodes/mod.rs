@@ -15,6 +15,8 @@ use crate::{Result, logic};
 use serde_json::json;
 
 impl Execution<'_> {
+    /// Executes the node, or continues it after a sleep or a wait. `effects` collects data that is stored with the
+    /// result.
     pub(super) async fn execute(&self, effects: &mut Effects) -> Result<NodeOutcome> {
         let node = self.node;
         let awaiting = |kind, prompt| NodeOutcome::Await(self.action(kind, &node.prompt, prompt), Vec::new());
@@ -36,6 +38,7 @@ impl Execution<'_> {
             Kind::Knowledge => NodeOutcome::Done(Box::pin(self.search()).await?),
             Kind::MemoryWrite => NodeOutcome::Done(Box::pin(self.remember()).await?),
             Kind::EmitEvent => {
+                // Fails if the run's starter has lost access.
                 self.caller().await?;
                 effects.event = Some((node.event_type.clone(), self.task.input.clone()));
                 NodeOutcome::Done(json!({ "emitted": true, "eventType": node.event_type }))

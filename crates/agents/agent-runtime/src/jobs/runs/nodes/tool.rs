@@ -1,4 +1,5 @@
-//! `tool` and `poll` nodes.
+//! Executes the `tool` and `poll` nodes of an orchestration run. Guardrails may block a tool call, or hold it for a
+//! person's approval.
 
 use super::approval::decided;
 use super::execution::{Effects, Execution};
@@ -14,10 +15,12 @@ use serde_json::json;
 const MOST_POLLS: u64 = 1000;
 
 impl Execution<'_> {
+    /// Calls the node's tool, or continues a call that was held for approval.
     pub(super) async fn tool(&self, effects: &mut Effects) -> Result<NodeOutcome> {
         let Some(filed) = self.own_approval().await? else { return self.call(None, effects).await };
         let approval: Approval = filed.properties()?;
-        // The call runs only once the stored run has waited for it. So one that is found running may have been sent.
+        // The run must have stored its wait for the approval before the call is sent. Thus an interruption after that
+        // wait means that the call may have been sent.
         if self.task.approvals.is_empty() || approval.status == Status::Pending {
             return self.await_own(&filed, effects);
         }
@@ -67,7 +70,8 @@ impl Execution<'_> {
         })
     }
 
-    /// A built-in tool returns from an agent whose own call is still held. The run must not take that for done.
+    /// Fails if the tool ran an agent whose own call still waits for approval. The tool returns in that case, and the
+    /// run must not treat the work as done.
     async fn ensure_no_pending_agent_approval(&self) -> Result<()> {
         let approvals = self.approvals_of_agents().await?;
         let Some((_, agent, _)) = approvals.iter().find(|(.., status)| *status == Status::Pending) else {
@@ -83,12 +87,13 @@ impl Execution<'_> {
         Invocation { action: self.node.operation_id.clone(), input, idempotency_key: Some(key) }
     }
 
+    /// Calls the tool once, and sleeps for `interval` unless `exit_condition` holds or `max_iterations` is reached.
     pub(super) async fn poll(&self) -> Result<NodeOutcome> {
         let node = self.node;
         let attempts = u64::from(self.task.sleeps) + 1;
         // A wrong interval fails before the first call.
         self.after("interval", &node.interval)?;
-        // Each poll asks anew, so a server must not take it for a repetition of the one before.
+        // Each poll has its own idempotency key, so that a server does not treat it as a repeat of the one before.
         let call = self.invocation(self.task.input.clone(), format!("{}:{attempts}", self.key()));
         let response =
             call_tool(self.runtime, &self.caller().await?, &self.run.project, &node.tool_id, call).await?;

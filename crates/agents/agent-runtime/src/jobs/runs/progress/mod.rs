@@ -2,6 +2,9 @@
 //!
 //! The nodes of a round run together and read the same state. Their results are stored one by one, and applied to the
 //! state in order when the round is over. Each node is activated at most once.
+//!
+//! A run is one execution of an orchestration, a graph of nodes. A node's artifact is its result, which later nodes
+//! read as `nodes.<id>` in the state.
 
 #[cfg(test)]
 mod tests;
@@ -119,6 +122,7 @@ impl Execution {
 }
 
 impl Progress {
+    /// The progress of a new run, in which the nodes without incoming edges are due.
     pub(super) fn start(graph: &Graph, input: &Json) -> Self {
         let input = if input.is_null() { &json!({}) } else { input };
         let mut progress = Self { state: json!({ "input": input, "nodes": {} }), ..Self::default() };
@@ -172,12 +176,13 @@ impl Progress {
         Err(Error::new(Code::OrchestrationHumanNodeMismatch, message))
     }
 
+    /// The inputs, approvals and child runs that open nodes wait for.
     fn actions(&self) -> impl Iterator<Item = &RequiredAction> {
         let steps = self.open_nodes.iter().map(|open| &open.step);
         steps.filter_map(|step| if let Step::Awaiting(action) = step { Some(&**action) } else { None })
     }
 
-    /// Counts the generation of an `agent` node.
+    /// Adds the tokens of an `agent` node to the run's usage, and keeps the first trace id.
     pub(super) fn count(&mut self, trace_id: String, tokens: Tokens) {
         self.trace_id.get_or_insert(trace_id);
         let usage = self.usage.get_or_insert_default();
@@ -193,7 +198,8 @@ impl Progress {
         }
     }
 
-    /// Goes on as far as it can without executing a node. Tasks that were handed out and not settled are handed out again.
+    /// Advances until nodes must be executed, or the run waits or ends. Tasks that were handed out and not settled are
+    /// handed out again.
     pub(super) fn next(&mut self, graph: &Graph, now: Timestamp) -> Next {
         loop {
             let tasks: Vec<Task> = self.open_nodes.iter().filter_map(|open| self.task(open)).collect();
@@ -210,10 +216,11 @@ impl Progress {
         }
     }
 
-    /// Takes the result of a node that runs or waits for input.
+    /// Records the outcome of a running or waiting node, and schedules a retry if it has failed and may be repeated.
     pub(super) fn settle(&mut self, node: &Node, result: Result<NodeOutcome>, now: Timestamp) {
         let result = result.and_then(|outcome| match &outcome {
             NodeOutcome::Done(artifact) | NodeOutcome::Decided(_, artifact) => {
+                // The artifact is stored two levels deep, at `nodes.<id>`.
                 self.admit(artifact, 2).map(|()| outcome)
             }
             _ => Ok(outcome),
@@ -262,6 +269,7 @@ impl Progress {
         }
     }
 
+    /// The task for an open node, if it is running.
     fn task(&self, open: &Open) -> Option<Task> {
         if open.step != Step::Running {
             return None;
@@ -271,6 +279,7 @@ impl Progress {
         Some(Task { node, attempt, sleeps, input: execution.input.clone(), approvals, was_interrupted })
     }
 
+    /// Makes a node due at once, unless it is open or has already completed.
     fn activate(&mut self, node: &str) {
         let is_open = self.open_nodes.iter().any(|open| open.node == node);
         if !is_open && self.state["nodes"].get(node).is_none() {
@@ -288,7 +297,8 @@ impl Progress {
         }
     }
 
-    /// Counts a value that is to be stored `below` levels deep in the state.
+    /// Adds a value to the run's size budget. Fails if that is exceeded, or if the value would be nested too deeply
+    /// when stored `below` levels down in the state.
     fn admit(&mut self, value: &Json, below: usize) -> Result<()> {
         let bytes = self.stored_bytes + value.to_string().len();
         if bytes > MOST_BYTES || depth(value) + below > DEEPEST {
@@ -314,6 +324,7 @@ impl Progress {
             let Some(node) = graph.node(&open.node) else { continue };
             began = true;
             open.step = Step::Running;
+            // An attempt that has slept or waited continues with its original input.
             if open.execution.is_some() {
                 continue;
             }
@@ -353,6 +364,7 @@ impl Progress {
         if let Some(error) = failure {
             return Err(error);
         }
+        // Successors are chosen only after all artifacts are in the state, so that joins see the whole round.
         for open in &settled {
             let decision = self.decisions.get(&open.node).copied();
             self.refusal =
@@ -364,7 +376,7 @@ impl Progress {
         Ok(())
     }
 
-    /// Each write reads the state with the writes before it.
+    /// Stores a node's artifact in the state, and applies its `state_mapping`. Each write sees the writes before it.
     fn apply(&mut self, graph: &Graph, node: &Node, artifact: Json) -> Result<()> {
         self.state["nodes"][&node.id] = artifact.clone();
         if node.state_mapping.is_empty() {
@@ -377,11 +389,13 @@ impl Progress {
             self.admit(&value, names.len())?;
             state::write(&mut data["state"], &names, value);
         }
+        // `false`: the state is not final, so required members may still be missing.
         graph.schema.as_ref().map_or(Ok(()), |schema| schema.check(&data["state"], false))?;
         self.state = data["state"].take();
         Ok(())
     }
 
+    /// Decides the next step when no node is due: wait for the open nodes, or else end the run.
     fn rest(&mut self, graph: &Graph) -> Next {
         if !self.open_nodes.is_empty() {
             let steps = || self.open_nodes.iter().map(|open| &open.step);
@@ -399,6 +413,7 @@ impl Progress {
         if let Some(Err(error)) = graph.schema.as_ref().map(|schema| schema.check(&self.state, true)) {
             return Next::Fail { error: error.to_json() };
         }
+        // The run's output has the artifacts of the completed nodes without outgoing edges.
         let artifact = |node: &Node| Some((node.id.clone(), self.state["nodes"].get(&node.id)?.clone()));
         Next::Succeed { output: Json::Object(graph.ends().filter_map(artifact).collect()) }
     }
