@@ -204,6 +204,7 @@ async fn settle(
     Ok(Reply::Json(200, shown(&changed.await?)))
 }
 
+/// Marks an exception as seen. The first caller to do so is recorded.
 async fn acknowledge(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     settle(&runtime, &call, ACKNOWLEDGE, |exception, actor| {
         exception.status = Status::Acknowledged;
@@ -212,6 +213,7 @@ async fn acknowledge(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     .await
 }
 
+/// Closes an exception, with an optional note.
 async fn resolve(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     #[derive(Deserialize)]
     struct Body {

@@ -129,9 +129,8 @@ pub(crate) fn is_plain_header(name: &str) -> bool {
 pub(crate) fn sealed_values(record: &Record, opened: &Json) -> Redactor {
     let mut secrets = Redactor::new();
     for path in serde_json::from_value::<Vec<Path>>(record.doc["sealed"].clone()).unwrap_or_default() {
-        if !path.pointer().rsplit_once("/headers/").is_some_and(|(_, name)| is_plain_header(name))
-            && let Some(value) = path.get(opened)
-        {
+        let is_plain = path.pointer().rsplit_once("/headers/").is_some_and(|(_, name)| is_plain_header(name));
+        if !is_plain && let Some(value) = path.get(opened) {
             for_each_text(value, &mut |text| add_credential(&mut secrets, text));
         }
     }

@@ -22,6 +22,7 @@ pub fn parse(given: &Json) -> Result<BTreeMap<String, String>> {
     let mut context = BTreeMap::new();
     let mut headers = BTreeSet::new();
     for (key, value) in members {
+        // Each key becomes a header name, and those are not case-sensitive.
         if formwork_http::header::HeaderName::try_from(key).is_err() || !headers.insert(key.to_lowercase()) {
             let message = format!(
                 "The `tool_context` key {key:?} cannot be a header name, or differs from another only in case"

@@ -74,6 +74,7 @@ impl Record for LoginRecord {
     const TYPE: &'static str = TYPE;
     const REMEDY: &'static str = "end it with `formwork delete-login`";
 
+    /// Links the login to its holder, so that a holder's logins can be listed.
     fn links(&self) -> Vec<Link> {
         vec![holder_link(&self.actor)]
     }

@@ -98,10 +98,12 @@ impl Record for TokenDoc {
     const TYPE: &'static str = TYPE;
     const REMEDY: &'static str = "revoke it with `formwork delete-token`";
 
+    /// A token is found by its digest.
     fn keys(&self) -> Vec<UniqueKey> {
         vec![digest_key(&self.digest)]
     }
 
+    /// Links the token to the project that it is confined to, if any.
     fn links(&self) -> Vec<Link> {
         self.project_id.iter().map(scope_link).collect()
     }

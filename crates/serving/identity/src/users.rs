@@ -138,6 +138,7 @@ impl Record for UserDoc {
     const TYPE: &'static str = TYPE;
     const REMEDY: &'static str = "delete it with `formwork delete-user`";
 
+    /// An external user is unique by issuer and subject, and any other by name.
     fn keys(&self) -> Vec<UniqueKey> {
         vec![match &self.external {
             Some(external) => identity_key(&external.issuer, &external.subject),

@@ -249,6 +249,7 @@ impl RelyingParty {
         })
     }
 
+    /// Downloads a document, and fails for any status but success.
     async fn get(&self, url: Url, deadline: Instant) -> Result<Vec<u8>, String> {
         let request = Request::new(Method::GET, url.clone());
         let limits = Limits { deadline, max_body: MOST_BYTES };

@@ -101,6 +101,7 @@ impl Metrics {
 /// The metrics that are computed afresh for each scrape.
 fn snapshot(vitals: &Vitals) -> Registry {
     let mut registry = Registry::with_prefix(PREFIX);
+    // `waiting` has one entry for each waiting step. Those that wait for a permit are queued, and the rest are active.
     let queued = vitals.waiting.iter().filter(|on| matches!(on, WaitsFor::Permit)).count();
     for (name, help, value) in [
         ("operations_running", "Operations that run in this process", vitals.running),

@@ -177,7 +177,7 @@ impl ResourcePlugin for Monitored {
         self.inner.discovery_filters()
     }
 
-    /// Passes on a secret for the plugin to redact from its output.
+    /// Passes on a target's secret, so that it is removed from the plugin's log.
     fn conceal(&self, secret: &Secret<Json>) {
         self.inner.conceal(secret);
     }

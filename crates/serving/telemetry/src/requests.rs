@@ -46,6 +46,7 @@ impl RequestMonitor for Telemetry {
 }
 
 impl OpenRequest for Request {
+    /// The W3C trace context of the request's span, if it has one.
     fn traceparent(&self) -> Option<String> {
         self.span.as_ref().map(Span::traceparent)
     }

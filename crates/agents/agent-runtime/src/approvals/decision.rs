@@ -90,14 +90,14 @@ impl Decision {
             && (tool.is_none() || proposed.action.is_some())
         {
             // `held` is the tool call that waits for this approval.
-            let held = self.sealed(runtime)?.held;
+            let held = self.decrypt_follow_up(runtime)?.held;
             return check_arguments(&held.call.tool_name, &held.parameters, edited);
         }
         tool.map_or(Ok(()), |tool| tool.check(runtime, proposed.action.as_deref(), edited))
     }
 
     /// Decrypts the state that the follow-up generation starts from.
-    fn sealed(&self, runtime: &Runtime) -> Result<FollowUp> {
+    fn decrypt_follow_up(&self, runtime: &Runtime) -> Result<FollowUp> {
         let sealed = self.approval.system_part::<Waiting>()?.paused.unwrap_or_default();
         serde_json::from_value(runtime.unseal(&self.approval.id, &sealed)?)
             .map_err(|_| Error::internal("the state of an approval cannot be read"))
@@ -118,6 +118,7 @@ impl Decision {
             }
             (Status::Rejected, Some(reason)) => format!("it was rejected. The reason: {reason}"),
             _ => {
+                // The approval has expired. The agent continues only if it has `on_approval_expiry: react`.
                 let agent = runtime.find(&self.approval.project, "agent", agent).await?;
                 let agent = agent.map(|agent| agent.properties::<Agent>()).transpose()?;
                 if agent.and_then(|agent| agent.on_approval_expiry) != Some(OnExpiry::React) {
@@ -135,7 +136,7 @@ impl Decision {
 
     /// Starts the agent's follow-up generation, and stores the decision in the same transaction.
     async fn follow_up(mut self, runtime: &Runtime, decided: Decided) -> Result<Record> {
-        let mut follow_up = self.sealed(runtime)?;
+        let mut follow_up = self.decrypt_follow_up(runtime)?;
         // The conversation may have gained messages while the call waited.
         conversations::catch_up(runtime, &mut follow_up).await?;
         generation::follow_up(runtime, follow_up, decided, move |tx, id| {

@@ -205,7 +205,9 @@ async fn update_pending_result(
     if let Some(id) = follow_up_generation_id {
         let follow_up =
             if replied.contains(&id) { None } else { runtime.find(project, "generation", &id).await? };
-        if !follow_up.is_some_and(|record| Origin::of(&record).is_ok_and(|origin| origin.has_failed())) {
+        let has_failed =
+            follow_up.is_some_and(|record| Origin::of(&record).is_ok_and(|origin| origin.has_failed()));
+        if !has_failed {
             return Ok(());
         }
     }

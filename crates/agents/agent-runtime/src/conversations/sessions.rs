@@ -37,6 +37,7 @@ struct Session {
 }
 
 impl Session {
+    /// Decrypts and parses a session's properties.
     fn of(runtime: &Runtime, record: &Record) -> Result<Secret<Self>> {
         record.parse(runtime.open(record)?.expose()).map(Secret::new)
     }

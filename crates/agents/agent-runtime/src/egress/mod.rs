@@ -218,6 +218,7 @@ impl Egress {
             let is_redirect =
                 request.follows_redirects && matches!(head.status.as_u16(), 301..=303 | 307 | 308);
             let target = if is_redirect { location.and_then(|to| request.url.join(to).ok()) } else { None };
+            // Anything but a redirect with a valid location is the response.
             let Some(to) = target else {
                 let Outbound { timeout, max_body, .. } = request;
                 let status = head.status;
@@ -265,6 +266,7 @@ fn timed_out(timeout: Duration) -> Error {
         .transient(true)
 }
 
+/// The transient error for a network failure.
 fn unreachable(error: &(dyn std::error::Error + 'static)) -> Error {
     let message = format!("The request failed: {}", formwork_http::with_causes(error));
     Error::new(Code::UpstreamUnreachable, message).transient(true)

@@ -47,7 +47,7 @@ fn truncate_result(result: Json) -> Json {
 }
 
 /// Converts a tool's result or error to its stored form, truncating a large result.
-fn returned(result: Result<Json>) -> CallResult {
+fn to_call_result(result: Result<Json>) -> CallResult {
     result.map_or_else(
         |error| CallResult::Error(error.to_json()),
         |result| CallResult::Result(truncate_result(result)),
@@ -105,7 +105,7 @@ impl Run {
         for (id, output) in std::mem::take(&mut self.submitted) {
             let Some((call, slot)) = step.calls.iter_mut().find(|(call, _)| call.id == id) else { continue };
             let offer = offers.iter().find(|offer| offer.spec.name == call.tool_name);
-            *slot = Some(returned(match offer.and_then(|offer| offer.tool.as_ref()) {
+            *slot = Some(to_call_result(match offer.and_then(|offer| offer.tool.as_ref()) {
                 Some(tool) => tool
                     .arguments(&self.caller, call.args.clone())
                     .and_then(|input| tool.reshape(&output, &input)),
@@ -154,9 +154,9 @@ impl Run {
                 }
                 Err(error) => Err(error),
             };
-            let result = returned(result);
+            let result = to_call_result(result);
             // Report the result to a streaming client, in the form that the model gets.
-            self.tell(|| Progress::Result { call, output: result.told() });
+            self.report_progress(|| Progress::Result { call, output: result.told() });
             self.state.steps[last].calls[index].1 = Some(result);
         }
         // A failed approved call ends the run or task that waits for it, so the agent must stop too.
@@ -226,14 +226,14 @@ impl Run {
             Scope { boundary: &self.agent.properties().boundary_policy, approved: step.approved, ..scope };
         let mut running = Vec::new();
         for (index, (call, _)) in step.calls.iter().enumerate() {
-            self.tell(|| Progress::Call(call.clone()));
+            self.report_progress(|| Progress::Call(call.clone()));
             let key = format!("{}:{}:{index}", self.state.idempotency_key, self.state.steps.len());
             let scope = Scope { idempotency_key: Some(key), ..scope.clone() };
             running.push(Box::pin(async move {
                 let handled = self.handle(scope, active, call, index).await;
                 if let Ok(CallDisposition::Done(result)) = &handled {
                     let mut finished = self.finished.lock().unwrap_or_else(PoisonError::into_inner);
-                    finished.push((index, returned(Ok(result.clone()))));
+                    finished.push((index, to_call_result(Ok(result.clone()))));
                 }
                 // Store this result at once, since the other calls may take long.
                 if step.calls.len() > 1 && matches!(handled, Ok(CallDisposition::Done(_))) {
@@ -325,6 +325,7 @@ impl Run {
         destination: Option<String>,
         approval_id: String,
     ) -> Result<Json> {
+        // Each held call leads to one follow-up generation, and their number is limited.
         if self.state.held.len() as u64 >= self.state.follow_ups_left {
             let message = "The call needs an approval, but this request has reached its limit of follow-up generations.";
             return Err(Error::new(Code::GenerationChainExceeded, message));

@@ -155,6 +155,7 @@ fn last_frames(ended: Result<Outcome>) -> Vec<String> {
     }
 }
 
+/// Resolves the models that a generation calls: the agent's, or the one that the request names.
 async fn models_of(runtime: &Runtime, agent: &Agent, settings: &Settings) -> Result<Models> {
     let binding = agent.binding(settings.model.as_ref());
     Models::of(runtime, &settings.attribution.caller.project, &binding).await

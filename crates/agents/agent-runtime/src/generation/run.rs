@@ -62,7 +62,7 @@ impl Run {
     }
 
     /// Sends progress to the streaming client, if there is one.
-    pub(super) fn tell(&self, progress: impl FnOnce() -> Progress) {
+    pub(super) fn report_progress(&self, progress: impl FnOnce() -> Progress) {
         if let Some(listener) = &self.progress {
             // A generation goes on when its client is gone.
             let _ = listener.send(progress());
@@ -130,7 +130,7 @@ impl Run {
                     self.keep_results().await;
                 }
                 if let Some(reason) = self.stop_reason(&offers) {
-                    return self.stopped(reason).await;
+                    return self.end_without_answer(reason).await;
                 }
             }
             let step = self.next_step(&offers).await?;
@@ -194,7 +194,7 @@ impl Run {
     }
 
     /// Ends a loop that has no answer. With an output schema, the model is asked for one.
-    async fn stopped(&mut self, reason: &'static str) -> Result<End> {
+    async fn end_without_answer(&mut self, reason: &'static str) -> Result<End> {
         let schema = if reason == "pending_approval" { None } else { self.schema() };
         match schema {
             Some(schema) => Ok((Some(reason), Some(self.ask_for_object(schema).await?))),
@@ -227,7 +227,7 @@ impl Run {
 
     /// Asks the model for a step. An answer that is cut off, filtered or empty is an error, and stays in the trace.
     async fn ask(&mut self, prompt: &Prompt, streams_text: bool) -> Result<Step> {
-        let tell = |text: &str| self.tell(|| Progress::Text(text.to_owned()));
+        let tell = |text: &str| self.report_progress(|| Progress::Text(text.to_owned()));
         let on_text: Option<OnText<'_>> =
             if streams_text && self.progress.is_some() { Some(&tell) } else { None };
         let answered = Box::pin(self.models.ask(&self.runtime, prompt, on_text)).await?;
@@ -238,12 +238,10 @@ impl Run {
             answered.completion;
         let calls = tool_calls.into_iter().map(|call| (call, None)).collect();
         let step = Step { text: content, reasoning, finish_reason, model, tokens, calls, approved: false };
+        let is_forced = matches!(prompt.tool_choice, ToolChoice::Named(_));
         match checked {
-            // An empty answer to a forced tool choice is not an error, because `forced` asks again in another way.
-            Err(error)
-                if !(error.is(Code::ModelAnswerEmpty)
-                    && matches!(prompt.tool_choice, ToolChoice::Named(_))) =>
-            {
+            // An empty answer to a forced tool choice is not an error, because `force_tool_call` asks again in another way.
+            Err(error) if !(is_forced && error.is(Code::ModelAnswerEmpty)) => {
                 self.state.steps.push(step);
                 Err(error)
             }
@@ -266,10 +264,10 @@ impl Run {
         let tool_choice = match (self.agent.choice(number), &active[..]) {
             (ToolChoice::Named(name), _) => {
                 let named = active.iter().find(|offer| offer.is(&name));
-                return self.forced(named.ok_or_else(|| unmet(format!("the tool `{name}`")))?).await;
+                return self.force_tool_call(named.ok_or_else(|| unmet(format!("the tool `{name}`")))?).await;
             }
             (ToolChoice::Required, []) => return Err(unmet("a tool".to_owned())),
-            (ToolChoice::Required, [only]) => return self.forced(only).await,
+            (ToolChoice::Required, [only]) => return self.force_tool_call(only).await,
             (choice, _) => choice,
         };
         let tools: Vec<_> = active.iter().map(|offer| offer.spec.clone()).collect();
@@ -281,7 +279,7 @@ impl Run {
 
     /// Produces a step that calls this tool, even if the model server ignores `tool_choice`, as Ollama and llama-server
     /// do.
-    async fn forced(&mut self, offer: &Offer) -> Result<Step> {
+    async fn force_tool_call(&mut self, offer: &Offer) -> Result<Step> {
         let name = &offer.spec.name;
         let call = |args| ToolCall { id: new_id("call"), tool_name: name.clone(), args };
         // There is no argument to choose, so the model is not asked.

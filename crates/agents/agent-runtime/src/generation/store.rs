@@ -51,6 +51,7 @@ impl Origin {
         self.status == Status::Failed
     }
 
+    /// Reads the fields from both the properties and the `system` part of a generation.
     pub(crate) fn of(generation: &Record) -> Result<Self> {
         let Self { session_id, paused, .. } = generation.system_part()?;
         Ok(Self { session_id, paused, ..generation.properties()? })
@@ -70,6 +71,7 @@ pub(super) struct Opening {
 }
 
 impl Opening {
+    /// Builds the initial trace and generation, linked to the work that started them.
     pub(super) fn new(caller: &Caller, state: &State, metadata: &Json) -> Self {
         let Attribution { caller: stored, agent_id, session_id, action_id, .. } = &state.settings.attribution;
         let lineage = &stored.lineage;
@@ -140,7 +142,7 @@ impl Opening {
             kept.extend([("started_at".to_owned(), json!(now)), (RUNNING.to_owned(), json!(true))]);
         })?;
         let session = if supersedes { session_id } else { None };
-        session.map_or(Ok(()), |session| thread::expect(tx, &project, &session, &generation_id, true))
+        session.map_or(Ok(()), |session| thread::expect_reply(tx, &project, &session, &generation_id, true))
     }
 }
 
@@ -277,7 +279,8 @@ pub(super) fn reopen(tx: &mut Tx<'_>, generation: &Record) -> Result<()> {
         system.insert(RUNNING.to_owned(), json!(true));
     })?;
     // `false`: a resumed generation does not take the session back from a newer one.
-    session_id.map_or(Ok(()), |session| thread::expect(tx, &current.project, &session, &current.id, false))
+    session_id
+        .map_or(Ok(()), |session| thread::expect_reply(tx, &current.project, &session, &current.id, false))
 }
 
 /// The error for tool outputs that are submitted to a generation which is not waiting for them.

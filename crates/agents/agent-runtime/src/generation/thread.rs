@@ -42,7 +42,7 @@ pub(crate) struct MessageMetadata {
 
 /// Marks a session as waiting for this generation's reply. A resumed generation (`is_new` is false) does so only if the
 /// session still expects it.
-pub(super) fn expect(
+pub(super) fn expect_reply(
     tx: &mut Tx<'_>,
     project: &ProjectId,
     session: &str,
@@ -90,10 +90,14 @@ impl Reply {
     pub(super) fn new(state: &State, content: Option<String>, failed: bool) -> Option<Self> {
         let attribution = &state.settings.attribution;
         attribution.session_id.as_ref().or(state.settings.conversation_id.as_ref())?;
-        let mut steps: Vec<Message> =
-            state.told.iter().map(Message::user).chain(answered(state.response_messages())).collect();
+        let mut steps: Vec<Message> = state
+            .told
+            .iter()
+            .map(Message::user)
+            .chain(drop_unanswered_calls(state.response_messages()))
+            .collect();
         if failed {
-            withdraw(&mut steps, &state.held);
+            withdraw_pending_results(&mut steps, &state.held);
         }
         let is_follow_up = state.follows.is_some();
         let last = state.steps.last().filter(|step| step.calls.is_empty() && !failed);
@@ -147,7 +151,7 @@ impl Reply {
 }
 
 /// Replaces the "pending approval" results of held calls with errors. A failed generation never creates its approvals.
-fn withdraw(steps: &mut [Message], held: &[Held]) {
+fn withdraw_pending_results(steps: &mut [Message], held: &[Held]) {
     for step in steps {
         if let Message::Tool { content, .. } = step
             && held.iter().any(|call| content["approval_id"] == call.approval_id)
@@ -159,7 +163,7 @@ fn withdraw(steps: &mut [Message], held: &[Held]) {
 }
 
 /// Drops tool calls that have no result, since providers reject those, and then assistant messages without calls.
-fn answered(messages: Vec<Message>) -> impl Iterator<Item = Message> {
+fn drop_unanswered_calls(messages: Vec<Message>) -> impl Iterator<Item = Message> {
     let ids = messages.iter().filter_map(|message| match message {
         Message::Tool { tool_call_id, .. } => Some(tool_call_id.clone()),
         _ => None,
@@ -200,7 +204,7 @@ mod tests {
         };
         let mut steps =
             [json!("paid"), json!({ "status": "pending_approval", "approval_id": "apr_1" })].map(result);
-        withdraw(&mut steps, &[held]);
+        withdraw_pending_results(&mut steps, &[held]);
         assert_eq!(steps[0], result(json!("paid")));
         let told = json!(steps[1]).to_string();
         assert!(told.contains("did not run") && !told.contains("apr_1"), "{told}");

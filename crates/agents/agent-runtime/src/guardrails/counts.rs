@@ -49,8 +49,9 @@ impl Tally {
     }
 }
 
-/// Adds `calls` to the counts of the project and of the run, and returns the counts from before. Use 1 to count a call,
-/// -1 to take it back, and 0 to read.
+/// Adds `calls` to the counts of the project and of the run, and returns the counts from before.
+///
+/// Pass `1` to count a call, `-1` to take it back, and `0` to read the counts.
 pub(super) async fn add(scope: &Scope<'_>, at: Timestamp, calls: i64) -> Result<Counts> {
     let project = scope.project.clone();
     let run = scope.caller.lineage.orchestration_run_id.clone();

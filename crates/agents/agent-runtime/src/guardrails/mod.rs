@@ -77,6 +77,7 @@ pub(crate) struct Gate {
 }
 
 impl Gate {
+    /// The project's own guardrails.
     pub(crate) async fn of_project(runtime: &Runtime, project: &ProjectId) -> Result<Self> {
         Ok(Self { ids: runtime.settings(project).await?.guardrail_ids, ..Self::default() })
     }
@@ -126,7 +127,8 @@ pub(crate) async fn judge(
     let tool_id = tool.and_then(|tool| tool.id.as_deref());
     let question = CallFacts { tool_id, name, action, arguments, counts };
     let strictest = Box::pin(question.strictest(scope, &ids)).await;
-    if is_counted && !strictest.as_ref().is_ok_and(|verdict| verdict.decision == Decision::Execute) {
+    let will_run = strictest.as_ref().is_ok_and(|verdict| verdict.decision == Decision::Execute);
+    if is_counted && !will_run {
         counts::add(scope, now, -1).await?;
     }
     let strictest = strictest?;

@@ -100,6 +100,7 @@ async fn attempt(
                 tool_id: tool.id.clone(),
                 tool_name: Some(tool.name().to_owned()),
                 action: action.map(str::to_owned),
+                // The approver sees the caller's input, without the tool's presets.
                 arguments: call.input,
             },
             policy_version: verdict.policy_version(),

@@ -80,6 +80,7 @@ pub(super) fn not_started(error: &io::Error) -> Error {
     Error::internal(format!("cannot start a parser: {error}")).transient(true)
 }
 
+/// Extracts the text of a file on this thread, with the parser for its format.
 fn parse(format: Format, content_type: &str, bytes: &[u8]) -> Result<Pages> {
     let deadline = Instant::now() + TIME_LIMIT;
     match format {

@@ -120,6 +120,7 @@ impl<'d> Reader<'d> {
     fn read_page(&mut self, id: ObjectId) -> Result<String> {
         let document = self.document;
         let mut all = Vec::new();
+        // A page's content may be split over several streams, which are read as one.
         for part in document.get_page_contents(id) {
             let stream = document.get_object(part).and_then(Object::as_stream);
             all.extend(content(stream.map_err(|_| failed("the content of a page is missing"))?)?);
@@ -128,6 +129,7 @@ impl<'d> Reader<'d> {
                 return Err(failed("the content of a page is larger than 16 MiB"));
             }
         }
+        // The page's own resources take precedence over those that it inherits.
         let (own, inherited) =
             document.get_page_resources(id).map_err(|_| failed("its pages are damaged"))?;
         let inherited = inherited.into_iter().filter_map(|id| document.get_dictionary(id).ok());

@@ -20,6 +20,7 @@ pub(super) struct Font<'d> {
     pub(super) em: f32,
 }
 
+/// Follows an indirect reference, or returns the object itself.
 fn resolved<'d>(document: &'d Document, object: &'d Object) -> &'d Object {
     document.dereference(object).map_or(object, |(_, object)| object)
 }

@@ -84,6 +84,7 @@ pub async fn paused_notice(runtime: &Runtime) -> Option<String> {
     ))
 }
 
+/// Whether the object is paused, and not because of a restore.
 fn is_paused_by_upgrade(object: &StoredObject) -> bool {
     work::is_paused(object) && !work::restored::is_marked(object)
 }

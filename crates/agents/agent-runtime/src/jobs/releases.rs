@@ -75,7 +75,7 @@ pub(super) fn routes() -> Vec<Route> {
 }
 
 /// Loads the agent in the path, and authorises a change to its release.
-async fn permitted(runtime: &Runtime, call: &Call) -> Result<(Record, Permit, ActorId)> {
+async fn authorise_release(runtime: &Runtime, call: &Call) -> Result<(Record, Permit, ActorId)> {
     let caller = call.caller()?;
     let agent = runtime.named(&caller, "agent", call.id(0)).await?;
     let permit = runtime.authorise(&caller, ACTION, &agent).await?;
@@ -84,7 +84,7 @@ async fn permitted(runtime: &Runtime, call: &Call) -> Result<(Record, Permit, Ac
 
 /// Starts or replaces an agent's release.
 async fn set_release(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
-    let (agent, permit, _) = permitted(&runtime, &call).await?;
+    let (agent, permit, _) = authorise_release(&runtime, &call).await?;
     let release: Release = call.body()?;
     if release.canary_percent > 100 {
         return Err(Error::invalid("`canary_percent` must be an integer from 0 to 100"));
@@ -121,7 +121,7 @@ fn version(tx: &mut Tx<'_>, agent: &Record, number: u64) -> Result<Record> {
 /// Ends the release, and makes the canary (if `promotes`) or the stable version current. A promotion must pass its
 /// gate.
 async fn end(runtime: Arc<Runtime>, call: Call, promotes: bool) -> Result<Reply> {
-    let (agent, permit, actor) = permitted(&runtime, &call).await?;
+    let (agent, permit, actor) = authorise_release(&runtime, &call).await?;
     let changed = runtime.write(move |tx| {
         let agent = tx.get(&agent.project, "agent", &agent.id)?;
         let Versions { version: current, active_release } = agent.system_part()?;

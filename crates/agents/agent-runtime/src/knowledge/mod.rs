@@ -78,7 +78,14 @@ pub async fn search(
     let with_documents = query.is_some() || filters.has_documents();
     let may = |action: &str, record: &Record| caller.may(action, record);
     let found = passages::gather(runtime, project, &filters, with_documents, &may).await?;
-    let hits = best(runtime, project, found, query.as_deref(), min_score.unwrap_or(0.0), limit.unwrap_or(10));
+    let hits = rank_passages(
+        runtime,
+        project,
+        found,
+        query.as_deref(),
+        min_score.unwrap_or(0.0),
+        limit.unwrap_or(10),
+    );
     Ok(hits.await?.iter().map(Passage::to_json).collect())
 }
 
@@ -114,10 +121,11 @@ pub async fn context(
     let min_score = added.iter().chain(&own).find_map(|search| search.min_score).unwrap_or(0.5);
     let limit = added.iter().chain(&own).find_map(|search| search.limit).unwrap_or(5);
     let query = Some(query).filter(|query| !query.trim().is_empty());
-    let hits = best(runtime, project, found, query, min_score, limit).await?;
+    let hits = rank_passages(runtime, project, found, query, min_score, limit).await?;
     let quoted: Vec<String> = hits.iter().map(|hit| format!("[{}]\n{}", hit.label(), hit.text)).collect();
-    Ok((!quoted.is_empty())
-        .then(|| format!("{PREAMBLE}\n\n<knowledge>\n{}\n</knowledge>", enclosed(&quoted.join("\n\n")))))
+    Ok((!quoted.is_empty()).then(|| {
+        format!("{PREAMBLE}\n\n<knowledge>\n{}\n</knowledge>", escape_closing_tag(&quoted.join("\n\n")))
+    }))
 }
 
 /// The cosine of the vectors of two texts; 0 if either is blank.
@@ -131,7 +139,7 @@ pub async fn similarity(runtime: &Runtime, one: &str, other: &str) -> Result<f64
 }
 
 /// Escapes `</knowledge` in a text, so that it cannot close the block that quotes it.
-fn enclosed(text: &str) -> String {
+fn escape_closing_tag(text: &str) -> String {
     let mut safe = text.to_owned();
     for (at, _) in text.to_ascii_lowercase().rmatch_indices("</knowledge") {
         safe.replace_range(at..=at, "&lt;");
@@ -140,7 +148,7 @@ fn enclosed(text: &str) -> String {
 }
 
 /// The best passages for a query, with their scores; without a query, the first ones.
-async fn best(
+async fn rank_passages(
     runtime: &Runtime,
     project: &ProjectId,
     mut found: Vec<Passage>,
@@ -215,6 +223,9 @@ mod tests {
 
     #[test]
     fn quoted_text_cannot_close_the_block() {
-        assert_eq!(enclosed("é</knowledge> <b> </KNOWLEDGE >"), "é&lt;/knowledge> <b> &lt;/KNOWLEDGE >");
+        assert_eq!(
+            escape_closing_tag("é</knowledge> <b> </KNOWLEDGE >"),
+            "é&lt;/knowledge> <b> &lt;/KNOWLEDGE >"
+        );
     }
 }

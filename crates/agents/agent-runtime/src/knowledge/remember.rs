@@ -130,10 +130,11 @@ impl Writer<'_> {
             return Err(Error::invalid(format!("`content` must be a text of 1 to {LONGEST_FACT} bytes")));
         }
         let actor = caller.actor().clone();
+        // The similarity of the closest entry decides between skipping, merging and creating.
         match self.nearest(&memory, content).await? {
             Some((near, score)) if score >= DUPLICATE => return Ok((Action::Skipped, near.part.object.id)),
             Some((near, score)) if score >= RELATED && self.may_merge(&near) => {
-                let merged = self.merged(&near.text, content).await?;
+                let merged = self.merge_facts(&near.text, content).await?;
                 let permit = runtime.authorise(caller, UPDATE, &near.part).await?;
                 let entry = runtime.write(move |tx| {
                     tx.audit(permit)?;
@@ -176,7 +177,7 @@ impl Writer<'_> {
     }
 
     /// Asks the agent's model to combine two facts. Falls back to the new fact if the answer is empty or too long.
-    async fn merged(&self, old: &str, new: &str) -> Result<String> {
+    async fn merge_facts(&self, old: &str, new: &str) -> Result<String> {
         let asked = format!("Old: {old}\nNew: {new}");
         let merged = self.ask(&Binding::of(self.agent), MERGE.to_owned(), asked).await?;
         let merged = merged.trim();

@@ -72,6 +72,7 @@ pub(super) fn head(text: &str) -> &str {
     text.char_indices().nth(LONGEST).map_or(text, |(end, _)| &text[..end])
 }
 
+/// Identifies a vector by its model and its text.
 fn digest(model: &str, text: &str) -> String {
     BASE64_STANDARD.encode(Sha256::new().chain_update(model).chain_update([0]).chain_update(text).finalize())
 }

@@ -44,9 +44,9 @@ impl Exchange<'_> {
             self.read_frames(arriving).await?;
         } else {
             let body = self.json(&arriving.whole().await?.body)?;
-            self.decoder.whole(&body).map_err(|problem| self.broken(&problem))?;
+            self.decoder.whole(&body).map_err(|problem| self.malformed_error(&problem))?;
         }
-        self.decoder.finish().ok_or_else(|| self.broken("its answer ended too early"))
+        self.decoder.finish().ok_or_else(|| self.malformed_error("its answer ended too early"))
     }
 
     /// Feeds server-sent events to the decoder, until `[DONE]` or the end of the body.
@@ -71,11 +71,12 @@ impl Exchange<'_> {
         while let Some(piece) = arriving.next().await? {
             buffer.extend_from_slice(&piece);
             loop {
-                let frame =
-                    frames.decode_frame(&mut buffer).map_err(|error| self.broken(&error.to_string()))?;
+                let frame = frames
+                    .decode_frame(&mut buffer)
+                    .map_err(|error| self.malformed_error(&error.to_string()))?;
                 let DecodedFrame::Complete(message) = frame else { break };
-                let headers =
-                    parse_response_headers(&message).map_err(|error| self.broken(&error.to_string()))?;
+                let headers = parse_response_headers(&message)
+                    .map_err(|error| self.malformed_error(&error.to_string()))?;
                 let name = headers.smithy_type.as_str();
                 // An exception frame is reported like the corresponding HTTP error.
                 if headers.message_type.as_str() != "event" {
@@ -94,12 +95,12 @@ impl Exchange<'_> {
     }
 
     fn json(&self, bytes: &[u8]) -> Result<Json> {
-        serde_json::from_slice(bytes).map_err(|_| self.broken("its answer is not JSON"))
+        serde_json::from_slice(bytes).map_err(|_| self.malformed_error("its answer is not JSON"))
     }
 
     /// Decodes one event, and passes on the text that it adds.
     fn take(&mut self, event: &Json) -> Result<()> {
-        let text = self.decoder.event(event).map_err(|problem| self.broken(&problem))?;
+        let text = self.decoder.event(event).map_err(|problem| self.malformed_error(&problem))?;
         (self.tell)(&text);
         Ok(())
     }
@@ -111,7 +112,7 @@ impl Exchange<'_> {
     }
 
     /// The transient error for a response that is malformed or broke off.
-    fn broken(&self, problem: &str) -> Error {
+    fn malformed_error(&self, problem: &str) -> Error {
         Error::new(Code::AiProviderError, self.shortened(problem)).transient(true)
     }
 

@@ -52,6 +52,7 @@ impl Reasoning {
         Self { origin, parts: parts.collect() }
     }
 
+    /// Whether it came from the provider, address, protocol and model with this digest.
     pub(super) fn is_from(&self, origin: &str) -> bool {
         self.origin == origin
     }

@@ -5,7 +5,7 @@ use super::reasoning::{Block, Part, Reasoning};
 use formwork_model::Json;
 
 /// Converts a stored tool call to a block.
-fn called(call: &ToolCall, extra: Json) -> Block {
+fn call_block(call: &ToolCall, extra: Json) -> Block {
     // Providers parse the arguments again, and would reject a model's malformed ones.
     let arguments = if call.args.is_object() { call.args.to_string() } else { "{}".to_owned() };
     Block::Call { id: call.id.clone(), name: call.tool_name.clone(), arguments, extra }
@@ -32,7 +32,7 @@ pub(super) fn blocks(mut text: &str, calls: &[ToolCall], reasoning: Option<&Reas
             }
             Part::Call { id, extra } => {
                 let at = calls.iter().position(|call| call.id == *id);
-                blocks.extend(at.map(|at| called(calls.remove(at), extra.clone())));
+                blocks.extend(at.map(|at| call_block(calls.remove(at), extra.clone())));
             }
         }
     }
@@ -41,7 +41,7 @@ pub(super) fn blocks(mut text: &str, calls: &[ToolCall], reasoning: Option<&Reas
         let at = blocks.iter().position(|block| matches!(block, Block::Call { .. }));
         blocks.insert(at.unwrap_or(blocks.len()), Block::text(text));
     }
-    blocks.extend(calls.into_iter().map(|call| called(call, Json::Null)));
+    blocks.extend(calls.into_iter().map(|call| call_block(call, Json::Null)));
     // Providers reject a thought that led to nothing.
     while matches!(blocks.last(), Some(Block::Thought(_))) {
         blocks.pop();
@@ -60,7 +60,7 @@ mod tests {
         let call = ToolCall { id: "c".into(), tool_name: "look".into(), args: json!({ "q": 1 }) };
         let first = Block::Thought(json!(1));
         let second = Block::Thought(json!(2));
-        let signed = called(&call, json!("signed"));
+        let signed = call_block(&call, json!("signed"));
         let given =
             vec![first.clone(), Block::text("Één. "), second.clone(), Block::text("Two."), signed.clone()];
         let stored = json!(Reasoning::new("here".into(), given.clone()));
@@ -69,6 +69,6 @@ mod tests {
         assert_eq!(blocks("Één. Two.", &calls, Some(&reasoning)), given);
         assert_eq!(blocks("é", &calls, Some(&reasoning)), [first.clone(), Block::text("é"), second, signed]);
         assert_eq!(blocks("Één. ", &[], Some(&reasoning)), [first, Block::text("Één. ")]);
-        assert_eq!(blocks("Hi", &calls, None), [Block::text("Hi"), called(&calls[0], Json::Null)]);
+        assert_eq!(blocks("Hi", &calls, None), [Block::text("Hi"), call_block(&calls[0], Json::Null)]);
     }
 }

@@ -116,14 +116,14 @@ impl<'a> Request<'a> {
     }
 
     /// The string at a JSON pointer in the part of `config` that is passed through to the provider.
-    fn passed(&self, pointer: &str) -> Option<&'a str> {
+    fn passthrough_text(&self, pointer: &str) -> Option<&'a str> {
         self.settings.config.rest.expose().pointer(pointer)?.as_str()
     }
 
     /// The type of thinking that `config` asks of Claude.
     fn thinking(&self) -> Option<&'a str> {
-        let kind = self.passed("/thinking/type");
-        let kind = kind.or_else(|| self.passed("/additionalModelRequestFields/thinking/type"));
+        let kind = self.passthrough_text("/thinking/type");
+        let kind = kind.or_else(|| self.passthrough_text("/additionalModelRequestFields/thinking/type"));
         kind.filter(|kind| self.facts.is_claude() && *kind != "disabled")
     }
 
@@ -147,7 +147,8 @@ impl<'a> Request<'a> {
 
     /// Drops or clamps `temperature` and `top_p` to what the model accepts.
     fn fit_sampling(&mut self, is_refused: bool) {
-        let effort = self.options.reasoning_effort.as_deref().or_else(|| self.passed("/reasoning/effort"));
+        let effort =
+            self.options.reasoning_effort.as_deref().or_else(|| self.passthrough_text("/reasoning/effort"));
         if is_refused || !self.facts.takes_sampling(effort) || self.thinking().is_some() {
             self.temperature = None;
             self.options.top_p = None;

@@ -95,6 +95,7 @@ async fn endpoint(runtime: &Runtime, project: &ProjectId, id: &str, model: Optio
 impl Models {
     /// Looks up the route or provider, and checks its settings.
     pub(crate) async fn of(runtime: &Runtime, project: &ProjectId, binding: &Binding) -> Result<Self> {
+        // A route takes precedence over a provider. With neither, the project's default route is used.
         let id = match (&binding.model_route_id, &binding.ai_provider_id) {
             (Some(route), _) => route.clone(),
             (None, Some(provider)) => {
@@ -173,7 +174,7 @@ impl Models {
 
     /// Updates a target's count of failures, and returns whether another attempt may follow. `class` is `None` after a
     /// success, or a failure that is not worth retrying.
-    fn note(&self, state: &State, target: &Target, class: Option<Class>) -> bool {
+    fn record_attempt(&self, state: &State, target: &Target, class: Option<Class>) -> bool {
         let Some(route) = &self.route else { return class.is_some() };
         if class.is_none() {
             state.lock().remove(&target.key());
@@ -194,6 +195,7 @@ impl Models {
         prompt: &Prompt,
         on_text: Option<OnText<'_>>,
     ) -> Result<RoutedAnswer> {
+        // Track whether any text has reached the client, since another attempt would repeat it.
         let spoke = AtomicBool::new(false);
         let tell = |text: &str| {
             spoke.store(true, Ordering::Relaxed);
@@ -213,7 +215,7 @@ impl Models {
                 }
                 let answered = target.endpoint.ask(runtime, prompt, tell, target.timeout).await;
                 let class = answered.as_ref().err().and_then(|error| FailureFacts::of(error).error_class);
-                let goes_on = self.note(runtime.state(), target, class);
+                let goes_on = self.record_attempt(runtime.state(), target, class);
                 attempts.push(json!({
                     "target_index": index, "ai_provider_id": ai_provider_id, "model": model, "error_class": class,
                 }));
@@ -230,6 +232,7 @@ impl Models {
                     }
                     Err(error) => last = error,
                 }
+                // A failure that is not retryable also rules out the remaining targets.
                 if !goes_on || spoke.load(Ordering::Relaxed) || attempts.len() >= MOST_ATTEMPTS {
                     break 'targets;
                 }

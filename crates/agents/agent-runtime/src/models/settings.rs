@@ -124,6 +124,7 @@ impl Settings {
                 &format!("has `config.{name}`, which Formwork sets itself. Remove it."),
             ));
         }
+        // The error names only the key, since a value may be a secret.
         let config = serde_path_to_error::deserialize(config.expose()).map_err(|error| {
             let problem = match error.path().to_string().as_str() {
                 "api" => "has a `config.api` that is neither `responses` nor `chat_completions`".to_owned(),

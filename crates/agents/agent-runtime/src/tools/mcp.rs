@@ -192,6 +192,7 @@ struct Http {
 impl Transport<RoleClient> for Http {
     type Error = Error;
 
+    /// Posts a message. A failure is also stored on the link, since `rmcp` keeps only its text.
     fn send(&mut self, item: ClientJsonRpcMessage) -> impl Future<Output = Result<()>> + Send + 'static {
         let link = self.link.clone();
         let inbox = self.inbox.clone();
@@ -206,6 +207,7 @@ impl Transport<RoleClient> for Http {
         self.arrived.recv().await
     }
 
+    /// Ends the session on the server, if it has given one an id.
     async fn close(&mut self) -> Result<()> {
         let request = self.link.request(Method::DELETE, CLOSE_TIMEOUT);
         if request.headers.contains_key(SESSION) {

@@ -125,6 +125,7 @@ pub(crate) struct Tool {
 }
 
 impl Tool {
+    /// Decrypts a stored tool's definition, and collects its secrets for redaction.
     pub(crate) fn of(runtime: &Runtime, record: &Record) -> Result<Self> {
         let opened = runtime.open(record)?;
         let definition = Definition::read(opened.expose())?;

@@ -22,7 +22,7 @@ enum Part<'t> {
 }
 
 /// Parses the token or placeholder at the start of `text`, and returns it with its length.
-fn special(text: &str) -> Option<(Part<'_>, usize)> {
+fn parse_token(text: &str) -> Option<(Part<'_>, usize)> {
     let inner = |open: &str, close: &str| {
         let rest = text.strip_prefix(open)?;
         let name = &rest[..rest.find(['{', '}', '/', ' ', '"'])?];
@@ -44,7 +44,7 @@ fn parts(text: &str) -> Vec<Part<'_>> {
     let mut plain_from = 0;
     for (at, _) in text.match_indices(['{', '$']) {
         if at >= plain_from
-            && let Some((part, length)) = special(&text[at..])
+            && let Some((part, length)) = parse_token(&text[at..])
         {
             parts.extend([Part::Text(&text[plain_from..at]), part]);
             plain_from = at + length;

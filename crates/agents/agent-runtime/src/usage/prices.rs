@@ -199,7 +199,7 @@ async fn set_all(runtime: &Runtime, call: &Call, owner: Option<Record>, audit: A
 }
 
 /// Responds with all prices that match a query.
-async fn listed(runtime: &Runtime, query: ListQuery) -> Result<Reply> {
+async fn list_prices(runtime: &Runtime, query: ListQuery) -> Result<Reply> {
     let mut prices = Vec::new();
     scan(runtime, query, |price| prices.push(shown(&price))).await?;
     Ok(Reply::Json(200, json!({ "prices": prices })))
@@ -208,8 +208,11 @@ async fn listed(runtime: &Runtime, query: ListQuery) -> Result<Reply> {
 /// Lists an AI provider's own prices.
 async fn of_provider(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let provider = runtime.readable(&call.caller()?, READ_PROVIDER, "ai_provider", call.id(0)).await?;
-    listed(&runtime, query(OF_PROVIDER, vec![provider.project.clone()], Some((PROVIDER_ID, &provider.id))))
-        .await
+    list_prices(
+        &runtime,
+        query(OF_PROVIDER, vec![provider.project.clone()], Some((PROVIDER_ID, &provider.id))),
+    )
+    .await
 }
 
 /// Sets an AI provider's own prices.
@@ -222,7 +225,7 @@ async fn set_of_provider(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
 
 /// Lists the server's prices. Any authenticated caller may read them.
 async fn book(runtime: Arc<Runtime>, _: Call) -> Result<Reply> {
-    listed(&runtime, query(OF_SERVER, Vec::new(), None)).await
+    list_prices(&runtime, query(OF_SERVER, Vec::new(), None)).await
 }
 
 /// Sets the server's prices. They apply to all projects, so only an unrestricted admin may do this.

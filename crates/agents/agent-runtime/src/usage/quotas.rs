@@ -134,6 +134,7 @@ impl Budget {
 
     /// Sends `quota.exceeded`, once in each window. A breach that refuses nothing is also written to the audit log.
     fn announce(&self, tx: &mut Tx<'_>, actor: &ActorId, total: &Total, now: Timestamp) -> Result<()> {
+        // Read the quota again inside the transaction, so that concurrent requests announce a breach only once.
         let Some(record) = tx.find(&self.record.project, TYPE, &self.record.id)? else { return Ok(()) };
         if self.is_announced(&record, now)? {
             return Ok(());

@@ -165,6 +165,7 @@ async fn receipt(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         _ => return Err(Error::invalid("Give either `generation_id` or `orchestration_run_id`")),
     };
     let project = runtime.named(&caller, type_name, id).await?.project;
+    // Without the permission, the caller does not learn that the object exists.
     if !caller.may_any(RECEIPT, &project, SRN_TYPE) {
         return Err(Error::not_found(type_name, id));
     }

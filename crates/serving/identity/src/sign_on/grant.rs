@@ -79,6 +79,7 @@ impl Authenticator {
         Ok(Some(Layer::Policies(policies)))
     }
 
+    /// Loads the sign-on rules of a provider, oldest first.
     async fn rules(&self, provider: &str) -> Result<Vec<Rule>, IdentityError> {
         Ok(RuleDoc::list(&*self.reader, &rules_of(provider, MOST_RULES)).await?.items)
     }

@@ -92,6 +92,7 @@ impl Record for ProviderDoc {
     const TYPE: &'static str = PROVIDER;
     const REMEDY: &'static str = "delete it with `formwork delete-identity-provider`";
 
+    /// A provider is unique by its name, and by its issuer for each audience.
     fn keys(&self) -> Vec<UniqueKey> {
         vec![name_key(&self.name), Self::issuer_key(&self.issuer, self.client().is_some())]
     }
@@ -105,6 +106,7 @@ impl Record for RuleDoc {
         vec![name_key(&self.name)]
     }
 
+    /// Links the rule to its provider, so that a provider's rules can be listed.
     fn links(&self) -> Vec<Link> {
         vec![provider_link(&self.provider)]
     }

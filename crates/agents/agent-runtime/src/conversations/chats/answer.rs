@@ -58,6 +58,7 @@ impl Envelope {
         Self { id, created, project, model: model.to_owned(), has_begun: AtomicBool::new(false) }
     }
 
+    /// Puts `choices` into a response of the kind `object`, with the answer's id and time.
     fn wrap_choices(&self, object: &str, model: &str, choices: &Json) -> Json {
         json!({ "id": self.id, "object": object, "created": self.created, "model": model, "choices": choices })
     }

@@ -32,6 +32,7 @@ struct ChatSettings {
 }
 
 impl ChatSettings {
+    /// Decrypts and parses the properties of a chat or provider.
     fn of(runtime: &Runtime, record: &Record) -> Result<Self> {
         record.parse(runtime.open(record)?.expose())
     }

@@ -143,7 +143,7 @@ async fn results_of(runtime: &Runtime, run: &Record, id: &str) -> Result<Vec<Ite
 }
 
 /// Loads the eval, the tested version of the agent and the content setting, which all items share.
-async fn setting(runtime: &Runtime, run: Record) -> Result<RunContext> {
+async fn load_context(runtime: &Runtime, run: Record) -> Result<RunContext> {
     #[derive(Default, Deserialize)]
     #[serde(default)]
     struct Agent {
@@ -166,7 +166,7 @@ async fn setting(runtime: &Runtime, run: Record) -> Result<RunContext> {
 
 /// Scores the remaining items and aggregates all results. `None` if the process is stopping.
 async fn score_all(runtime: &Runtime, lease: &Lease, run: Record) -> Result<Option<Change>> {
-    let setting = &setting(runtime, run).await?;
+    let setting = &load_context(runtime, run).await?;
     let run = &setting.run;
     let eval = setting.eval.expose();
     let dataset = Some(("dataset_id", &*eval.dataset_id));

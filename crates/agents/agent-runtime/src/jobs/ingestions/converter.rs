@@ -130,7 +130,7 @@ async fn of_agent(
 
 /// Verifies the token of a converter's request, and that its attempt is still open. Returns the document and the
 /// attempt's id.
-async fn authenticated(runtime: &Runtime, call: &Call, purpose: Purpose) -> Result<(Record, String)> {
+async fn authenticate(runtime: &Runtime, call: &Call, purpose: Purpose) -> Result<(Record, String)> {
     let token = call.query("token").unwrap_or_default();
     let attempt = token.split('.').next().unwrap_or_default();
     let expected = Attempt::token(&runtime.key, purpose, call.id(0), attempt);
@@ -160,7 +160,7 @@ fn open_attempt(document: &Record, id: &str) -> Result<Attempt> {
 
 /// Serves the file to a converter that has the signed download URL.
 async fn download(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
-    let (document, _) = authenticated(&runtime, &call, Purpose::Download).await?;
+    let (document, _) = authenticate(&runtime, &call, Purpose::Download).await?;
     let file = bytes_of(&runtime, &document.project, &document.system_part::<Backing>()?.file_id).await?;
     // Never the file's own type: a browser must not run a user's page on this origin.
     let content_type = HeaderValue::from_static("application/octet-stream");
@@ -173,7 +173,7 @@ async fn download(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
 
 /// Receives the text from a converter that answered `pending`, and ends the attempt.
 async fn callback(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
-    let (document, attempt) = authenticated(&runtime, &call, Purpose::Callback).await?;
+    let (document, attempt) = authenticate(&runtime, &call, Purpose::Callback).await?;
     let output: Json = serde_json::from_slice(&call.request.raw).unwrap_or_default();
     let Converted::Ready(pages) = Converted::parse(&output)? else {
         return Err(Error::new(

@@ -169,6 +169,7 @@ async fn submit_input(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         };
         progress.ensure_awaits_input(&node_id)?;
         let node = graph.node(&node_id).ok_or_else(|| Error::not_found("node", &node_id))?;
+        // The input becomes the node's result, and the run is queued to continue from there.
         progress.settle(node, Ok(NodeOutcome::Done(output.into())), tx.now()?);
         queue::push(tx.raw, queue::Kind::Run, &run.id)?;
         tx.audit(permit)?;

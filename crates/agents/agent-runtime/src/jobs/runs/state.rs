@@ -36,6 +36,7 @@ pub(super) struct StateSchema {
 }
 
 impl StateSchema {
+    /// Compiles a `state_schema`.
     pub(super) fn read(schema: &Json) -> Result<Self> {
         let is_named = |name: &str| {
             let required = schema["required"].as_array();
@@ -64,6 +65,7 @@ impl StateSchema {
                 for fault in &faults {
                     let keyword = fault.schema_path().as_str().rsplit('/').next().unwrap_or_default();
                     let path = fault.instance_path().as_str();
+                    // A later node may still fix these faults, so they count only in the final check.
                     let may_heal =
                         INCOMPLETE.contains(&keyword) || (path.is_empty() && COMBINED.contains(&keyword));
                     if is_final || !may_heal {

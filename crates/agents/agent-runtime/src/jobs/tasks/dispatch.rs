@@ -72,7 +72,7 @@ pub(super) async fn perform(runtime: &Runtime, job: &Job) -> Result<Step> {
             let messages =
                 generation::read_messages(runtime, &caller, &task.project, &messages(&input)).await?;
             let request = Request { messages, idempotency_key: Some(key.clone()), ..Request::default() };
-            answered(ask(runtime, &caller, &agent, request).await?)
+            step_from_outcome(ask(runtime, &caller, &agent, request).await?)
         }
         Target::Tool { tool_id, operation_id } => {
             // The result is stored on the task, so the secrets of the input are redacted from it.
@@ -130,7 +130,7 @@ fn messages(input: &Json) -> Json {
 }
 
 /// Converts the outcome of an agent's run into the attempt's result, or into a wait for its approvals.
-fn answered(outcome: Outcome) -> Result<Step> {
+fn step_from_outcome(outcome: Outcome) -> Result<Step> {
     if !outcome.pending.is_empty() {
         return Err(needs_client(&outcome));
     }
@@ -171,7 +171,7 @@ async fn after_approvals(runtime: &Runtime, Job { task, standing, .. }: &Job) ->
             meta,
             ..Error::new(Code::GuardrailBlocked, "A guardrail stopped the agent's approved call.")
         }),
-        ApprovalProgress::Done(outcome) => answered(*outcome),
+        ApprovalProgress::Done(outcome) => step_from_outcome(*outcome),
     }
 }
 

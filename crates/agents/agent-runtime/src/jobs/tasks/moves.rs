@@ -37,6 +37,7 @@ pub(super) fn take(tx: &mut Tx<'_>, task: &Record, request: Move) -> Result<Reco
                 ..Filing::new(subject, tx.now()?, EXPIRES_IN)
             };
             let approval = filing.write(tx, &task.project, &request.by.actor)?;
+            // The task stays in its state, and keeps the request until the approval is decided.
             tasks::hold(tx.raw, tx.key, task, request, approval.object.id)?
         }
     };

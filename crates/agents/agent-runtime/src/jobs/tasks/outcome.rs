@@ -68,6 +68,7 @@ pub(super) fn settle(tx: &mut Tx<'_>, task: &Record, step: Step) -> Result<()> {
             settling.wait(tx, pause)
         }
         Step::Failed { error, is_final } => {
+            // A failure after approvals may name no generation, so fall back to the one that asked for them.
             let waited = if is_final {
                 settling.standing.active_dispatch.as_ref().and_then(|dispatch| dispatch.id.clone())
             } else {
@@ -81,7 +82,7 @@ pub(super) fn settle(tx: &mut Tx<'_>, task: &Record, step: Step) -> Result<()> {
 
 /// Returns an error of the request or data as `Ok`, to be recorded. An internal error stays `Err`, and aborts the
 /// transaction.
-fn refusal(error: Error) -> Result<Error> {
+fn unless_internal(error: Error) -> Result<Error> {
     if error.code == WireCode::InternalError.as_str() { Err(error) } else { Ok(error) }
 }
 
@@ -158,7 +159,7 @@ impl Settling {
         // The next state clears `automation_error`, so the history keeps it.
         let comment = format!("{}: {}", error.code, cut(&message, 2000));
         let Err(refused) = self.take(tx, &transition, Some(comment)) else { return Ok(()) };
-        let more = json!({ "transition": transition, "errorCode": refusal(refused)?.code });
+        let more = json!({ "transition": transition, "errorCode": unless_internal(refused)?.code });
         self.announce(tx, "automation_rejected", more)
     }
 
@@ -182,9 +183,9 @@ impl Settling {
             Ok(None) => return self.announce(tx, "automation_unrouted", json!({ "result": data["result"] })),
             Ok(Some(transition)) => match self.take(tx, &transition, None) {
                 Ok(()) => return Ok(()),
-                Err(error) => (Some(transition), refusal(error)?),
+                Err(error) => (Some(transition), unless_internal(error)?),
             },
-            Err(error) => (None, refusal(error)?),
+            Err(error) => (None, unless_internal(error)?),
         };
         // No transition could be taken, so the task stays in its state with the reason.
         self.standing.automation_status = Some(Automation::Unrouted);

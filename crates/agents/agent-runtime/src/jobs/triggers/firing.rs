@@ -115,6 +115,7 @@ pub(in crate::jobs) async fn carry_out(runtime: &Runtime, lease: &Lease) -> Resu
         })
     });
     let (result, error) = match Box::pin(start_target(runtime, lease, begun.await?)).await {
+        // The shutdown may have caused the failure, so leave the firing to another process.
         Err(_) if runtime.stopping.is_triggered() => return lease.release(runtime).await,
         Err(error) => (Json::Null, error.to_json()),
         Ok(mut fired) => {

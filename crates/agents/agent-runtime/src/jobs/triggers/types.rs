@@ -47,6 +47,7 @@ pub(super) struct Trigger {
 }
 
 impl Trigger {
+    /// Decrypts and parses a trigger's properties.
     pub(super) fn of(runtime: &Runtime, record: &Record) -> Result<Self> {
         record.parse(runtime.open(record)?.expose())
     }

@@ -283,7 +283,7 @@ impl ResponseDecoder {
     }
 
     /// Appends a piece of reasoning to the message member `name`.
-    fn think(&mut self, name: &str, piece: Json) {
+    fn append_reasoning(&mut self, name: &str, piece: Json) {
         if !piece.is_null() {
             append(self.thoughts.entry(name).or_insert(Json::Null), piece);
         }
@@ -320,7 +320,7 @@ impl ResponseDecoder {
         is_whole: bool,
     ) -> String {
         for name in THOUGHTS {
-            self.think(name, others.shift_remove(name).unwrap_or_default());
+            self.append_reasoning(name, others.shift_remove(name).unwrap_or_default());
         }
         for piece in tool_calls.into_iter().flatten() {
             self.take_call(piece, is_whole);
@@ -339,7 +339,7 @@ impl ResponseDecoder {
                     added.push_str(&refusal);
                 }
                 Part::Thinking { thinking } => {
-                    self.think("content", json!([{ "type": "thinking", "thinking": thinking }]));
+                    self.append_reasoning("content", json!([{ "type": "thinking", "thinking": thinking }]));
                 }
                 Part::Other => {}
             }

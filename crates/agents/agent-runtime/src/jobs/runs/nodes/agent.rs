@@ -27,7 +27,7 @@ impl Execution<'_> {
         if !self.task.approvals.is_empty() {
             return self.follow(&self.task.approvals).await;
         }
-        effects.approvals = self.left_approvals().await?;
+        effects.approvals = self.recover_approvals().await?;
         if effects.approvals.is_empty() {
             let outcome = self.generate().await?;
             effects.generation = Some((outcome.trace_id.clone(), outcome.tokens));
@@ -77,7 +77,7 @@ impl Execution<'_> {
     ///
     /// If only agents that it called have approvals, the generation did not end. Those are withdrawn, and none are
     /// returned.
-    async fn left_approvals(&self) -> Result<Vec<String>> {
+    async fn recover_approvals(&self) -> Result<Vec<String>> {
         if !self.task.was_interrupted && self.task.attempt == 1 {
             return Ok(Vec::new());
         }

@@ -44,6 +44,7 @@ impl Execution<'_> {
                 _ => Ok(decided(&filed.id, &approval)),
             };
         }
+        // There is no approval yet: evaluate the node's expressions to describe one.
         let node = self.node;
         let text =
             |mapping: &Json| self.value(mapping).map(|value| (!value.is_null()).then(|| logic::text(&value)));

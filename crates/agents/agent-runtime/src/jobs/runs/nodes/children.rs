@@ -20,7 +20,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 
 /// The outcome of a node whose children have succeeded. A refusal in a child becomes the node's decision, so that the
 /// parent does not continue as if the refused call had run.
-fn ended(refusal: Option<Decision>, artifact: Json) -> NodeOutcome {
+fn outcome_of_children(refusal: Option<Decision>, artifact: Json) -> NodeOutcome {
     match refusal {
         Some(refusal) => NodeOutcome::Decided(refusal, artifact),
         None => NodeOutcome::Done(artifact),
@@ -49,7 +49,7 @@ impl Execution<'_> {
         let id = child.object.id;
         // `goes_on` is the time at which a sleeping child continues. Without one, a live child waits for input.
         let problem = match (goes_on, facts.status) {
-            (_, Status::Succeeded) => return Ok(ended(facts.refusal, facts.output)),
+            (_, Status::Succeeded) => return Ok(outcome_of_children(facts.refusal, facts.output)),
             (_, Status::Failed) => {
                 format!("failed: {}", facts.error.map(|failure| failure.message).unwrap_or_default())
             }
@@ -103,7 +103,7 @@ impl Execution<'_> {
                 return Ok(NodeOutcome::Await(action, waiting));
             }
         }
-        Ok(ended(refusal, json!({ "results": results })))
+        Ok(outcome_of_children(refusal, json!({ "results": results })))
     }
 
     /// Evaluates the node's `collection`: a state path or an expression, by default the state's `items`.

@@ -51,6 +51,7 @@ impl Execution<'_> {
         } else {
             Box::pin(guardrails::try_call(runtime, &caller, &tool, call, &self.approval_id())).await?
         };
+        // The node's result is an object or a list, so any other value is wrapped.
         let artifact = match judged {
             Judged::Allowed(result @ (Json::Object(_) | Json::Array(_))) => result,
             Judged::Allowed(result) => json!({ "result": result }),

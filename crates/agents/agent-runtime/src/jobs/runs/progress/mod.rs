@@ -221,7 +221,7 @@ impl Progress {
         let result = result.and_then(|outcome| match &outcome {
             NodeOutcome::Done(artifact) | NodeOutcome::Decided(_, artifact) => {
                 // The artifact is stored two levels deep, at `nodes.<id>`.
-                self.admit(artifact, 2).map(|()| outcome)
+                self.charge_size(artifact, 2).map(|()| outcome)
             }
             _ => Ok(outcome),
         });
@@ -299,7 +299,7 @@ impl Progress {
 
     /// Adds a value to the run's size budget. Fails if that is exceeded, or if the value would be nested too deeply
     /// when stored `below` levels down in the state.
-    fn admit(&mut self, value: &Json, below: usize) -> Result<()> {
+    fn charge_size(&mut self, value: &Json, below: usize) -> Result<()> {
         let bytes = self.stored_bytes + value.to_string().len();
         if bytes > MOST_BYTES || depth(value) + below > DEEPEST {
             let message = format!(
@@ -332,7 +332,7 @@ impl Progress {
             open.execution = Some(at);
             self.node_executions.push(Execution::new(node, open.attempt, Status::Running, Some(iso(now))));
             let input = logic::members_in_run(&node.input_mapping, &self.state);
-            let input = input.and_then(|input| self.admit(&input, 0).map(|()| input));
+            let input = input.and_then(|input| self.charge_size(&input, 0).map(|()| input));
             match input {
                 Ok(input) => self.node_executions[at].input = input,
                 Err(error) => self.settle(node, Err(error), now),
@@ -386,7 +386,7 @@ impl Progress {
         for (path, expression) in &node.state_mapping {
             let names = state::names(path);
             let value = logic::in_run(expression, &data)?;
-            self.admit(&value, names.len())?;
+            self.charge_size(&value, names.len())?;
             state::write(&mut data["state"], &names, value);
         }
         // `false`: the state is not final, so required members may still be missing.
