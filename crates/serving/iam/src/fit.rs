@@ -1,6 +1,7 @@
 //! Three-valued matching, for resources whose id or tags are not known yet.
 
-/// Whether a pattern or a condition matches. `Maybe` counts against the caller: it triggers a `Deny` but not an `Allow`.
+/// Whether a pattern or a condition matches. `Maybe` counts against the caller: it triggers a `Deny` but not an
+/// `Allow`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Fit {
     /// It does not.

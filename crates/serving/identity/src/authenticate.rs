@@ -19,8 +19,8 @@ use formwork_store_core::{Reader, Record as _, StoreError, StoredObject, Unreada
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
-/// How long after an external user's last sign-in their keys and tokens work. The provider does not report that a person
-/// has left, so without this limit they would outlive the employment.
+/// How long after an external user's last sign-in their keys and tokens work. The provider does not report that a
+/// person has left, so without this limit they would outlive the employment.
 const SIGN_IN_LASTS_MILLIS: u64 = 30 * 24 * 60 * 60 * 1_000;
 const SUSPENDED: Rejection = Rejection::Dead(Standing::Suspended);
 
@@ -179,7 +179,8 @@ impl Authenticator {
         Ok(self.principal_of_user(user, limits, now).await?)
     }
 
-    /// The principal of a login, unless it has ended. Sign-on rules are evaluated against the claims that it was issued for.
+    /// The principal of a login, unless it has ended. Sign-on rules are evaluated against the claims that it was issued
+    /// for.
     async fn stored_login(&self, login: LoginRecord, now: Timestamp) -> Result<Principal, IdentityError> {
         let limits = Limits { expires_at: Some(login.expires_at), ..Limits::default() };
         let id = login.id.clone();

@@ -9,8 +9,9 @@ const GITHUB_ISSUER: &str = "https://token.actions.";
 const GITHUB_SERVER_ISSUER: &str = "/_services/token";
 
 impl ClientReport {
-    /// Whether a text is safe to show as the link to a commit: `http` or `https`, a host, and a path that ends with a hash.
-    /// Only plain ASCII is accepted, so that it has no credentials or query, and a browser finds the host that a reader sees.
+    /// Whether a text is safe to show as the link to a commit: `http` or `https`, a host, and a path that ends with a
+    /// hash. Only plain ASCII is accepted, so that it has no credentials or query, and a browser finds the host that a
+    /// reader sees.
     pub fn is_commit_url(url: &str) -> bool {
         let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
         let Some((host, path)) = rest.and_then(|rest| rest.split_once('/')) else { return false };

@@ -1,8 +1,8 @@
 //! Who the caller is: users, passwords, logins and tokens, and the [`Authenticator`] that turns a bearer token into a
 //! [`Principal`].
 //!
-//! **Architecture invariant:** nothing here decides what a caller may do. `formwork-iam` evaluates policies, and the use
-//! cases of `formwork-control` check permissions before they write the records that this crate builds.
+//! **Architecture invariant:** nothing here decides what a caller may do. `formwork-iam` evaluates policies, and the
+//! use cases of `formwork-control` check permissions before they write the records that this crate builds.
 
 pub mod admin_token;
 mod attempts;

@@ -146,7 +146,8 @@ impl Authenticator {
             && (login.proof != Proof::Password || self.accepts_passwords())
     }
 
-    /// The login whose proof counts for this one: the one that made its link, or else itself. `None` if either has ended.
+    /// The login whose proof counts for this one: the one that made its link, or else itself. `None` if either has
+    /// ended.
     ///
     /// # Errors
     /// Faults of the store.

@@ -1,7 +1,7 @@
 //! The relying party of OpenID Connect: discovery, the authorisation code flow, and checking tokens.
 //!
-//! **Architecture invariant:** only `party` makes requests or keeps state. The other modules are pure: they are given the
-//! time and the random values. Nothing here knows of users, rules or the store.
+//! **Architecture invariant:** only `party` makes requests or keeps state. The other modules are pure: they are given
+//! the time and the random values. Nothing here knows of users, rules or the store.
 //!
 //! **Architecture invariant:** no error and no log line contains a token, a code or a client secret.
 

@@ -3,8 +3,8 @@
 use crate::guardrails::{Approval, ApprovalSubject};
 use crate::{Record, Result, Tx};
 
-/// Passes a decision on, in the transaction that stores it. Every approval, rejection and expiry comes here once, and an
-/// error refuses the decision. An agent's follow-up generation has its record by now, and runs after the commit.
+/// Passes a decision on, in the transaction that stores it. Every approval, rejection and expiry comes here once, and
+/// an error refuses the decision. An agent's follow-up generation has its record by now, and runs after the commit.
 pub(super) fn decided(tx: &mut Tx<'_>, record: &Record) -> Result<()> {
     let approval: Approval = record.properties()?;
     match &approval.subject {

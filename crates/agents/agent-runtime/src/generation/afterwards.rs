@@ -26,7 +26,8 @@ pub enum ApprovalProgress {
     },
     /// A guardrail stopped a call that was approved. This is `{status, guardrail_id, reason}`.
     Blocked(Json),
-    /// Every call was approved and has succeeded, and this is the outcome of the last follow-up, without its messages and tokens.
+    /// Every call was approved and has succeeded, and this is the outcome of the last follow-up, without its messages
+    /// and tokens.
     Done(Box<Outcome>),
 }
 
@@ -112,7 +113,8 @@ pub(super) async fn of_callees(
 }
 
 /// Follows [`Outcome::approvals`] through their follow-up generations. A refusal or a failure counts only once nothing
-/// else runs or waits. A failed call, and a follow-up that failed or waits for a client, are errors that are not transient.
+/// else runs or waits. A failed call, and a follow-up that failed or waits for a client, are errors that are not
+/// transient.
 pub async fn after_approvals(
     runtime: &Runtime,
     project: &ProjectId,

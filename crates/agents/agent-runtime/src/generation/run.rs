@@ -240,7 +240,8 @@ impl Run {
         let step = Step { text: content, reasoning, finish_reason, model, tokens, calls, approved: false };
         let is_forced = matches!(prompt.tool_choice, ToolChoice::Named(_));
         match checked {
-            // An empty answer to a forced tool choice is not an error, because `force_tool_call` asks again in another way.
+            // An empty answer to a forced tool choice is not an error, because `force_tool_call` asks again in another
+            // way.
             Err(error) if !(is_forced && error.is(Code::ModelAnswerEmpty)) => {
                 self.state.steps.push(step);
                 Err(error)

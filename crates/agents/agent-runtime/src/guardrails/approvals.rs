@@ -238,7 +238,8 @@ impl Resolution {
     }
 }
 
-/// Expires an approval whose subject no longer waits, such as a canceled run. One that is decided or gone is left alone.
+/// Expires an approval whose subject no longer waits, such as a canceled run. One that is decided or gone is left
+/// alone.
 pub fn withdraw(tx: &mut Tx<'_>, project: &ProjectId, id: &str, reason: &str) -> Result<()> {
     let Some(approval) = tx.find(project, APPROVAL, id)? else { return Ok(()) };
     if approval.properties::<Approval>()?.status == Status::Pending {

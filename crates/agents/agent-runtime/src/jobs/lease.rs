@@ -43,7 +43,8 @@ pub(super) struct Lease {
 }
 
 impl Lease {
-    /// Claims a record that is due. `None` if it is not, if it is paused, or if its project has no room for another run.
+    /// Claims a record that is due. `None` if it is not, if it is paused, or if its project has no room for another
+    /// run.
     pub(super) async fn claim(runtime: &Runtime, id: &str) -> Result<Option<(Self, Record)>> {
         let id = id.to_owned();
         let claim = format!("{} {}", runtime.owner, records::new_id("claim"));

@@ -67,8 +67,8 @@ impl SignedOn {
             .any(|claim| !claims.contains_key(if claim == GROUPS { groups_claim } else { claim.as_str() }))
     }
 
-    /// The claims of a person's ID token, and those that only the `UserInfo` endpoint has. An address that either marks as
-    /// unverified is left out.
+    /// The claims of a person's ID token, and those that only the `UserInfo` endpoint has. An address that either marks
+    /// as unverified is left out.
     ///
     /// # Errors
     /// The token refers to its groups instead of listing them, as Microsoft Entra does above 200 groups.
