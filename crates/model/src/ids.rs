@@ -225,7 +225,7 @@ macro_rules! hash_id {
 
             fn from_str(text: &str) -> Result<Self, NotHex> {
                 let mut bytes = [0; 32];
-                if text.len() != 64 || !text.is_ascii() {
+                if text.len() != 64 || !text.bytes().all(|digit| digit.is_ascii_hexdigit()) {
                     return Err(NotHex);
                 }
                 for (byte, pair) in bytes.iter_mut().zip(text.as_bytes().chunks(2)) {
@@ -264,4 +264,16 @@ hash_id! {
     /// An idempotency token: `HMAC(instance key, row id ‖ generation ‖ action ‖ digest(sent))`. A provider that
     /// supports tokens answers a repeated call with the first outcome.
     ClientToken
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sign_is_not_a_hexadecimal_digit() {
+        assert_eq!("0f".repeat(32).parse::<PlanHash>(), Ok(PlanHash([15; 32])));
+        assert_eq!("+f".repeat(32).parse::<PlanHash>(), Err(NotHex));
+        assert_eq!("+f".repeat(32).parse::<ClientToken>(), Err(NotHex));
+    }
 }

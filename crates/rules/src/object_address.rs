@@ -166,7 +166,7 @@ fn escaped(characters: &mut std::str::Chars<'_>) -> Option<char> {
         _ => return None,
     };
     let digits: String = characters.take(length).collect();
-    char::from_u32(u32::from_str_radix(&digits, 16).ok()?)
+    char::from_u32(u32::from_str_radix(&digits, 16).ok().filter(|_| !digits.starts_with('+'))?)
 }
 
 impl fmt::Display for AddressPart {
@@ -268,5 +268,10 @@ mod tests {
                 "{old} {new}"
             );
         }
+    }
+
+    #[test]
+    fn an_escape_has_no_sign() {
+        assert!(ObjectAddress::parse(r#"a.b["\u+041"]"#).is_none());
     }
 }

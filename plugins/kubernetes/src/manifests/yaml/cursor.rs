@@ -295,7 +295,7 @@ impl<'t> Cursor<'t> {
         };
         let number = self.text.get(self.at..self.at + digits)?;
         self.at += digits;
-        char::from_u32(u32::from_str_radix(number, 16).ok()?)
+        char::from_u32(u32::from_str_radix(number, 16).ok().filter(|_| !number.starts_with('+'))?)
     }
 
     /// Reads a scalar that begins with `|` or `>`, in a collection whose values begin at `least_column` or further right.
