@@ -14,8 +14,7 @@ use crate::deploy::Pipeline;
 use crate::deploy::approval::Requirements;
 use crate::deploy::describe::known_drift::KnownDrift;
 use crate::forma::FormaStacks;
-use crate::forma::stacks::StackRecord;
-use crate::forma::stacks::{expiry, policies};
+use crate::forma::stacks::{StackRecord, expiry};
 use crate::formation::live_formations;
 use crate::operations::Operations;
 use crate::query::Query;
@@ -104,16 +103,17 @@ impl Overview {
         Box::pin(async move {
             let project = access::project_of(p, project)?;
             let required = Requirements::load(&*self.reader, &project).await?;
-            let shared = self.stacks.named_policies(&project).await?;
+            let named = self.stacks.policies_in(&project).await?;
             let mut summaries = Vec::new();
             for stack in self.visible(p, &project).await? {
                 let rows = self.live_rows(&stack).await?;
                 let known = KnownDrift::load(&*self.reader, &stack.id).await?;
                 let drifted = || rows.iter().filter_map(|row| self.drift_of(row, &known)).count();
-                let expiry =
-                    stack.record.as_ref().filter(|record| !record.doc.policies_paused).and_then(|record| {
-                        expiry::end(&policies::effective(&record.doc.policies, &shared), record.created_at)
-                    });
+                let expiry = stack
+                    .record
+                    .as_ref()
+                    .filter(|record| !record.doc.policies_paused)
+                    .and_then(|record| expiry::end(&named.acting_on(&record.doc), record.created_at));
                 summaries.push(StackSummary {
                     last_operation: self.last_operation(p, &project, &stack).await?,
                     resources: rows.len(),

@@ -137,6 +137,12 @@ async fn a_guest_neither_blocks_a_policy_nor_falls_under_its_owner() {
     world.apply_for(&dev, renamed.clone()).await.unwrap();
     let warnings = world.control.formae().plan(&dev, &world.request(renamed)).await.unwrap().warnings;
     assert!(warnings[0].message.contains("does not follow the latest change"), "{warnings:?}");
+    let stacks = world.control.overview().stacks(&world.admin, None).await.unwrap();
+    let expiry = |name: &str| stacks.iter().find(|stack| stack.name == name).unwrap().expires_at.unwrap();
+    assert!(
+        expiry("b-dev").since(expiry("prod")) >= 995_000,
+        "the console shows the earlier version's expiry"
+    );
     tokio::time::advance(Duration::from_secs(6)).await;
     assert_eq!(world.expired().await, ["prod"]);
 
