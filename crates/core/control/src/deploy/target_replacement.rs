@@ -111,12 +111,10 @@ fn differs(now: &Expr, before: &Stored, key: &InstanceKey) -> bool {
         ) => false,
         (Expr::Array(_) | Expr::Object(_) | Expr::Plain(Json::Object(_) | Json::Array(_)), _) => {
             let now = parts(now);
-            let before = parts_of(before);
-            now.len() != before.len()
+            now.len() != parts_of(before).len()
                 || now
                     .iter()
-                    .zip(&before)
-                    .any(|((at, now), (other, before))| at != other || differs(now, before, key))
+                    .any(|(at, now)| before.child(at).is_none_or(|before| differs(now, &before, key)))
         }
         _ => true,
     }
@@ -182,5 +180,23 @@ mod tests {
         );
         let less = Expr::Plain(json!({ "Region": "eu", "Zones": ["a", "b"] }));
         assert_eq!(changed_keys(&less, &before, &key), ["Token", "Old"]);
+    }
+
+    #[test]
+    fn the_order_of_nested_keys_is_not_a_change() {
+        let key = InstanceKey::generate();
+        let sealed = Stored::Leaf(StoredLeaf::Digest(digest_of(&key, &json!("t"))));
+        let auth = [("User".into(), Stored::Plain(json!("u"))), ("Token".into(), sealed)];
+        let auth = Stored::object(auth.into_iter().collect());
+        let before = Stored::object([("Auth".into(), auth)].into_iter().collect());
+        let changed = |name: &str, user: &str| {
+            let token = Expr::Leaf(ExprLeaf::Secret(Secret::new(json!("t"))));
+            let auth = [("Token".into(), token), (name.into(), Expr::Plain(json!(user)))];
+            let auth = Expr::object(auth.into_iter().collect());
+            changed_keys(&Expr::object([("Auth".into(), auth)].into_iter().collect()), &before, &key)
+        };
+        assert_eq!(changed("User", "u"), Vec::<String>::new());
+        assert_eq!(changed("User", "v"), ["Auth"]);
+        assert_eq!(changed("Role", "u"), ["Auth"]);
     }
 }
