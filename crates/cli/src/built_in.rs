@@ -155,7 +155,7 @@ pub(crate) fn contains(name: &str) -> bool {
 }
 
 /// Whether a plugin of this name, whose namespace is the name in upper case, would hide a built-in one.
-#[cfg(feature = "terraform")]
+#[cfg(any(feature = "mcp", feature = "terraform"))]
 pub(crate) fn has_name_or_namespace(name: &str) -> bool {
     PLUGINS.iter().any(|(plugin, _)| plugin.name == name || plugin.namespace.eq_ignore_ascii_case(name))
 }
