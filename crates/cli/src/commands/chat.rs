@@ -84,9 +84,10 @@ async fn agent_id(client: &Client, arguments: &Chat) -> Result<String, CommandEr
     }
     match found.as_slice() {
         [one] => Ok(one.clone()),
-        [] => {
-            Err(CommandError::Unavailable(format!("no agent is named `{name}`; run `formwork list-agents`")))
-        }
+        [] => Err(CommandError::Unavailable(format!(
+            "no agent is named `{name}`; run `{} list-agents`",
+            crate::ui::hint::program()
+        ))),
         _ => Err(CommandError::Argument(format!(
             "several agents are named `{name}`; use one of {}",
             found.join(", ")

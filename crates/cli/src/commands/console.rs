@@ -73,7 +73,7 @@ async fn show_link(global: &Global, arguments: &Console) -> Result<Exit, Command
     let link = link.or_else(|| Some(format!("{}/ui/#code={}", server?, body["code"].as_str()?)));
     let link = link.filter(|link| is_web_address(link)).ok_or_else(|| {
         CommandError::Unavailable(
-            "the server returned no link: start its agent with `FORMWORK_PUBLIC_URL`".to_owned(),
+            "the server returned no link: start it with `FORMWORK_PUBLIC_URL`".to_owned(),
         )
     })?;
     json::print_text(&format!("{link}\n"))?;

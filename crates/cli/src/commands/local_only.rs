@@ -20,6 +20,7 @@ pub(super) fn note(command: &Command) {
         _ => return,
     };
     if let Ok(Some(Remote { url, .. })) = Remote::configured(&context()) {
+        let advice = crate::ui::hint::with_profile(advice);
         say(format_args!("note: this command acts on this machine, not on the server `{url}`; {advice}"));
     }
 }

@@ -76,7 +76,8 @@ pub(super) async fn run(session: &Session, command: &Rules) -> Result<Exit, Comm
             let found = stored(session, scope).await?.into_iter().find(|rule| rule.name == *name);
             let rule = found.ok_or_else(|| {
                 CommandError::Unavailable(format!(
-                    "there is no stored rule `{name}`. To list them, run `formwork rules list`"
+                    "there is no stored rule `{name}`. To list them, run `{} rules list`",
+                    crate::ui::hint::program()
                 ))
             })?;
             print_output(&scope.output, &json!(rule), || {

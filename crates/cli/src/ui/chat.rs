@@ -79,7 +79,7 @@ fn note(frame: &Value) -> Option<String> {
         Some("pending_approval") => Some("A tool call waits for approval: run `formwork list-approvals`."),
         _ => None,
     };
-    called.or(returned).or(stopped.map(str::to_owned))
+    called.or(returned).or(stopped.map(super::hint::with_profile))
 }
 
 #[cfg(test)]

@@ -59,7 +59,8 @@ pub(crate) fn print(notice: Notice<'_>) {
         Notice::AdminTokenRevoked(id) => {
             return warn(&format!(
                 "this data directory has a new admin token, so `{id}` is revoked, with the keys and tokens that it \
-                 created; `formwork list-api-keys` and `formwork list-tokens` show them as `orphaned`"
+                 created; `{program} list-api-keys` and `{program} list-tokens` show them as `orphaned`",
+                program = hint::program()
             ));
         }
         Notice::Trace(line) => format!("pkl: {}", text::lines(line)),

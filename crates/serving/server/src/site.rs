@@ -32,7 +32,7 @@ pub(crate) fn of(options: &ServerOptions, headers: &HeaderMap) -> Result<PublicU
     let host = host.filter(|host| listening.is_tls || cannot_be_rebound(host.host()));
     host.and_then(|host| PublicUrl::parse(&format!("{}://{host}", listening.scheme()))).ok_or_else(|| {
         let message = "Without TLS, the console works only at an IP address or at `localhost`. To use a name, start \
-                       the agent with `FORMWORK_PUBLIC_URL`.";
+                       the server with `FORMWORK_PUBLIC_URL`.";
         ApiFailure::new(WireCode::Forbidden, message)
     })
 }

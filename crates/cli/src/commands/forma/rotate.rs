@@ -7,7 +7,7 @@ use crate::args::{FormaDecisions, Layout, Rotate};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
-use crate::ui::plan;
+use crate::ui::{hint, plan};
 use formwork_api::{FormaCommand, FormaCommandKind};
 use formwork_client::forma::request;
 use formwork_client::project::id::Source;
@@ -40,7 +40,7 @@ pub(crate) async fn rotate(session: &Session, arguments: &Rotate) -> Result<Exit
         layout: Layout::Summary,
         confirm: None,
         // Repeating this command would draw yet another value.
-        again: Some("formwork apply".to_owned()),
+        again: Some(format!("{} apply", hint::program())),
     };
     let request = FormaCommand { force: arguments.force, ..request(FormaCommandKind::Apply, None) };
     let exit = work.run(session, request, Arc::default()).await?;

@@ -257,7 +257,7 @@ impl JobContext<'_> {
         if is_template && job.destroy {
             let message = "the deletion of a formation cannot be saved as a plan. The person can run `formwork destroy --stack NAME`";
             let code = formwork_core_model::WireCode::ValidationFailed;
-            return Err(CommandError::ForPerson { code, message: message.to_owned() });
+            return Err(CommandError::ForPerson { code, message: hint::with_profile(message) });
         }
         let mistake = match (is_template, &job.formation) {
             (true, _) if job.patch => Some("`patch` is only for a forma"),

@@ -33,7 +33,7 @@ fn party(app: &App) -> Result<&RelyingParty, ApiFailure> {
     app.options.sign_on.as_deref().ok_or_else(|| {
         ApiFailure::new(
             WireCode::ResourceNotFound,
-            "This server has no sign-on, because its agent was started without `FORMWORK_PUBLIC_URL`. Use a token, or \
+            "This server has no sign-on, because it was started without `FORMWORK_PUBLIC_URL`. Use a token, or \
              run `formwork login --username NAME`.",
         )
     })
