@@ -22,7 +22,7 @@ pub struct CommandStatuses {
 pub struct CommandStatus {
     /// Its id, which is also its operation's.
     pub command_id: String,
-    /// Its purpose.
+    /// The kind of command, such as `apply` or `destroy`.
     #[schema(pattern = "^(apply|destroy)$")]
     pub command: String,
     /// The origin of the request: a user or a policy.
@@ -30,7 +30,7 @@ pub struct CommandStatus {
     pub source: String,
     /// Who asked for it.
     pub subject: String,
-    /// How far it is.
+    /// Its state.
     #[schema(pattern = "^(NotStarted|InProgress|Canceling|Success|Failed|Canceled)$")]
     pub state: String,
     /// When it began.
@@ -73,7 +73,7 @@ pub struct CommandUpdate {
     pub resource_label: String,
     /// The action (`create`, `update`, `replace`, `delete`, …).
     pub operation: String,
-    /// How far that is.
+    /// The state of that action.
     #[schema(pattern = "^(NotStarted|InProgress|Success|Failed|Rejected|Canceled)$")]
     pub state: String,
     /// The provider's id.

@@ -94,13 +94,13 @@ pub struct Divergence {
     pub protected: bool,
 }
 
-/// A request to look at objects.
+/// A request to read live objects and record their drift.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct Synchronize {
     /// The project; the default one if not given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub project_id: Option<String>,
-    /// Those that this finds: `stack:site type:AWS::*`; all if not given.
+    /// A query that selects the resources, such as `stack:site type:AWS::*`; all if not given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub query: Option<String>,
 }
@@ -112,15 +112,15 @@ pub struct Synchronized {
     pub drifted: bool,
     /// How many objects answered, those that are gone included.
     pub checked: u64,
-    /// Those that are as they were left.
+    /// The number of unchanged objects.
     pub as_left: u64,
-    /// Those that were changed.
+    /// The number of changed objects.
     pub changed: u64,
-    /// Those that are gone.
+    /// The number of objects that are gone.
     pub gone: u64,
-    /// Those that could not be seen.
+    /// The number of objects that could not be read.
     pub failed: u64,
-    /// The resources that were skipped.
+    /// The number of skipped resources.
     pub skipped: u64,
     /// The drifted resources, by stack, type and label; at most 1,000.
     pub resources: Vec<StackResourceDrift>,
@@ -132,7 +132,7 @@ pub struct Synchronized {
     pub unseen: Vec<Unseen>,
 }
 
-/// An object of a stack that is not as it was left.
+/// A drifted object of a stack.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct StackResourceDrift {
     /// The stack, or the formation, by name.
@@ -141,7 +141,7 @@ pub struct StackResourceDrift {
     pub drift: ResourceDrift,
 }
 
-/// Objects that were not seen.
+/// A group of objects that could not be read.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Unseen {
     /// The property that they share: `stack`, `namespace`, `type` or `target`.
@@ -175,7 +175,7 @@ pub struct StackReconciled {
     pub command_id: Option<String>,
 }
 
-/// An object that is not known to be as it was left.
+/// An object that has drifted, or could not be read.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct ResourceDrift {
     /// The resource's logical id.
@@ -211,7 +211,7 @@ pub enum DriftStatus {
     Changed,
     /// It is gone.
     Gone,
-    /// It could not be looked at.
+    /// It could not be read.
     Unreadable,
 }
 

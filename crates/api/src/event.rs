@@ -25,7 +25,7 @@ pub struct OperationEvent {
     /// The action.
     #[schema(value_type = String)]
     pub action: EventAction,
-    /// How far it got.
+    /// The status of the action.
     #[schema(value_type = String, pattern = "^(started|waiting|succeeded|failed|skipped)$")]
     pub status: EventStatus,
     /// The object.

@@ -15,19 +15,19 @@ use utoipa::ToSchema;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum FormaCommandKind {
-    /// It becomes reality.
+    /// Creates or updates the declared resources.
     Apply,
-    /// What it declares goes.
+    /// Deletes the declared resources.
     Destroy,
 }
 
-/// Whether a forma is all that its stacks have.
+/// Whether an apply deletes the resources of its stacks that the forma does not declare.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum FormaMode {
-    /// What it does not declare is deleted.
+    /// Undeclared resources are deleted.
     Reconcile,
-    /// What it does not declare stays.
+    /// Undeclared resources are kept.
     Patch,
 }
 
@@ -35,10 +35,10 @@ pub enum FormaMode {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum OnDependents {
-    /// Nothing is done.
+    /// The request is rejected.
     #[default]
     Abort,
-    /// They follow, or go along.
+    /// The change cascades to them.
     Cascade,
 }
 
@@ -50,7 +50,7 @@ pub struct FormaCommand {
     /// The project; the default one if not given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub project_id: Option<String>,
-    /// The forma as its module puts it out, in JSON.
+    /// The evaluated forma, in JSON.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<Object>)]
     pub forma: Option<Json>,
@@ -64,7 +64,7 @@ pub struct FormaCommand {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<Object>)]
     pub places: Option<Json>,
-    /// Whether the forma is all that its stacks have; needed to apply it.
+    /// Whether undeclared resources are deleted or kept; required to apply a forma.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mode: Option<FormaMode>,
     /// Whether to only plan.
@@ -95,7 +95,7 @@ pub struct FormaAnswer {
     pub command_id: Option<String>,
     /// Whether there is anything to do.
     pub changes_required: bool,
-    /// The action.
+    /// The plan.
     pub plan: PlanResult,
     /// The drift that would be overwritten.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -111,7 +111,7 @@ pub struct GraphForma {
     /// The project; the default one if not given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub project_id: Option<String>,
-    /// The forma as its module puts it out, in JSON.
+    /// The evaluated forma, in JSON.
     #[schema(value_type = Object)]
     pub forma: Json,
     /// The places of its values in its source, as the command line sends them.
@@ -204,12 +204,12 @@ pub struct Discover {
     /// The project; the default one if not given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub project_id: Option<String>,
-    /// At which target; at all that are discovered if not given.
+    /// The target to search; all discoverable ones if not given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub target: Option<String>,
 }
 
-/// The result of the read.
+/// The result of a discovery.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct DiscoverAnswer {
     /// The unmanaged resources.
@@ -228,12 +228,12 @@ pub struct FoundResource {
     /// Its type.
     #[serde(rename = "Type")]
     pub type_name: String,
-    /// Where.
+    /// The target.
     pub target: String,
     /// The provider's id.
     #[serde(rename = "NativeID")]
     pub native_id: String,
-    /// Its description.
+    /// Its properties.
     #[schema(value_type = Object)]
     pub properties: Json,
 }
@@ -245,9 +245,9 @@ pub struct LeftOut {
     /// The type.
     #[serde(rename = "Type")]
     pub type_name: String,
-    /// Where.
+    /// The target.
     pub target: String,
-    /// Why.
+    /// The reason.
     pub reason: String,
 }
 
@@ -307,7 +307,7 @@ pub struct ExtractReport {
     /// Which property it is about; absent if the whole thing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub path: Option<String>,
-    /// The result. With `would-replace`, `would-delete` or `invalid`, the forma is not safe to apply as it is.
+    /// The kind of loss. With `would-replace`, `would-delete` or `invalid`, the forma is not safe to apply as it is.
     #[schema(
         pattern = "^(left-out|unreadable|gone|property-left-out|secret|renamed|untyped|differs|would-replace|would-delete|invalid)$"
     )]
@@ -315,7 +315,7 @@ pub struct ExtractReport {
     /// The property of the forma, or the parameter of the template, as which a secret must be given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub property: Option<String>,
-    /// Why.
+    /// The reason.
     pub message: String,
 }
 

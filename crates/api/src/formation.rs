@@ -21,7 +21,7 @@ pub struct Formation {
     /// Resolved output values.
     #[schema(required, value_type = Option<Object>)]
     pub outputs: Option<Json>,
-    /// How far it is.
+    /// Its status.
     pub status: FormationStatus,
     /// Static annotations.
     #[schema(required, value_type = Option<Object>)]
@@ -47,7 +47,7 @@ pub struct Formation {
     pub updated_at: Time,
 }
 
-/// How far a formation is.
+/// The status of a formation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum FormationStatus {
@@ -94,7 +94,7 @@ pub struct FormationResource {
     /// The public id of the object.
     #[schema(required)]
     pub physical_resource_id: Option<String>,
-    /// How far it is.
+    /// Its status.
     pub status: ResourceStatus,
     /// The annotations of its declaration, as they were written; absent where there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -102,7 +102,7 @@ pub struct FormationResource {
     pub metadata: Option<Json>,
 }
 
-/// How far a resource is.
+/// The status of a resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ResourceStatus {

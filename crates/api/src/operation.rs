@@ -11,10 +11,10 @@ use utoipa::ToSchema;
 pub struct FormationOperation {
     /// Public id (`form_op_…`).
     pub id: String,
-    /// Its purpose.
+    /// The kind of operation.
     #[schema(value_type = String, pattern = "^(create|update|delete)$")]
     pub operation_type: OperationKind,
-    /// How far it is.
+    /// Its status.
     #[schema(value_type = String, pattern = "^(pending|running|succeeded|failed)$")]
     pub status: OperationStatus,
     /// The plan, as it was before the first step.

@@ -70,7 +70,7 @@ pub struct PlanDiff {
 pub struct CauseLink {
     /// A message for people.
     pub text: String,
-    /// Where.
+    /// Its location in the source.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub place: Option<SourcePlace>,
 }
@@ -110,14 +110,14 @@ pub struct GraphNode {
     pub resource_type: String,
 }
 
-/// That one resource waits for another.
+/// A dependency of one resource on another.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct GraphEdge {
     /// The dependent.
     pub from: String,
-    /// The reason why it waits.
+    /// The resource that it depends on.
     pub to: String,
-    /// How; in a forma: `dependency`, `attachesTo`, `runtimeDependency` or `target`.
+    /// The kind of dependency; in a forma: `dependency`, `attachesTo`, `runtimeDependency` or `target`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kind: Option<String>,
 }

@@ -8,10 +8,10 @@ use utoipa::ToSchema;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum TraceContentMode {
-    /// It is.
+    /// It is stored.
     #[default]
     Full,
-    /// It is not: what is reported of it is dropped.
+    /// It is discarded.
     None,
 }
 

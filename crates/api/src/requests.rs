@@ -125,7 +125,7 @@ pub enum OnFailure {
     /// Nothing more begins, and what this deploy created is deleted again.
     #[default]
     Rollback,
-    /// What does not depend on it goes on, and what was made stays.
+    /// Steps that do not depend on it continue, and created objects are kept.
     Keep,
 }
 

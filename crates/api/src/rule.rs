@@ -54,7 +54,7 @@ pub struct StoreRule {
 pub struct Rule {
     /// Its name.
     pub name: String,
-    /// What it requires.
+    /// A description of its requirement.
     pub description: String,
     /// `reject` or `warn`.
     pub level: String,

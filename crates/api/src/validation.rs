@@ -12,7 +12,7 @@ const TEMPLATE: &str = "template";
 pub struct Validation {
     /// Whether the template may be deployed.
     pub valid: bool,
-    /// The first hundred blockers.
+    /// The first hundred errors.
     pub errors: Vec<Detail>,
     /// The first hundred warnings.
     pub warnings: Vec<Detail>,
@@ -171,9 +171,9 @@ impl From<SentDetail> for Detail {
 /// Another place that a [`Detail`] speaks of.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct RelatedPlace {
-    /// The live value.
+    /// A message about that place.
     pub message: String,
-    /// Where.
+    /// Its location in the source.
     #[serde(flatten)]
     pub place: SourcePlace,
 }

@@ -12,7 +12,7 @@ pub trait Leaf: Clone {}
 ///
 /// A subtree without leaves is one [`Tree::Plain`], so that large literal values cost nothing and
 /// "is all of this known?" is one match. Build arrays and objects through [`Tree::array`] and
-/// [`Tree::object`], which keep that promise.
+/// [`Tree::object`], which keep that promise. [`Tree::replace_plain`] breaks it for a path that does not exist.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Tree<L> {
     /// Data, all of it known.
@@ -110,7 +110,10 @@ impl<L> Tree<L> {
 
 impl<L> Tree<L> {
     /// Puts a leaf in place of the plain data at a path. Where there is none, or a leaf is there or
-    /// above already, nothing changes.
+    /// above already, the value stays the same.
+    ///
+    /// The plain objects and arrays on the way are opened even then, so [`as_plain`](Self::as_plain) returns `None` for
+    /// them. The two shapes serialise differently, so stored forms and plan hashes can depend on this.
     pub fn replace_plain(&mut self, path: &Path, leaf: impl FnOnce(Json) -> L) {
         let mut tree = self;
         for segment in path.segments() {

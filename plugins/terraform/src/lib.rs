@@ -3,8 +3,8 @@
 //! `bridge` answers Formwork's calls with the provider's (`calls`), which go over the `wire` to a `provider` process.
 //! `value` has the pure rules for values. See `plugins/terraform/ARCHITECTURE.md`.
 //!
-//! **Architecture invariant:** nothing here knows a single provider or type. The provider decides the changes, and its
-//! state is stored verbatim.
+//! **Architecture invariant:** the bridge has no code for a single provider or type, only short tables of them. The
+//! provider decides the changes, and its state is stored verbatim.
 
 mod bridge;
 mod calls;

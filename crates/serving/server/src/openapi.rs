@@ -353,7 +353,7 @@ fn extend_plans(all: &mut Map<String, Json>) {
 fn source_lines() -> Json {
     json!({
         "type": "array",
-        "description": "Parts of the template's lines with secrets masked, where they have types that only the server knows.",
+        "description": "Excerpts of the template with secrets masked by the server, for resource types whose secrets a client cannot identify.",
         "items": {
             "type": "object",
             "required": ["line", "column", "text"],

@@ -156,7 +156,8 @@ fn add_secrets(value: &Expr, found: &mut Vec<Json>) {
     });
 }
 
-/// Whether a key or a scalar outside the secrets and references of a value passes a test.
+/// Whether a key or a scalar in the plain parts of a value passes a test. The keys of an object that holds a secret or a
+/// reference are not tested, which can only mask more variables.
 fn is_public(value: &Expr, test: &dyn Fn(&str) -> bool) -> bool {
     match value {
         Expr::Plain(value) => any_text(value, test),
