@@ -5,8 +5,20 @@
 //! [`Environment::from_process`], [`DataDir::prepare`], [`DataDir::admin_token`],
 //! [`PluginSettings::read`], [`Profiles::read`] and [`ConfirmedDatabases`] touch the outside.
 //!
-//! **Architecture invariant:** no other crate reads an environment variable or knows a file name of
-//! the data directory. The OpenTelemetry SDK reads some of its standard variables by itself.
+//! **Architecture invariant:** the crates in `crates/core` and `crates/serving` get Formwork's settings as values, and
+//! do not read them from the environment.
+//!
+//! This crate is not the only one that reads environment variables. Outside tests, these do too:
+//!
+//! - the client, for the Pkl and cache directories, the variables that Pkl modules read, the user's name and the CI
+//!   system's commit URL;
+//! - the CLI, for Terraform's variables, for a template's parameters, and for those that it passes to child processes;
+//! - `libpq`, for PostgreSQL's variables and the user's name and home, also on behalf of the store;
+//! - a plugin's process, for the variables that its host sets;
+//! - the OpenTelemetry SDK, for some of its standard variables.
+//!
+//! [`DataDir`] names most entries of the data directory. The client and the CLI add their own, such as `modules` and
+//! `charts`.
 
 mod admin_token;
 mod connection;
