@@ -1,4 +1,5 @@
-//! One registered type: its handler, and the rules by which a template may declare it.
+//! One custom resource type: its handler, which is the HTTP service that manages its objects, and the rules by which a
+//! template may declare it.
 
 use crate::endpoint::Endpoint;
 use crate::known::Known;
@@ -12,8 +13,7 @@ use std::time::Duration;
 
 /// The time limit of the read that follows a create or an update.
 pub(crate) const LONGEST_LOOK: Duration = Duration::from_secs(5);
-/// How much longer the engine waits than the call may take, so that the call's own failure, which
-/// says more, comes first.
+/// How much longer the engine's timeout is than the call's, so that the call fails first, with its more specific error.
 const MARGIN_MILLIS: u64 = 1_000;
 
 /// An optional operation that a handler may implement besides create, update and delete.
@@ -35,6 +35,7 @@ impl Capability {
         }
     }
 
+    /// Parses an element of a registration's `capabilities`; `None` for an unknown name.
     pub(crate) fn parse(declared: &Json) -> Option<Self> {
         Self::ALL.into_iter().find(|capability| declared == capability.as_str())
     }
@@ -96,8 +97,8 @@ impl TypeRules for CustomType {
         &self.capabilities
     }
 
-    /// Checks what the JSON Schema says beyond the properties themselves, as far as it is certain
-    /// before references are known.
+    /// Reports the violations of the JSON Schema that the generic property checks do not find, as far as they are
+    /// certain before references have values.
     fn check(&self, properties: &Expr, context: &mut CheckContext<'_>) {
         let known = Known::of(properties);
         for violation in self.shape.violations(&known, CheckScope::TheRest) {
@@ -108,8 +109,10 @@ impl TypeRules for CustomType {
     }
 }
 
+/// Describes to the engine how a custom type behaves, given its handler's optional operations and timeout.
 fn capabilities(declared: &[Capability], timeout: Duration) -> TypeCapabilities {
     let read = declared.contains(&Capability::Read);
+    // A create or an update is followed by a read, so the engine's timeout must cover both requests.
     let look = if read { LONGEST_LOOK.min(timeout) } else { Duration::ZERO };
     let millis = u64::try_from((timeout + look).as_millis()).unwrap_or(u64::MAX);
     TypeCapabilities {
@@ -120,7 +123,7 @@ fn capabilities(declared: &[Capability], timeout: Duration) -> TypeCapabilities 
         lookup: LookupRule::Token,
         replacement: Replacement::Discovered,
         write_only: WriteOnlyRule::AlwaysSend,
-        // No property is declared to be fixed: the handler says so by what it answers.
+        // No property is declared immutable: the handler signals a replacement by answering an update with a new id.
         on_immutable: ImmutableRule::Replace,
         settle_millis: 0,
         timeout_millis: millis.saturating_add(MARGIN_MILLIS),

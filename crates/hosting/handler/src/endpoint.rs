@@ -1,4 +1,4 @@
-//! The URL of a handler.
+//! The URL of a handler, the HTTP service that manages the objects of a custom resource type.
 
 use formwork_http::{Url, parse_url};
 use std::fmt;
@@ -8,7 +8,7 @@ use std::fmt;
 pub(crate) struct Endpoint(Url);
 
 impl Endpoint {
-    /// `None` for any other text. A login would never be sent, so a URL with one is rejected too.
+    /// Parses an HTTP or HTTPS URL. A user name or password would never be sent, so a URL with one is rejected too.
     pub(crate) fn parse(url: &str) -> Option<Self> {
         parse_url(url).filter(|url| url.username().is_empty() && url.password().is_none()).map(Self)
     }

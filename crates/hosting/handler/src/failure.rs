@@ -1,4 +1,5 @@
-//! A handler's failures: their messages, and what they imply about the object.
+//! Failed requests to the HTTP handler of a custom resource type: their messages, and whether they may have changed the
+//! object.
 
 use crate::protocol::RequestType;
 use crate::transport::{Cause, LARGEST_ANSWER, NoReply};
@@ -21,13 +22,13 @@ pub(crate) enum Effect {
 /// Why a request failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Reason {
-    /// In words, as the end of a sentence.
+    /// The cause, worded as the end of a sentence.
     pub(crate) detail: String,
     pub(crate) effect: Effect,
 }
 
 impl Reason {
-    /// A request to which no answer came.
+    /// The reason for a request that got no response. It may have had an effect if it was sent.
     pub(crate) fn no_reply(failure: NoReply, timeout: Duration) -> Self {
         let detail = match failure.cause {
             Cause::TimedOut => format!("request timed out after {}ms", timeout.as_millis()),
@@ -52,14 +53,15 @@ impl HandlerFailure {
         format!("Formation handler for '{type_name}' failed on {}: {}", request.as_str(), reason.detail)
     }
 
+    /// The machine-readable details of the error.
     fn meta(&self) -> Json {
         json!({ "resource_type": self.type_name.as_str(), "request_type": self.request.as_str() })
     }
 
     /// The failure as the result of a create, update or delete.
     pub(crate) fn into_result(self, operation: Operation) -> ProgressResult {
-        // The engine reads from the protocol's code only whether there may be an effect, now or of
-        // an earlier attempt; what people read is the failure code.
+        // The engine uses the operation error code only to learn whether this attempt or an earlier one may have had an
+        // effect. Users see `failure_code` instead.
         let code = match self.reason.effect {
             Effect::None => OperationErrorCode::AccessDenied,
             Effect::Refused => OperationErrorCode::InvalidRequest,
@@ -73,7 +75,7 @@ impl HandlerFailure {
     }
 }
 
-/// The failure of a read or a validation, whose results have no room for words.
+/// Converts the failure of a read or a validation, whose result types have no field for an error message.
 impl From<HandlerFailure> for PluginError {
     fn from(failure: HandlerFailure) -> Self {
         Self::Failed {

@@ -2,8 +2,8 @@
 
 use formwork_core_model::{Expr, ExprLeaf, Json, Path, Secret, Segment, Tree};
 
-/// Properties of which some places may not be known yet. They may hold secrets in the clear, so
-/// they can't be printed.
+/// A resource's properties, some of whose values may be unknown. They may hold secrets in plain text, so they cannot
+/// be printed.
 #[derive(Clone, Debug)]
 pub struct Known {
     /// The properties; null at every place that is not known.
@@ -16,11 +16,12 @@ impl Known {
     /// Takes a declaration's literal values and secrets, and marks its references as unknown.
     pub fn of(declared: &Expr) -> Self {
         let mut unknown = Vec::new();
-        let value = Secret::new(read(declared, &mut Path::root(), &mut unknown));
+        let value = Secret::new(to_json(declared, &mut Path::root(), &mut unknown));
         Self { value, unknown }
     }
 
-    /// Properties as they are sent, but for some places of which the handler keeps its own copy.
+    /// Takes the properties of a request, and marks as unknown the paths in `kept`: values that the request omits
+    /// because the handler keeps its own copy.
     pub(crate) fn but_for(sent: &Secret<Json>, kept: &[Path]) -> Self {
         let mut value = sent.clone().into_exposed();
         for path in kept {
@@ -39,9 +40,8 @@ impl Known {
         &self.unknown
     }
 
-    /// The properties without the members that are not known, and which ones those are. A list of
-    /// which an element is not known is left out as a whole: without it the others would stand
-    /// elsewhere.
+    /// Returns the properties without their unknown members, and the paths of those members. A list with an unknown
+    /// element is left out as a whole, because removing the element would shift the others.
     pub fn without_unknown(self) -> (Secret<Json>, Vec<Path>) {
         let mut value = self.value.into_exposed();
         let mut left_out: Vec<Path> = self.unknown.iter().map(enclosing_member).collect();
@@ -53,11 +53,13 @@ impl Known {
     }
 }
 
-fn read(declared: &Expr, path: &mut Path, unknown: &mut Vec<Path>) -> Json {
+/// Converts the expression at `path` to JSON. A value that is not known yet becomes null, and its path is added to
+/// `unknown`.
+fn to_json(declared: &Expr, path: &mut Path, unknown: &mut Vec<Path>) -> Json {
     match declared {
         Tree::Plain(value) => value.clone(),
         Tree::Leaf(ExprLeaf::Secret(secret)) => secret.expose().clone(),
-        Tree::Leaf(ExprLeaf::Once(inner)) => read(inner, path, unknown),
+        Tree::Leaf(ExprLeaf::Once(inner)) => to_json(inner, path, unknown),
         Tree::Leaf(
             ExprLeaf::Ref(_) | ExprLeaf::Template(_) | ExprLeaf::Formula(..) | ExprLeaf::KeepPrevious,
         ) => {
@@ -67,7 +69,7 @@ fn read(declared: &Expr, path: &mut Path, unknown: &mut Vec<Path>) -> Json {
         Tree::Array(items) => {
             let read_item = |(index, item)| {
                 path.push(Segment::Index(index));
-                let item = read(item, path, unknown);
+                let item = to_json(item, path, unknown);
                 path.pop();
                 item
             };
@@ -76,7 +78,7 @@ fn read(declared: &Expr, path: &mut Path, unknown: &mut Vec<Path>) -> Json {
         Tree::Object(members) => {
             let read_member = |(name, member): (&std::sync::Arc<str>, &Expr)| {
                 path.push(Segment::Key(name.clone()));
-                let member = read(member, path, unknown);
+                let member = to_json(member, path, unknown);
                 path.pop();
                 (name.to_string(), member)
             };
@@ -85,7 +87,7 @@ fn read(declared: &Expr, path: &mut Path, unknown: &mut Vec<Path>) -> Json {
     }
 }
 
-/// Puts a null where a member is kept, so that it does not count as missing.
+/// Inserts a null for an omitted member, so that validation does not report the member as missing.
 fn insert_placeholder(value: &mut Json, path: &Path) {
     let Some((Segment::Key(last), above)) = path.segments().split_last() else { return };
     let above: Path = above.iter().cloned().collect();
@@ -94,13 +96,14 @@ fn insert_placeholder(value: &mut Json, path: &Path) {
     }
 }
 
-/// The path of the innermost member that a place is, or is in.
+/// Strips the trailing list indices from a path, which leaves the path of the innermost object member.
 fn enclosing_member(path: &Path) -> Path {
     let is_key = |segment: &Segment| matches!(segment, Segment::Key(_));
     let length = path.segments().iter().rposition(is_key).map_or(0, |last| last + 1);
     path.segments()[..length].iter().cloned().collect()
 }
 
+/// Removes the object member at `path`, preserving the order of the others.
 fn remove(value: &mut Json, path: &Path) {
     let Some((Segment::Key(last), above)) = path.segments().split_last() else { return };
     let above: Path = above.iter().cloned().collect();

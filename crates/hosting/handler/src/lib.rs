@@ -7,8 +7,7 @@
 //! ```
 //!
 //! **Architecture invariant:** no environment variable is read here and nothing is ever sent twice.
-//! A request that failed says whether it may have had an effect; what follows from that is the
-//! engine's business.
+//! A failure says whether the request may have had an effect, and the engine decides how to proceed.
 
 mod custom_type;
 mod endpoint;

@@ -23,8 +23,8 @@ const SCHEMA_LIST_KEYWORDS: [&str; 5] = ["allOf", "anyOf", "oneOf", "prefixItems
 const SCHEMA_MAP_KEYWORDS: [&str; 5] =
     ["properties", "patternProperties", "$defs", "definitions", "dependentSchemas"];
 
-/// Lets null pass wherever a schema says `"nullable": true`. Data in `const`, `enum` and the like
-/// is left alone. A schema comes from a JSON text, whose depth its parser bounds.
+/// Rewrites a schema and its subschemas to accept null wherever they say `"nullable": true`. Data in `const`, `enum`
+/// and the like is left alone. The JSON parser's depth limit bounds the recursion.
 pub(crate) fn spell_out(schema: &mut Json) {
     let Json::Object(members) = schema else { return };
     if members.get("nullable") == Some(&Json::Bool(true)) {
@@ -45,6 +45,7 @@ pub(crate) fn spell_out(schema: &mut Json) {
     }
 }
 
+/// Adds null to a schema's `enum`, and to its `type` if that is a single name.
 fn admit_null(schema: &mut Map<String, Json>) {
     if let Some(kind @ Json::String(_)) = schema.get_mut("type") {
         *kind = Json::Array(vec![kind.take(), "null".into()]);

@@ -1,4 +1,4 @@
-//! A custom type as a plugin: every call is one signed request.
+//! Implements `ResourcePlugin` for a custom resource type, by sending signed HTTP requests to the type's handler.
 
 use crate::custom_type::{CustomType, LONGEST_LOOK};
 use crate::failure::{HandlerFailure, Reason};
@@ -36,40 +36,45 @@ struct Call<'a> {
     project: Option<&'a str>,
     id: Option<&'a NativeId>,
     properties: Option<&'a Json>,
+    /// The idempotency key.
     key: String,
+    /// The request's timeout.
     within: Duration,
 }
 
 #[async_trait]
 impl ResourcePlugin for HandlerPlugin {
-    /// Each type has a handler of its own, and so a rate of its own.
+    /// The type's name. Rate limits apply per namespace, and each type has its own handler, so each gets its own limit.
     fn namespace(&self) -> &str {
         self.custom.name.as_str()
     }
 
+    /// Validates the properties against the schema, and asks the handler to create the object.
     async fn create(
         &self,
         context: &CallContext,
         request: CreateRequest,
     ) -> Result<ProgressResult, PluginError> {
         let operation = Operation::Create;
-        if let Some(refusal) = self.refusal(operation, &request.properties, &[]) {
-            return Ok(refusal);
+        // A create sends every value, so there are no kept paths.
+        if let Some(schema_failure) = self.schema_failure(operation, &request.properties, &[]) {
+            return Ok(schema_failure);
         }
         let call =
             Call { properties: Some(request.properties.expose()), ..self.call(RequestType::Create, context) };
         let answer = self.send(call).await;
-        let made =
-            answer.and_then(|answer| self.with_request_context(RequestType::Create, protocol::made(answer)));
+        let made = answer
+            .and_then(|answer| self.with_request_context(RequestType::Create, protocol::parse_write(answer)));
         Ok(match made {
             Ok(made) => {
                 let sent = Sent { properties: &request.properties, secrets: &request.secret_paths };
-                self.made(context, operation, made, sent).await
+                self.success_result(context, operation, made, sent).await
             }
             Err(failure) => failure.into_result(operation),
         })
     }
 
+    /// Asks the handler for the live object, and merges its outputs into its properties.
     async fn read(&self, context: &CallContext, request: ReadRequest) -> Result<ReadResult, PluginError> {
         let found = self.read_object(context, &request.native_id, self.custom.handler.timeout).await?;
         let ReadRequest { resource_type, native_id, .. } = request;
@@ -81,14 +86,17 @@ impl ResourcePlugin for HandlerPlugin {
         })
     }
 
+    /// Validates the desired properties against the schema, and asks the handler to update the object.
     async fn update(
         &self,
         context: &CallContext,
         request: UpdateRequest,
     ) -> Result<ProgressResult, PluginError> {
         let operation = Operation::Update;
-        if let Some(refusal) = self.refusal(operation, &request.desired_properties, &request.kept_paths) {
-            return Ok(refusal);
+        if let Some(schema_failure) =
+            self.schema_failure(operation, &request.desired_properties, &request.kept_paths)
+        {
+            return Ok(schema_failure);
         }
         let call = Call {
             id: Some(&request.native_id),
@@ -96,18 +104,19 @@ impl ResourcePlugin for HandlerPlugin {
             ..self.call(RequestType::Update, context)
         };
         let answer = self.send(call).await;
-        let made =
-            answer.and_then(|answer| self.with_request_context(RequestType::Update, protocol::made(answer)));
+        let made = answer
+            .and_then(|answer| self.with_request_context(RequestType::Update, protocol::parse_write(answer)));
         Ok(match made {
-            // An id that differs is a replacement, which the engine tells by itself.
+            // If the handler returns another id, the engine recognises that as a replacement.
             Ok(made) => {
                 let sent = Sent { properties: &request.desired_properties, secrets: &request.secret_paths };
-                self.made(context, operation, made, sent).await
+                self.success_result(context, operation, made, sent).await
             }
             Err(failure) => failure.into_result(operation),
         })
     }
 
+    /// Asks the handler to delete the object. The members of a successful response are ignored.
     async fn delete(
         &self,
         context: &CallContext,
@@ -120,6 +129,7 @@ impl ResourcePlugin for HandlerPlugin {
         })
     }
 
+    /// Asks the handler for problems with the properties, if it is registered with the `validate` capability.
     async fn validate(&self, request: ValidateRequest) -> Result<Vec<PropertyProblem>, PluginError> {
         if !self.custom.validates() {
             return Ok(Vec::new());
@@ -147,7 +157,7 @@ struct Sent<'a> {
 }
 
 impl HandlerPlugin {
-    /// A request of an operation on a resource, without what only some requests have.
+    /// Builds a request without an id or properties. Its idempotency key is the call's client token, if there is one.
     fn call<'a>(&self, request: RequestType, context: &'a CallContext) -> Call<'a> {
         Call {
             request,
@@ -160,7 +170,7 @@ impl HandlerPlugin {
         }
     }
 
-    /// Makes a request and takes the object out of its answer.
+    /// Signs and sends a request, and returns the JSON object of a successful response.
     async fn send(&self, call: Call<'_>) -> Result<Map<String, Json>, HandlerFailure> {
         let custom = &self.custom;
         let body = Body {
@@ -172,6 +182,7 @@ impl HandlerPlugin {
             properties: call.properties,
         };
         let body = body.bytes();
+        // The clock counts milliseconds, and a signature carries seconds.
         let signed = signature(&custom.handler.secret, (self.now)().0.div_euclid(1000), &body);
         let post = Post {
             endpoint: &custom.handler.endpoint,
@@ -181,7 +192,7 @@ impl HandlerPlugin {
         };
         let reply = self.transport.post(post).await;
         let reply = reply.map_err(|failure| Reason::no_reply(failure, call.within));
-        self.with_request_context(call.request, reply.and_then(|reply| protocol::accepted(&reply)))
+        self.with_request_context(call.request, reply.and_then(|reply| protocol::parse_reply(&reply)))
     }
 
     /// Adds the type and the kind of request to a failure.
@@ -194,9 +205,9 @@ impl HandlerPlugin {
         read.map_err(|reason| HandlerFailure { type_name, request, reason })
     }
 
-    /// The refusal of properties that are not as the schema says, now that all are known. Nothing
-    /// is sent then.
-    fn refusal(
+    /// Validates the resolved properties against the whole schema, and returns the failure to report if they violate
+    /// it. `kept` lists the values that an update omits because the handler keeps them.
+    fn schema_failure(
         &self,
         operation: Operation,
         properties: &Secret<Json>,
@@ -214,6 +225,7 @@ impl HandlerPlugin {
         })
     }
 
+    /// Sends a read request for the object `id`, with the timeout `within`.
     async fn read_object(
         &self,
         context: &CallContext,
@@ -228,12 +240,12 @@ impl HandlerPlugin {
             ..self.call(RequestType::Read, context)
         };
         let answer = self.send(call).await?;
-        self.with_request_context(RequestType::Read, protocol::found(answer, id))
+        self.with_request_context(RequestType::Read, protocol::parse_read(answer, id))
     }
 
-    /// The result of a create or an update that succeeded. Where the type can be read, what is
-    /// there now counts: its spelling is not drift, and its outputs are those that references use.
-    async fn made(
+    /// Builds the result of a successful create or update. If the type can be read, the live object is recorded: the
+    /// handler's normalisation of a value then does not count as drift, and references use the live outputs.
+    async fn success_result(
         &self,
         context: &CallContext,
         operation: Operation,
@@ -244,7 +256,7 @@ impl HandlerPlugin {
         let found = if self.custom.reads() {
             let within = LONGEST_LOOK.min(self.custom.handler.timeout);
             let found = self.read_object(context, &id, within).await;
-            // Its words could repeat a secret that it was just sent, so they are not logged.
+            // The handler's error could repeat a secret that it was just sent, so the error is not logged.
             let log =
                 || tracing::info!(resource_type = %self.custom.name, "the created object could not be read");
             found.inspect_err(|_| log()).ok()
@@ -255,6 +267,7 @@ impl HandlerPlugin {
             Some(ReadResponse::Present { properties, outputs }) => {
                 Some(self.stored_properties(properties, outputs))
             }
+            // Without a live object, only the outputs are new. They are reported with the non-secret properties sent.
             _ if outputs.is_empty() => None,
             _ => Some(self.stored_properties(sent.in_the_clear(), outputs)),
         };
@@ -264,9 +277,8 @@ impl HandlerPlugin {
         }
     }
 
-    /// Properties as the engine keeps them: without those that are never read back, which a
-    /// handler should not answer with, and with the outputs beside them. A property keeps its name
-    /// where an output has it too.
+    /// Merges properties and outputs into the value that the engine stores. Write-only properties, which a handler
+    /// should not return, are removed. An output with the name of a declared property is ignored.
     fn stored_properties(&self, mut properties: Map<String, Json>, outputs: Map<String, Json>) -> Json {
         for name in self.custom.write_only() {
             properties.shift_remove(name);
@@ -282,7 +294,7 @@ impl HandlerPlugin {
 }
 
 impl Sent<'_> {
-    /// The members that hold no secret.
+    /// The top-level properties that contain no secret.
     fn in_the_clear(&self) -> Map<String, Json> {
         let members = self.properties.expose().as_object().into_iter().flatten();
         let holds_secret =

@@ -59,14 +59,13 @@ impl Body<'_> {
     }
 }
 
-/// The object that a reply holds.
+/// Extracts the JSON object from a successful reply. An empty body counts as an empty object.
 ///
 /// # Errors
-/// A reply that is not 2xx, or whose body is no JSON object. An empty body counts as an empty
-/// object.
-pub(crate) fn accepted(reply: &Reply) -> Result<JsonObject, Reason> {
+/// The status is not 2xx, or the body is not a JSON object.
+pub(crate) fn parse_reply(reply: &Reply) -> Result<JsonObject, Reason> {
     if !reply.status.is_success() {
-        return Err(refused(reply));
+        return Err(classify_failure(reply));
     }
     // After a 2xx status with an unusable body, the request may have had an effect.
     let unclear = |detail: &str| Reason { detail: detail.to_owned(), effect: Effect::Unknown };
@@ -81,7 +80,7 @@ pub(crate) fn accepted(reply: &Reply) -> Result<JsonObject, Reason> {
     }
 }
 
-/// Whether U+0000, which not every store can keep, stands in a text.
+/// Whether any string or key contains U+0000, which not every database can store.
 fn holds_nul(value: &Json) -> bool {
     match value {
         Json::String(text) => text.contains('\0'),
@@ -93,7 +92,8 @@ fn holds_nul(value: &Json) -> bool {
     }
 }
 
-fn refused(reply: &Reply) -> Reason {
+/// Describes a reply whose status is not 2xx, and decides whether the request may have had an effect.
+fn classify_failure(reply: &Reply) -> Reason {
     let status = reply.status;
     let body: Option<JsonObject> = serde_json::from_slice(&reply.body).ok();
     let message = body
@@ -133,8 +133,8 @@ pub(crate) struct WriteResponse {
     pub(crate) outputs: JsonObject,
 }
 
-/// The answer to a create or an update.
-pub(crate) fn made(mut answer: JsonObject) -> Result<WriteResponse, Reason> {
+/// Parses the response to a create or an update. Without a usable id, the outcome is unknown.
+pub(crate) fn parse_write(mut answer: JsonObject) -> Result<WriteResponse, Reason> {
     let unclear = |detail: &str| Reason { detail: detail.to_owned(), effect: Effect::Unknown };
     let id = answer.get("physical_resource_id").and_then(Json::as_str).filter(|id| !id.is_empty());
     let Some(id) = id else {
@@ -153,8 +153,8 @@ pub(crate) enum ReadResponse {
     Nothing,
 }
 
-/// The answer to a read.
-pub(crate) fn found(mut answer: JsonObject, asked: &NativeId) -> Result<ReadResponse, Reason> {
+/// Parses the response to a read of the object `asked`.
+pub(crate) fn parse_read(mut answer: JsonObject, asked: &NativeId) -> Result<ReadResponse, Reason> {
     let unclear = |detail: &str| Reason { detail: detail.to_owned(), effect: Effect::None };
     match answer.get("exists") {
         Some(Json::Bool(true)) => {}
@@ -172,7 +172,7 @@ pub(crate) fn found(mut answer: JsonObject, asked: &NativeId) -> Result<ReadResp
     }
 }
 
-/// The outputs that templates can refer to: those whose values are strings.
+/// Takes from a response the outputs that templates can refer to: those whose values are strings.
 fn outputs(answer: &mut JsonObject) -> JsonObject {
     match answer.remove("outputs") {
         Some(Json::Object(mut outputs)) => {
@@ -201,11 +201,12 @@ pub(crate) fn problems(answer: &JsonObject) -> Result<Vec<(Path, String)>, Reaso
     Ok(entries.iter().filter_map(problem).collect())
 }
 
-/// A path as handlers write it (`properties.tags[0].name`), from the properties.
+/// Parses a path as handlers write it (`properties.tags[0].name`) into one that is relative to the properties.
 fn property_path(text: &str) -> Path {
     let mut path = Path::root();
     for (number, part) in text.split('.').enumerate() {
         let (name, indices) = part.split_once('[').unwrap_or((part, ""));
+        // A leading `properties` names the root, and is not a key.
         if !name.is_empty() && (number > 0 || name != "properties") {
             path.push(Segment::Key(name.into()));
         }
@@ -278,7 +279,7 @@ mod tests {
         ]
         .iter()
         .map(|reply| {
-            let Reason { detail, effect } = accepted(reply).expect_err("refused");
+            let Reason { detail, effect } = parse_reply(reply).expect_err("refused");
             format!("{effect:?}: {detail}")
         })
         .collect();
@@ -308,13 +309,13 @@ mod tests {
     #[test]
     fn an_empty_body_is_an_empty_object() {
         for body in ["", " \n", "{}"] {
-            assert_eq!(accepted(&reply(204, body)), Ok(JsonObject::new()));
+            assert_eq!(parse_reply(&reply(204, body)), Ok(JsonObject::new()));
         }
     }
 
     #[test]
     fn what_was_made_needs_a_usable_id_and_keeps_only_texts_as_outputs() {
-        let made_of = |value| made(answer(value));
+        let made_of = |value| parse_write(answer(value));
         let outputs = json!({ "url": "u", "port": 1, "none": null });
         assert_eq!(
             made_of(json!({ "physical_resource_id": "c1", "outputs": outputs })),
@@ -336,7 +337,7 @@ mod tests {
 
     #[test]
     fn a_read_must_say_whether_the_resource_exists_and_what_it_is() {
-        let found_in = |value| found(answer(value), &"c1".into());
+        let found_in = |value| parse_read(answer(value), &"c1".into());
         assert_eq!(found_in(json!({ "exists": false })), Ok(ReadResponse::Nothing));
         let present = json!({ "exists": true, "physical_resource_id": "c1", "properties": { "a": 1 } });
         let properties = answer(json!({ "a": 1 }));

@@ -1,4 +1,6 @@
-//! The registration file. It is read once at start-up and rejected as a whole if it has any error, because a partial
+//! Parses the JSON file that registers custom resource types, each with a schema and an HTTP handler.
+//!
+//! The file is read once at start-up and rejected as a whole if it has any error, because a partial
 //! registration would publish a type whose deploys all fail.
 
 use crate::CustomTypes;
@@ -21,7 +23,7 @@ const HANDLER_KEYS: [&str; 3] = ["url", "secret_env", "timeout_seconds"];
 
 /// A handler's timeout if its registration sets none.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
-/// A lease is held for as long as a call may take, so this has a bound.
+/// The upper limit of a handler's timeout. There must be one, because a lease is held for as long as a call may take.
 const LONGEST_TIMEOUT_SECONDS: f64 = 86_400.0;
 
 /// Why a registration file can't be used.
@@ -141,22 +143,26 @@ impl CustomTypes {
 /// Parses a registration file and collects all of its problems.
 struct RegistrationParser<'a> {
     surroundings: &'a Surroundings<'a>,
+    /// The index of the entry that is being parsed.
     entry: Option<usize>,
     problems: Vec<Problem>,
 }
 
 impl RegistrationParser<'_> {
+    /// Records a problem with the current entry.
     fn problem(&mut self, message: impl Into<String>) {
         self.problems.push(Problem { entry: self.entry, message: message.into() });
     }
 
+    /// Parses the whole document, and returns the types that could be built.
     fn file(&mut self, value: Json) -> Vec<CustomType> {
         let Json::Object(mut members) = value else {
             self.problem("must be a JSON object");
             return Vec::new();
         };
+        // `$schema` is allowed and ignored.
         members.retain(|key, _| key != "$schema");
-        self.known_keys("", &members, &FILE_KEYS);
+        self.report_unknown_keys("", &members, &FILE_KEYS);
         let Some(Json::Array(entries)) = members.remove("resource_types") else {
             self.problem("`resource_types` must be an array");
             return Vec::new();
@@ -171,25 +177,26 @@ impl RegistrationParser<'_> {
         types
     }
 
-    fn known_keys(&mut self, place: &str, members: &Map<String, Json>, known: &[&str]) {
+    /// Reports each key that is not in `known`. `place` is the prefix of the key in the message.
+    fn report_unknown_keys(&mut self, place: &str, members: &Map<String, Json>, known: &[&str]) {
         for key in members.keys().filter(|key| !known.contains(&key.as_str())) {
             self.problem(format!("Unknown key '{place}{key}'. Allowed: {}", known.join(", ")));
         }
     }
 
-    /// An entry; `None` if anything in it is wrong, all of which is then reported.
+    /// Parses one entry and reports all its problems; `None` if no type can be built. `names` holds the names so far.
     fn entry(&mut self, entry: Json, names: &mut BTreeSet<TypeName>) -> Option<CustomType> {
         let Json::Object(mut members) = entry else {
             self.problem("must be an object");
             return None;
         };
-        self.known_keys("", &members, &ENTRY_KEYS);
+        self.report_unknown_keys("", &members, &ENTRY_KEYS);
         let name = self.name(members.get("name"), names);
         let description = self.description(members.get("description"));
         let handler = self.handler(members.get("handler"));
         let capabilities = self.capabilities(members.get("capabilities"));
         let write_only = self.write_only(members.get("write_only_properties"), members.get("schema"));
-        // A type without a usable name is refused anyway; its schema can still be looked at.
+        // A type without a valid name is rejected anyway, but a placeholder lets its schema be checked too.
         let shape_name = name.clone().unwrap_or_else(|| "?".into());
         let schema = members.remove("schema").unwrap_or_default();
         let shape = match Shape::read(&shape_name, &description, schema, &write_only) {
@@ -202,6 +209,7 @@ impl RegistrationParser<'_> {
         Some(CustomType::new(name?, handler?, &capabilities?, shape))
     }
 
+    /// Parses `name`, which must be neither built in nor among `names`, and adds it to `names`.
     fn name(&mut self, declared: Option<&Json>, names: &mut BTreeSet<TypeName>) -> Option<TypeName> {
         let Some(name) = declared.and_then(Json::as_str).filter(|name| !name.is_empty()) else {
             self.problem("`name` is required");
@@ -223,6 +231,7 @@ impl RegistrationParser<'_> {
         Some(type_name)
     }
 
+    /// Parses the optional `description`.
     fn description(&mut self, declared: Option<&Json>) -> String {
         match declared {
             None => String::new(),
@@ -234,18 +243,21 @@ impl RegistrationParser<'_> {
         }
     }
 
+    /// Parses the `handler` object.
     fn handler(&mut self, declared: Option<&Json>) -> Option<Handler> {
         let Some(Json::Object(members)) = declared else {
             self.problem("`handler` must be an object");
             return None;
         };
-        self.known_keys("handler.", members, &HANDLER_KEYS);
+        self.report_unknown_keys("handler.", members, &HANDLER_KEYS);
+        // All three are parsed before any `?`, so that all their problems are reported.
         let endpoint = self.url(members.get("url"));
         let secret = self.secret(members.get("secret_env"));
         let timeout = self.timeout(members.get("timeout_seconds"));
         Some(Handler { endpoint: endpoint?, secret: secret?, timeout: timeout? })
     }
 
+    /// Parses `handler.url`.
     fn url(&mut self, declared: Option<&Json>) -> Option<Endpoint> {
         let endpoint = declared.and_then(Json::as_str).and_then(Endpoint::parse);
         if endpoint.is_none() {
@@ -254,6 +266,7 @@ impl RegistrationParser<'_> {
         endpoint
     }
 
+    /// Reads the signing key from the environment variable that `handler.secret_env` names.
     fn secret(&mut self, declared: Option<&Json>) -> Option<Secret<String>> {
         let name = declared.and_then(Json::as_str).filter(|name| {
             // No environment variable can have such a name.
@@ -270,6 +283,7 @@ impl RegistrationParser<'_> {
         secret
     }
 
+    /// Parses the optional `handler.timeout_seconds`, rounded to milliseconds.
     fn timeout(&mut self, declared: Option<&Json>) -> Option<Duration> {
         let Some(declared) = declared else { return Some(DEFAULT_TIMEOUT) };
         // A timeout that rounds to no milliseconds would let no call pass.
@@ -285,6 +299,7 @@ impl RegistrationParser<'_> {
         Some(Duration::from_secs_f64((seconds * 1000.0).round() / 1000.0))
     }
 
+    /// Parses the optional `capabilities`; `None` if any of them is unknown.
     fn capabilities(&mut self, declared: Option<&Json>) -> Option<Vec<Capability>> {
         let Some(declared) = declared else { return Some(Vec::new()) };
         let Json::Array(entries) = declared else {
@@ -304,8 +319,8 @@ impl RegistrationParser<'_> {
         (capabilities.len() == entries.len()).then_some(capabilities)
     }
 
-    /// The names of the write-only properties. One that the schema does not declare would protect
-    /// nothing, and a credential would be stored that nobody goes looking for.
+    /// Parses `write_only_properties`. A name that the schema does not declare is an error: it would protect nothing,
+    /// and the credential that it was meant for would be stored unnoticed.
     fn write_only(&mut self, declared: Option<&Json>, schema: Option<&Json>) -> Vec<String> {
         let Some(declared) = declared else { return Vec::new() };
         let names: Option<Vec<String>> = declared
@@ -316,7 +331,7 @@ impl RegistrationParser<'_> {
             return Vec::new();
         };
         let properties = schema.and_then(|schema| schema.get("properties")).and_then(Json::as_object);
-        // Where there are no properties at all, that is the problem.
+        // A schema without `properties` is reported when the schema is read, and not once for each name.
         for name in names.iter().filter(|name| properties.is_some_and(|known| !known.contains_key(*name))) {
             self.problem(format!("`write_only_properties` names '{name}', which `schema` does not declare"));
         }
@@ -324,7 +339,7 @@ impl RegistrationParser<'_> {
     }
 }
 
-/// `^[a-z][a-z0-9_]*$`
+/// Whether the name matches `^[a-z][a-z0-9_]*$`.
 fn is_type_name(name: &str) -> bool {
     name.starts_with(|first: char| first.is_ascii_lowercase())
         && name.chars().all(|letter| matches!(letter, 'a'..='z' | '0'..='9' | '_'))

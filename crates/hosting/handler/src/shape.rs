@@ -1,5 +1,5 @@
-//! The JSON Schema of a custom type: enforced in full, and read for what the rest of the program
-//! must know of each property.
+//! The JSON Schema of a custom resource type. It validates properties in full, and is summarised as a [`Schema`], the
+//! simpler description of each top-level property that the rest of Formwork uses.
 
 use crate::known::Known;
 use crate::nullable;
@@ -28,7 +28,7 @@ const CONDITIONAL: [&str; 12] = [
     "unevaluatedProperties",
     "unevaluatedItems",
 ];
-/// Keywords that say something of an object or a list as such, not of what is in it.
+/// Keywords that constrain an object or a list itself, and not the values in it.
 const STRUCTURAL: [&str; 9] = [
     "type",
     "required",
@@ -48,9 +48,9 @@ pub(crate) enum UnusableSchema {
     NotAnObjectSchema,
     /// It is no valid JSON Schema.
     Invalid(String),
-    /// Checking values by it could cost too much: the end of a sentence about it.
+    /// Validating against it could cost too much. The string completes a sentence about the schema.
     TooLarge(String),
-    /// It requires a property that nobody may declare.
+    /// It requires a property that it does not declare.
     RequiresUndeclared(String),
 }
 
@@ -101,6 +101,7 @@ impl Shape {
             SchemaError::Invalid(error) => UnusableSchema::Invalid(reason(&error)),
             SchemaError::TooLarge | SchemaError::Patterns(_) => UnusableSchema::TooLarge(error.to_string()),
         })?;
+        // Summarise the top-level properties, then mark the required and the write-only ones.
         let required = required(&schema);
         let declared = schema["properties"].as_object().into_iter().flatten();
         let mut properties: IndexMap<Arc<str>, PropertySchema> =
@@ -120,7 +121,7 @@ impl Shape {
         Ok(Self { schema: Arc::new(schema), checks })
     }
 
-    /// The properties, as the rest of the program knows them.
+    /// The summary of the top-level properties.
     pub(crate) fn schema(&self) -> &Arc<Schema> {
         &self.schema
     }
@@ -130,7 +131,8 @@ impl Shape {
         let found = match self.checks.judge(known.value()) {
             Verdict::Fits => return Vec::new(),
             Verdict::Unfit(Faults::Told(found)) => found,
-            // Whether what is known is wrong is not known: the handler's call checks everything again.
+            // The errors could not be located, so they may be due to the unknown values. Everything is validated again
+            // before the handler is called.
             Verdict::Unfit(Faults::Untold) if !known.unknown().is_empty() => return Vec::new(),
             Verdict::Unfit(Faults::Untold) => {
                 return vec![Violation::of_all(
@@ -143,13 +145,15 @@ impl Shape {
         };
         let certain = found.into_iter().filter(|error| is_certain(error, known.unknown()));
         let wanted =
-            certain.filter(|error| asked == CheckScope::Everything || !self.is_known_elsewhere(error));
+            certain.filter(|error| asked == CheckScope::Everything || !self.is_covered_by_summary(error));
         wanted.flat_map(|error| Violation::of(&error)).collect()
     }
 
-    /// Whether [`Shape::schema`] says the same.
-    fn is_known_elsewhere(&self, error: &ValidationError<'_>) -> bool {
+    /// Whether a check against [`Shape::schema`] reports the same error.
+    fn is_covered_by_summary(&self, error: &ValidationError<'_>) -> bool {
         let path = path_of(error.instance_path());
+        // Depth 1 is a keyword of the root schema, such as `/required`. Depth 3 is one of a top-level property, such as
+        // `/properties/name/type`.
         let depth = error.schema_path().segments().count();
         match (error.kind(), path.segments()) {
             (ValidationErrorKind::Required { .. } | ValidationErrorKind::AdditionalProperties { .. }, []) => {
@@ -179,22 +183,24 @@ impl fmt::Debug for Shape {
     }
 }
 
-/// Whether an error stands whatever the unknown places hold.
+/// Whether an error holds whatever values the `unknown` paths get.
 fn is_certain(error: &ValidationError<'_>, unknown: &[Path]) -> bool {
     if unknown.is_empty() {
         return true;
     }
     let at = path_of(error.instance_path());
+    // An error at or below an unknown path is about the null that stands in for the value.
     if unknown.iter().any(|place| place.contains(&at)) {
         return false;
     }
+    // An error about a container with unknown contents holds only if its keyword does not depend on those contents.
     let has_unknown_below = unknown.iter().any(|place| at.contains(place));
     let structural = STRUCTURAL.contains(&error.kind().keyword());
     is_unconditional(error.evaluation_path()) && (structural || !has_unknown_below)
 }
 
-/// Whether a schema applies whatever else is in the value. A property that is named like a keyword
-/// makes this more lenient than it need be; the handler's call checks everything again.
+/// Whether the subschema at `path` applies whatever else is in the value. A property that is named like a keyword
+/// makes this more lenient than it need be, but everything is validated again before the handler is called.
 fn is_unconditional(path: &Location) -> bool {
     !path.segments().any(|segment| match segment {
         LocationSegment::Property(name) => CONDITIONAL.contains(&&*name),
@@ -202,7 +208,7 @@ fn is_unconditional(path: &Location) -> bool {
     })
 }
 
-/// The names in `required`, which the validator has found to be texts.
+/// The names in a schema's `required`.
 fn required(schema: &Json) -> impl Iterator<Item = &str> {
     schema.get("required").and_then(Json::as_array).into_iter().flatten().filter_map(Json::as_str)
 }
@@ -218,6 +224,7 @@ fn read_property(schema: &Json) -> PropertySchema {
     property
 }
 
+/// Converts a `type` keyword to a kind, and whether it allows null. Several non-null types become [`Kind::Any`].
 fn kind_of(declared: Option<&Json>) -> (Kind, bool) {
     let names: Vec<&str> = match declared {
         Some(Json::String(name)) => vec![name],
@@ -238,7 +245,7 @@ fn kind_of(declared: Option<&Json>) -> (Kind, bool) {
     (kind, nullable)
 }
 
-/// Why a schema is not one, with its place in it.
+/// Formats the reason why a schema is invalid, with the location in the schema.
 fn reason(error: &ValidationError<'_>) -> String {
     let at = error.instance_path();
     if at.is_empty() { error.to_string() } else { format!("{error} (at `{at}`)") }

@@ -6,7 +6,7 @@ use sha2::Sha256;
 
 /// The header with the signature.
 pub const SIGNATURE_HEADER: &str = "x-soat-signature";
-/// The header with what makes a repeated request the same request.
+/// The header with the idempotency key, by which a handler recognises a repeated request.
 pub const IDEMPOTENCY_HEADER: &str = "x-soat-idempotency-key";
 
 /// The value of [`SIGNATURE_HEADER`] for a body: `t=<unix>,v1=<hex hmac-sha256 of "{t}.{body}">`.

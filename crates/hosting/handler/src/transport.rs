@@ -72,6 +72,7 @@ impl Transport {
     }
 }
 
+/// Combines the headers that every request has with a request's `own`.
 fn header_map(own: &[(&'static str, String)]) -> Result<HeaderMap, InvalidHeaderValue> {
     let fixed =
         [("content-type", "application/json"), ("accept", "application/json"), ("connection", "close")];
@@ -83,6 +84,7 @@ fn header_map(own: &[(&'static str, String)]) -> Result<HeaderMap, InvalidHeader
     Ok(headers)
 }
 
+/// Classifies an error of the HTTP client.
 fn cause(error: &Error, endpoint: &Endpoint) -> Cause {
     match error {
         Error::Timeout { .. } => Cause::TimedOut,

@@ -8,19 +8,20 @@ use jsonschema::{JsonType, ValidationError};
 /// One thing that is wrong. No message quotes a value: it may be a secret.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Violation {
-    /// Where, from the properties.
+    /// The location, relative to the properties.
     pub(crate) path: Path,
     pub(crate) code: DiagnosticCode,
     pub(crate) message: String,
 }
 
 impl Violation {
-    /// One of the properties as a whole, with the end of a sentence about them.
+    /// A violation of a size limit by the properties as a whole. `problem` completes "the properties …".
     pub(crate) fn of_all(problem: &str) -> Self {
         let message = format!("the properties {problem}");
         Self { path: Path::root(), code: DiagnosticCode::InputTooLarge, message }
     }
 
+    /// Converts a validation error to one violation, or to one for each unexpected property.
     pub(crate) fn of(error: &ValidationError<'_>) -> Vec<Self> {
         let at = path_of(error.instance_path());
         let one = |path: Path, code, message| vec![Self { path, code, message }];
@@ -63,6 +64,7 @@ impl Violation {
                 one(at, DiagnosticCode::InvalidValue, message)
             }
             _ => {
+                // The validator's own message, with the path in place of the value.
                 let message = error.masked_with(place(&at)).to_string();
                 one(at, DiagnosticCode::InvalidValue, message)
             }
@@ -75,6 +77,7 @@ fn place(path: &Path) -> String {
     if path.is_root() { "`properties`".to_owned() } else { format!("`{path}`") }
 }
 
+/// Converts the validator's JSON pointer to a property path.
 pub(crate) fn path_of(location: &Location) -> Path {
     let segment = |segment| match segment {
         LocationSegment::Property(name) => Segment::Key((*name).into()),
@@ -83,6 +86,7 @@ pub(crate) fn path_of(location: &Location) -> Path {
     location.segments().map(segment).collect()
 }
 
+/// Names the expected types, as in "a string or null".
 fn expected(kind: &TypeKind) -> String {
     match kind {
         TypeKind::Single(kind) => with_article(*kind).to_owned(),
@@ -102,7 +106,7 @@ fn with_article(kind: JsonType) -> &'static str {
     }
 }
 
-/// The texts of some violations, as one sentence.
+/// Joins the messages of the first few violations into one line, and counts the rest.
 pub(crate) fn in_one_line(violations: &[Violation]) -> String {
     const MOST: usize = 5;
     let shown = violations.iter().take(MOST).map(|violation| violation.message.as_str());

@@ -2,13 +2,15 @@
 
 /// The host of addresses that stand for the installed plugin of their name.
 const INSTALLED: &str = "formwork.invalid";
-/// The host of formae's catalogue, which publishes each schema under the version of its plugin.
+/// The host of the catalogue of formae, the tool whose plugins' schemas Formwork reads. It publishes each schema under
+/// the version of its plugin.
 const HUB: &str = "hub.platform.engineering";
 /// The domains that RFC 2606 reserves. Nothing can be published below them.
 const RESERVED: [&str; 7] =
     ["localhost", "invalid", "test", "example", "example.com", "example.net", "example.org"];
 
-/// The address that a schema's project declares, unless that is known to be a placeholder.
+/// Turns the package address that a schema's `PklProject` declares into one that can be resolved. An address in the
+/// catalogue gets the plugin's version, and a placeholder on a reserved domain is redirected to the installed plugin.
 pub(crate) fn resolvable(declared: &str, plugin: &str, version: &str) -> String {
     let host = declared.trim_start_matches("package://").split('/').next().unwrap_or_default();
     let is_below =

@@ -1,4 +1,5 @@
-//! The `Announce` call, with the plugin's identity in its request.
+//! The gRPC call `Announce`, which opens the handshake with a plugin's process. The request carries the name, version,
+//! namespace and types that the host expects.
 
 use formwork_plugin::wire::{LARGEST_MESSAGE, pb};
 use hyper::http::uri::PathAndQuery;
@@ -24,7 +25,7 @@ pub(crate) struct AnnounceRequest {
 }
 
 impl AnnounceRequest {
-    /// Makes the call.
+    /// Sends the request, and returns the process's description of itself.
     pub(crate) async fn send(self, channel: Channel) -> Result<pb::Announcement, Status> {
         let mut client = tonic::client::Grpc::new(channel).max_decoding_message_size(LARGEST_MESSAGE);
         client.ready().await.map_err(|error| Status::from_error(error.into()))?;

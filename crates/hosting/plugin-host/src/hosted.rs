@@ -3,6 +3,10 @@
 //! Whatever the process does, a call ends within its deadline, with a response or one of four errors:
 //! *unavailable* if nothing was sent; *lost* if the process died; *deadline* if it did not respond in time;
 //! *nonsense* if its response is invalid. The engine decides how to handle each.
+//!
+//! Before a request with secrets is sent, the log redactor learns them, so that they are masked in the process's
+//! output. *Private bytes* are opaque data that a plugin stores with an object. A *receipt* is a plugin's local record
+//! of a call, from which it recovers the outcome after a crash.
 
 mod checks;
 mod contents;
@@ -51,6 +55,7 @@ pub(crate) struct SelfReport {
 pub(crate) type LazySelfReport = Arc<LazyLock<SelfReport, Box<dyn FnOnce() -> SelfReport + Send>>>;
 
 impl SelfReport {
+    /// Defers `find` until the report is first used.
     pub(crate) fn once(find: impl FnOnce() -> Self + Send + 'static) -> LazySelfReport {
         Arc::new(LazyLock::new(Box::new(find)))
     }
@@ -65,6 +70,7 @@ pub(crate) struct Hosted {
     receipts: ReceiptsDirectory,
     /// The operator's override of its rate limit.
     rate_limit: Option<u32>,
+    /// Derives the native ids that the plugin leaves out of its results.
     identifiers: Identifiers,
     omitted: checks::UnsupportedCalls,
 }
@@ -98,11 +104,13 @@ impl Hosted {
             .then_some(&self.receipts)
     }
 
-    /// See [`Plugins::keep_receipts_in`](crate::Plugins::keep_receipts_in).
+    /// Sets the directory for the plugin's receipts. See
+    /// [`Plugins::keep_receipts_in`](crate::Plugins::keep_receipts_in).
     pub(crate) fn keep_receipts_in(&self, directory: &std::path::Path, key: &InstanceKey) {
         self.receipts.set(directory, self.supervisor.name(), key);
     }
 
+    /// Reads a part of the plugin's announcement, if there is one.
     fn announced<T>(&self, read: impl FnOnce(&Announcement) -> T) -> Option<T> {
         self.report.announcement.as_ref().map(read)
     }
@@ -122,6 +130,8 @@ impl Hosted {
         self.call_within(within, context.trace.as_deref(), message, send).await
     }
 
+    /// Starts the process if necessary and makes a call, all `within` the timeout. `trace` is a W3C `traceparent`.
+    /// Returns the response and the timeout in milliseconds.
     async fn call_within<M, R>(
         &self,
         within: Duration,
@@ -150,6 +160,7 @@ impl Hosted {
             request.metadata_mut().insert(TRACEPARENT, trace);
         }
         let millis = u64::try_from(within.as_millis()).unwrap_or(u64::MAX);
+        // The gRPC timeout informs the plugin. The host enforces it too, in case the plugin ignores it.
         match tokio::time::timeout(left, send(running.client(), request)).await {
             Ok(Ok(response)) => Ok((response.into_inner(), millis)),
             Ok(Err(status)) => {
@@ -192,6 +203,7 @@ impl Hosted {
                 return self.lost(running.exit_message(how));
             }
             // The host never reconnects, so a process that outlives its connection is useless.
+            // A timeout at the HTTP/2 level means that the process did not answer a keep-alive ping.
             let silent = causes(status)
                 .filter_map(|cause| cause.downcast_ref::<hyper::Error>())
                 .any(hyper::Error::is_timeout);
@@ -206,18 +218,22 @@ impl Hosted {
         }
     }
 
+    /// The error for a call that was never sent.
     fn unavailable(&self, reason: String) -> CallError {
         PluginError::Unavailable { namespace: self.plugin_name(), reason }.into()
     }
 
+    /// The error for a process that died during a call.
     fn lost(&self, reason: String) -> PluginError {
         PluginError::Lost { namespace: self.plugin_name(), reason }
     }
 
+    /// The error for an invalid response.
     fn nonsense(&self, reason: String) -> PluginError {
         PluginError::Nonsense { namespace: self.plugin_name(), reason }
     }
 
+    /// The error for a call that timed out after `millis`.
     fn deadline(&self, millis: u64) -> PluginError {
         PluginError::Deadline { namespace: self.plugin_name(), millis }
     }
@@ -243,6 +259,7 @@ impl From<PluginError> for CallError {
 }
 
 impl CallError {
+    /// The message for a request of `size` bytes.
     fn too_large(size: usize) -> String {
         format!("the request has {size} bytes, and the limit for a message is {LARGEST_MESSAGE}")
     }
@@ -259,6 +276,7 @@ impl CallError {
         }
     }
 
+    /// Converts the error for a call that changes nothing.
     fn into_error(self) -> PluginError {
         match self {
             Self::Failed(error) => error,
@@ -299,10 +317,12 @@ impl ResourcePlugin for Hosted {
         self.report.description.provider_version.clone()
     }
 
+    /// Identifies the directory of receipts, within which client tokens can be looked up; `None` if there is none.
     fn token_scope(&self) -> Option<String> {
         Some(self.receipts()?.open().ok()?.token_scope)
     }
 
+    /// The announced rate limit, with the operator's override applied.
     fn rate_limit(&self) -> RateLimitConfig {
         let mut report = self.announced(|report| report.rate_limit.clone()).unwrap_or_default();
         if let Some(limit) = self.rate_limit {
@@ -311,12 +331,14 @@ impl ResourcePlugin for Hosted {
         report
     }
 
-    /// Falls back to the defaults if the process does not implement the call or does not respond.
+    /// Asks the process for a type's retry and polling limits. Falls back to the defaults if the process does not
+    /// implement the call or does not respond.
     async fn call_limits(&self, resource_type: &TypeName) -> CallLimits {
         let message = pb::CallLimitsRequest { resource_type: resource_type.to_string() };
         let send = async |mut client: Client, request| client.get_call_limits(request).await;
         let answered = self.call_within(self.supervisor.limits().validate, None, message, send).await;
         let mut limits: CallLimits = answered.map(|(limits, _)| limits.into()).unwrap_or_default();
+        // The operator's settings override the plugin's.
         let set = self.supervisor.limits();
         limits.max_attempts = set.attempts.or(limits.max_attempts);
         limits.poll_limit_millis =
@@ -328,6 +350,7 @@ impl ResourcePlugin for Hosted {
         self.announced(|report| report.discovery_filters.clone()).unwrap_or_default()
     }
 
+    /// Masks this secret in the process's output from here on.
     fn conceal(&self, secret: &Secret<Json>) {
         self.supervisor.log_redactor().learn(secret.expose());
     }
@@ -336,6 +359,7 @@ impl ResourcePlugin for Hosted {
         self.announced(|report| report.label_config.clone()).unwrap_or_default()
     }
 
+    /// Asks for the id of the place behind a target, such as a cluster or an account.
     async fn scope(&self, context: &CallContext, request: ScopeRequest) -> Result<Scope, PluginError> {
         let message = pb::ScopeRequest::from((context, request));
         let send = async |mut client: Client, request| match client.scope(request).await {
@@ -349,6 +373,7 @@ impl ResourcePlugin for Hosted {
         answer.into_outcome(&self.plugin_name(), millis)
     }
 
+    /// Creates an object, and derives its native id from its properties if the plugin returns none.
     async fn create(
         &self,
         context: &CallContext,
@@ -398,6 +423,7 @@ impl ResourcePlugin for Hosted {
         }
     }
 
+    /// Asks the plugin to check a planned change against the live object.
     async fn review_change(
         &self,
         context: &CallContext,
@@ -406,6 +432,7 @@ impl ResourcePlugin for Hosted {
         self.ask_for_review(context, request).await
     }
 
+    /// Asks which other objects would be deleted along with the given ones.
     async fn list_contents(
         &self,
         context: &CallContext,
@@ -414,6 +441,7 @@ impl ResourcePlugin for Hosted {
         self.ask_for_contents(context, request).await
     }
 
+    /// Asks for the identities of the objects in a group, such as a Terraform module.
     async fn identify_objects(
         &self,
         context: &CallContext,
@@ -422,6 +450,7 @@ impl ResourcePlugin for Hosted {
         self.ask_for_identities(context, request).await
     }
 
+    /// Deletes the old object of a replacement.
     async fn delete_replaced(
         &self,
         context: &CallContext,
@@ -430,6 +459,7 @@ impl ResourcePlugin for Hosted {
         self.send_delete_replaced(context, request).await
     }
 
+    /// Polls an operation that is in progress.
     async fn status(
         &self,
         context: &CallContext,
@@ -442,6 +472,7 @@ impl ResourcePlugin for Hosted {
             self.call(context, message, async |mut client, request| client.status(request).await).await;
         let (answer, millis) = answered.map_err(CallError::into_error)?;
         let result = answer.into_outcome(&self.plugin_name(), millis)?;
+        // A create that was polled without a native id may finish without one too.
         Ok(if is_named { result } else { self.identifiers.complete(&type_name, result) })
     }
 
@@ -453,6 +484,7 @@ impl ResourcePlugin for Hosted {
         answer.into_outcome(&self.plugin_name(), millis)
     }
 
+    /// Asks what would prevent the deletion of these objects.
     async fn delete_blockers(
         &self,
         context: &CallContext,
@@ -477,6 +509,8 @@ impl ResourcePlugin for Hosted {
         self.validate_all(requests).await
     }
 
+    /// Creates an object and returns its private bytes. Here and in the next four methods, a type that keeps no private
+    /// bytes gets the plain call.
     async fn create_with_private(
         &self,
         context: &CallContext,
@@ -537,6 +571,7 @@ impl ResourcePlugin for Hosted {
         self.apply(context, optional::Call::Status((context, request).into()), None).await
     }
 
+    /// Asks the plugin how it would carry out a change, for example in place or by replacement.
     async fn plan_change(
         &self,
         context: &CallContext,
@@ -562,6 +597,7 @@ impl ResourcePlugin for Hosted {
         answer.into_outcome(&self.plugin_name(), millis)
     }
 
+    /// Reads a data source.
     async fn read_data(
         &self,
         context: &CallContext,
@@ -575,6 +611,7 @@ impl ResourcePlugin for Hosted {
         answer.into_outcome(&self.plugin_name(), millis)
     }
 
+    /// Tells the plugin that it may discard the receipts of these calls. A failure is only logged.
     async fn release_receipts(&self, tokens: &[ClientToken]) {
         let message = pb::ReleaseReceiptsRequest::from(tokens);
         let send = async |mut client: Client, request| client.release_receipts(request).await;
@@ -583,6 +620,7 @@ impl ResourcePlugin for Hosted {
         }
     }
 
+    /// Asks the plugin to stop an unfinished call. A failure is only logged.
     async fn cancel(&self, context: &CallContext, request: CancelRequest) {
         let message = pb::CancelRequest::from((context, request));
         if self

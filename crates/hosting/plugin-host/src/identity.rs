@@ -27,6 +27,7 @@ pub(crate) fn path(descriptor: &ResourceDescriptor, query: &str) -> Option<Path>
     }
     let mut parts = query.split('.');
     let first = parts.next().filter(|part| !part.is_empty())?;
+    // `names` maps each field's key to its Pkl name. A key takes precedence.
     let is_key = descriptor.names.contains_key(first).then_some(first);
     let named = || descriptor.names.iter().find(|(_, name)| *name == first).map(|(key, _)| key.as_str());
     let key = is_key.or_else(named)?;

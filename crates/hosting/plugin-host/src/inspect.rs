@@ -113,12 +113,14 @@ impl Fingerprint {
             digest.update((part.len() as u64).to_be_bytes());
             digest.update(part);
         };
+        // The evaluation depends on Formwork's version and its own Pkl package, as well as on the plugin.
         add(&FORMAT.to_be_bytes());
         add(env!("CARGO_PKG_VERSION").as_bytes());
         for (path, text) in package::files() {
             add(path.as_bytes());
             add(text.as_bytes());
         }
+        // The executable counts by its metadata, because the entry also holds the handshake.
         add(installed.directory.as_os_str().as_encoded_bytes());
         add(identity.as_bytes());
         add(&manifest);
@@ -129,7 +131,7 @@ impl Fingerprint {
         Ok(Self { key: hex(&digest.finalize()) })
     }
 
-    /// The same files with the plugin's settings, on which its announcement may depend.
+    /// Extends the fingerprint with the plugin's settings, on which its announcement may depend.
     pub(crate) fn with_settings(self, settings: Option<&Secret<String>>) -> Self {
         let Some(settings) = settings else { return self };
         Self { key: hex(&Sha256::new().chain_update(&self.key).chain_update(settings.expose()).finalize()) }
@@ -157,6 +159,7 @@ impl Fingerprint {
 /// They cannot be evaluated, or they declare something invalid.
 pub(crate) fn evaluate(installed: &Installed, packages: &PackageSource) -> Result<Inspected, InstallError> {
     let manifest = Manifest::read(installed)?;
+    // Only a resource plugin has types to describe.
     if manifest.kind != PluginKind::Resource {
         let resources = Vec::new();
         let configs = Vec::new();
@@ -177,6 +180,7 @@ pub(crate) fn evaluate(installed: &Installed, packages: &PackageSource) -> Resul
     {
         return Err(InstallError::ForeignType { type_name: foreign.type_name.clone(), namespace });
     }
+    // A type that several API versions describe gets one merged descriptor.
     let resources = formwork_forma::versions::merged(described.resources).into_iter().map(Arc::new).collect();
     Ok(Inspected {
         manifest,
@@ -188,6 +192,7 @@ pub(crate) fn evaluate(installed: &Installed, packages: &PackageSource) -> Resul
     })
 }
 
+/// The path of a plugin's cache entry.
 fn file(cache: &Path, installed: &Installed) -> PathBuf {
     cache.join(format!("{}.json", installed.name))
 }

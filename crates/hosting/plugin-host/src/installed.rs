@@ -1,5 +1,6 @@
 //! Finds installed plugins, at `<directory>/<name>/v<version>/<name>`. For each name, the highest version in
-//! the first directory that has the name is used. The other versions of an indexed plugin can be chosen too.
+//! the first directory that has the name is used. For an indexed plugin, which is generated for a Terraform provider,
+//! another version can be chosen.
 
 use crate::built_in::BuiltIn;
 use crate::error::InstallError;
@@ -30,6 +31,7 @@ pub(crate) struct Installed {
 }
 
 impl Installed {
+    /// The executable: the plugin's own, or the host's for a built-in plugin.
     pub(crate) fn program(&self) -> PathBuf {
         self.built_in
             .as_ref()
@@ -92,6 +94,7 @@ pub(crate) fn find(directories: &[PathBuf]) -> Vec<Located> {
         for name in names.into_iter().filter(|name| is_name(name)) {
             let place = directory.join(&name);
             if place.is_dir() {
+                // The first directory with this name wins, even if its copy is unusable.
                 by_name.entry(name).or_insert_with_key(|name| newest(name, &place));
             }
         }

@@ -80,10 +80,12 @@ impl Launch {
     pub(crate) async fn start(&self, mut stopping: watch::Receiver<bool>) -> Result<Running, LaunchError> {
         let place = self.private_directory()?;
         let socket = place.path().join("s");
+        // The process gets the token in its environment, and proves its identity by returning it in the handshake.
         let token = Secret::new(hex(&random_bytes::<32>()));
         let last_words = StderrTail::default();
         let handle = self.spawn(&socket, &token, place, &last_words)?;
         let millis = u64::try_from(self.limits.start.as_millis()).unwrap_or(u64::MAX);
+        // Wait for whichever comes first: the handshake or its timeout, the process's exit, or shutdown.
         let started = tokio::select! {
             greeted = tokio::time::timeout(self.limits.start, self.handshake(&socket, &token)) => greeted
                 .unwrap_or_else(|_| Err(HandshakeFailure::Failed(LaunchError::Silent { millis, last_words: last_words.quoted() }))),
@@ -129,7 +131,7 @@ impl Launch {
         }
     }
 
-    /// A directory that only this user may enter.
+    /// Creates the temporary directory for the socket, and checks that the socket's path will not be too long.
     fn private_directory(&self) -> Result<TempDir, LaunchError> {
         let made = tempfile::Builder::new().prefix("formwork-plugin-").tempdir_in(&self.sockets);
         let place = made.map_err(|error| LaunchError::Socket { reason: error.to_string() })?;
@@ -143,6 +145,8 @@ impl Launch {
         Ok(place)
     }
 
+    /// Spawns the process and the tasks that log its output. `place` is the socket's directory, which the handle keeps;
+    /// `last_words` collects the end of its standard error.
     fn spawn(
         &self,
         socket: &Path,
@@ -151,6 +155,7 @@ impl Launch {
         last_words: &StderrTail,
     ) -> Result<ProcessHandle, LaunchError> {
         let mut command = Command::new(&self.program);
+        // A built-in or indexed plugin is served by the host's own program.
         if let Some(subcommand) = self.subcommand {
             command.arg0("formwork").args([subcommand, self.server.unwrap_or(&self.name)]);
         }
@@ -209,6 +214,7 @@ impl Launch {
             .await
             .map_err(|status| HandshakeFailure::Broken(chain(&status)))?;
         let announcement = self.validate(answer, token).map_err(HandshakeFailure::Failed)?;
+        // The process is verified. Ask it which optional calls it implements.
         let mut client = PluginClient::new(channel)
             .max_decoding_message_size(LARGEST_MESSAGE)
             .max_encoding_message_size(LARGEST_MESSAGE);
@@ -243,12 +249,14 @@ impl Launch {
         for (what, announced, declared) in
             [("name", &announcement.name, &self.name), ("version", &announcement.version, &self.version)]
         {
+            // A process need not announce its name or version.
             if !announced.is_empty() && **announced != **declared {
                 let announced = crate::escape::shown(announced, 80);
                 let declared = declared.to_string();
                 return Err(LaunchError::Identity { what, announced, declared });
             }
         }
+        // Every type must be in the plugin's namespace, and be announced once.
         let mut seen = BTreeSet::new();
         for served in &announcement.types {
             let type_name = || crate::escape::shown(served.name.as_str(), 120);
@@ -260,6 +268,7 @@ impl Launch {
                 return Err(LaunchError::Twice { type_name: type_name() });
             }
         }
+        // The first handshake records the types, and a restarted process must announce the same.
         match first_difference(self.served.get_or_init(|| announcement.types.clone()), &announcement.types) {
             None => Ok(announcement),
             Some(name) => Err(LaunchError::Changed { type_name: crate::escape::shown(name.as_str(), 120) }),
@@ -337,6 +346,7 @@ pub(crate) fn chain(error: &(dyn std::error::Error + 'static)) -> String {
     };
     let causes = std::iter::successors(error.source(), |cause| cause.source());
     for cause in causes.map(ToString::to_string) {
+        // Many errors already include their cause in their message.
         if !text.contains(&cause) {
             text = format!("{text}: {cause}");
         }

@@ -72,6 +72,7 @@ impl Manifest {
         });
         let manifest = manifest.map_err(|reason| InstallError::Manifest { path, reason })?;
         manifest.check_directory(installed)?;
+        // Compare with the version of formae's Pkl package that Formwork implements. An unparsable minimum is ignored.
         let needed = Version::parse(&manifest.min_formae_version);
         let spoken = Version::parse(package::VERSION);
         if needed.zip(spoken).is_some_and(|(needed, spoken)| needed.precedence(&spoken).is_gt()) {

@@ -1,4 +1,5 @@
-//! Derives the native id of a created object from the schema's `identifier`, if the plugin returns none.
+//! Derives the native id (the provider's own id) of a created object from the schema's `identifier`, if the plugin
+//! returns none.
 
 use formwork_core_model::{Json, NativeId, TypeName};
 use formwork_forma::extract::ResourceDescriptor;
@@ -17,7 +18,7 @@ impl Identifiers {
             let known = descriptor.zip(result.resource_properties.as_ref());
             result.native_id = known.and_then(|(descriptor, properties)| {
                 let identifier = &descriptor.schema.identifier;
-                // It may use the property's name in Pkl in place of its key.
+                // The identifier may use the property's Pkl name in place of its JSON key.
                 let by_key =
                     || crate::identity::path(descriptor, identifier)?.get(properties).and_then(as_id);
                 select(identifier, properties).or_else(by_key)
@@ -33,6 +34,7 @@ fn select(identifier: &str, properties: &Json) -> Option<NativeId> {
     as_id(JsonPath::parse(&query).ok()?.query(properties).exactly_one().ok()?)
 }
 
+/// Converts a non-empty string or a number to an id.
 fn as_id(value: &Json) -> Option<NativeId> {
     match value {
         Json::String(text) if !text.is_empty() => Some(text.as_str().into()),

@@ -1,4 +1,5 @@
-//! The host's configuration.
+//! The configuration of the plugin host: where plugins are, their environment and timeouts, and the operator's settings
+//! for each. An *indexed* plugin is one that is generated for a Terraform provider.
 
 use crate::{BuiltInPlugins, PackageSource};
 use formwork_plugin::wire::Announcement;
@@ -57,6 +58,7 @@ impl ChosenVersions {
         Self(Some(Arc::new(choose)))
     }
 
+    /// The version that is chosen for a plugin at this moment, if any.
     pub(crate) fn of(&self, plugin: &str) -> Option<String> {
         self.0.as_ref().and_then(|choose| choose(plugin))
     }
@@ -101,6 +103,7 @@ impl HostOptions {
         is_built_in: bool,
     ) -> BTreeMap<String, Secret<String>> {
         let mut environment = self.environment.clone();
+        // An installed plugin could take the name of a built-in one, so the option alone is not enough.
         if is_built_in && plugin.runs_user_programs {
             let passed = self.offered.iter().filter(|(name, _)| selects("*", name));
             environment.extend(passed.map(|(name, value)| (name.clone(), value.clone())));
@@ -134,6 +137,7 @@ impl Overhear {
         Self(Arc::new(hearing))
     }
 
+    /// Creates the callback for one more stream.
     pub(crate) fn stream(&self) -> Hearing {
         (self.0)()
     }
@@ -179,6 +183,7 @@ pub struct PluginOptions {
 impl PluginOptions {
     /// Merges the operator's discovery settings and call timeout into a plugin's announcement.
     pub(crate) fn amend(&self, mut said: Announcement) -> Announcement {
+        // Warn about type names in the settings that the plugin does not serve, which are probably typos.
         let filtered = self.discovery_filters.iter().flat_map(|filter| &filter.resource_types);
         let served = || said.types.iter().map(|served| served.name.as_str());
         for name in filtered.chain(&self.types_to_discover).chain(self.label_config.resource_overrides.keys())
@@ -199,6 +204,7 @@ impl PluginOptions {
             let resource_types = names.filter(|name| !self.types_to_discover.contains(name)).collect();
             said.discovery_filters.push(MatchFilter { resource_types, conditions: Vec::new() });
         }
+        // The operator's label queries override the plugin's.
         let LabelConfig { default_query, resource_overrides } = self.label_config.clone();
         said.label_config.resource_overrides.extend(resource_overrides);
         if !default_query.is_empty() {

@@ -29,6 +29,7 @@ pub(crate) enum Stream {
 pub(crate) struct StderrTail(Arc<Mutex<VecDeque<String>>>);
 
 impl StderrTail {
+    /// Appends a line, dropping the oldest if necessary.
     fn add(&self, line: &str) {
         let mut lines = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if lines.len() == LAST_LINES {
@@ -76,12 +77,14 @@ pub(crate) async fn log(writer: Writer, stream: Stream, mut from: impl AsyncRead
     lines.end(&mut |line, whole| log_line(&writer, stream, line, whole, &mut limiter));
 }
 
+/// Redacts a line, and logs it unless the rate limit is exceeded. `whole` is false if the line was truncated.
 fn log_line(writer: &Writer, stream: Stream, line: &str, whole: bool, limiter: &mut LineLimiter) {
     if line.trim().is_empty() {
         return;
     }
     let plugin = &*writer.plugin;
     let line = writer.log_redactor.clean(line, whole);
+    // Before the rate limit, so that an error message has the last lines even after a flood of output.
     if stream == Stream::Error {
         writer.last.add(&line);
     }
@@ -136,6 +139,7 @@ struct Lines {
 }
 
 impl Lines {
+    /// Passes each line that `chunk` completes to `tell`, with whether the line is whole, and buffers the rest.
     fn feed(&mut self, mut chunk: &[u8], tell: &mut dyn FnMut(&str, bool)) {
         while let Some(end) = chunk.iter().position(|byte| *byte == b'\n') {
             self.keep(&chunk[..end]);
@@ -145,6 +149,7 @@ impl Lines {
         self.keep(chunk);
     }
 
+    /// Appends bytes to the current line, up to the length limit.
     fn keep(&mut self, bytes: &[u8]) {
         // Keep one character more than is logged (at up to four bytes each), so that the truncation is
         // marked.
@@ -153,6 +158,7 @@ impl Lines {
         self.kept.extend_from_slice(&bytes[..bytes.len().min(room)]);
     }
 
+    /// Passes the current line to `tell`, and starts the next.
     fn end(&mut self, tell: &mut dyn FnMut(&str, bool)) {
         tell(&String::from_utf8_lossy(&self.kept), !self.cut);
         self.kept.clear();
@@ -167,6 +173,7 @@ struct LineLimiter {
     left_out: u64,
 }
 
+/// Whether a line may be logged. `left_out` counts the lines that were dropped since the last one that was logged.
 enum Allowed {
     Yes { left_out: u64 },
     No,
@@ -177,6 +184,7 @@ impl LineLimiter {
         Self { since: now, logged: 0, left_out: 0 }
     }
 
+    /// Counts a line against the limit of the current second.
     fn allow(&mut self, now: Instant) -> Allowed {
         if now.duration_since(self.since) >= Duration::from_secs(1) {
             self.since = now;

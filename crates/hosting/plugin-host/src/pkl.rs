@@ -1,4 +1,4 @@
-//! Evaluation of manifests and schemas.
+//! Evaluates the Pkl files of a plugin, its manifest and its schema, and formats their errors.
 
 use crate::packages::{self, PackageSource};
 use formwork_forma::extract::{self, ClassShape, ExtractError, PackageDescriptor, SchemaPackage};
@@ -47,7 +47,7 @@ pub(crate) fn describe_within(
     described.map_err(|error| extract_message(&error))
 }
 
-/// Returns the shapes of the classes of the schema in a directory.
+/// Returns the shapes of a schema's classes, from which Pkl source for resources is generated.
 ///
 /// # Errors
 /// A message that explains why it cannot be evaluated.
@@ -68,10 +68,12 @@ pub(crate) fn published(directory: &Path) -> Result<Option<String>, String> {
     Ok(packages::project(directory)?.package.map(|package| package.uri))
 }
 
+/// Locates the schema in a directory, and the built-in `@formae`, for the code that describes schemas.
 fn package(directory: &Path) -> SchemaPackage {
     SchemaPackage { directory: directory_uri(directory), formae: "formae:/".to_owned() }
 }
 
+/// Formats a failure to describe a schema as one line.
 fn extract_message(error: &ExtractError) -> String {
     match error {
         ExtractError::Evaluate(error) => evaluation_message(error),
@@ -87,6 +89,7 @@ fn evaluation_message(error: &pkl_core::Error) -> String {
         place.and_then(|place| Some(format!(" ({}:{})", file_path(&place.uri)?.display(), place.line)));
     let text = message.lines().collect::<Vec<_>>().join(" ");
     let shown = crate::escape::shown(&format!("{text}{}", place.unwrap_or_default()), 1000);
+    // An unknown name may come from a newer `@formae` than the built-in one.
     match error.code {
         ErrorCode::UnknownType | ErrorCode::UnknownProperty | ErrorCode::UnknownMethod => {
             format!("{shown} {}", formwork_forma::package::version_note())

@@ -1,4 +1,8 @@
-//! All plugins of a host, and their types.
+//! Loads all plugins of a host, and serves as the catalogue of their resource types.
+//!
+//! A plugin is installed as a program, built into Formwork, or *indexed*: generated for a Terraform provider, with
+//! types that are read on demand. Its *announcement* is the description of itself that its process sends in the
+//! handshake.
 
 mod indexed;
 mod modules;
@@ -97,6 +101,7 @@ impl Plugins {
     pub fn load(options: HostOptions) -> BoxFuture<'static, Arc<Self>> {
         Box::pin(async move {
             let options = Arc::new(options);
+            // Installed plugins come first, because one may hide a built-in plugin of the same name or namespace.
             let found = installed::find_chosen(&options);
             let mut plugins = load_all(found, &options).await;
             let mut scratch = Vec::new();
@@ -110,6 +115,7 @@ impl Plugins {
             {
                 match Generated::new(candidate, &options) {
                     Some(generated) => {
+                        // The plugin that runs Terraform modules is left out if there is nothing for it to run.
                         if let Some(own) = modules::options_of(candidate, &plugins, &options) {
                             built_in.push(load_generated(generated, own, &options).await);
                         }
@@ -133,6 +139,7 @@ impl Plugins {
                 versions: options.versions.clone(),
                 _scratch: scratch,
             };
+            // Stopping the supervisors also keeps later calls from starting a process.
             if options.is_inert {
                 loaded.stop().await;
             }
@@ -168,6 +175,7 @@ impl Plugins {
         self.installed.iter().filter_map(registration).collect()
     }
 
+    /// The plugins that declare a type.
     fn claimants<'a>(&'a self, name: &'a TypeName) -> impl Iterator<Item = &'a Plugin> {
         self.installed.iter().filter(move |plugin| plugin.serves(name))
     }
@@ -192,6 +200,7 @@ impl Catalog for Plugins {
     /// resolves to a placeholder type that reports the fault.
     fn get(&self, name: &TypeName) -> Option<Arc<dyn TypeRules>> {
         if let Some(rules) = self.types.get(name) {
+            // A built-in plugin with a generated schema lists only outlines, whose properties are filled in here.
             let plugin = self
                 .installed
                 .iter()
@@ -201,6 +210,7 @@ impl Catalog for Plugins {
         if let Some(rules) = self.indexed_type(name) {
             return Some(rules);
         }
+        // The data source for a target's capabilities is served, but is in no schema.
         let mut unlisted = self.installed.iter().filter_map(|plugin| plugin.capabilities_type.clone());
         if let Some(rules) = unlisted.find(|rules| rules.schema().type_name == *name) {
             return Some(rules);
@@ -221,7 +231,8 @@ impl Catalog for Plugins {
         names
     }
 
-    /// True if at least one configuration has the key and none marks it create-only.
+    /// Whether a key of a target's configuration may be changed in place: at least one configuration class of the
+    /// namespace has the key, and none marks it create-only.
     fn config_may_change(&self, namespace: &str, key: &str) -> bool {
         let of_namespace = self.chosen().filter(|plugin| plugin.namespace.eq_ignore_ascii_case(namespace));
         let mut hints = of_namespace
@@ -231,6 +242,7 @@ impl Catalog for Plugins {
         hints.peek().is_some() && hints.all(|hint| !hint.create_only)
     }
 
+    /// The keys and kinds of each configuration that a target of the namespace may have.
     fn configs(&self, namespace: &str) -> Vec<ConfigShape> {
         let of_namespace = self.chosen().filter(|plugin| plugin.namespace.eq_ignore_ascii_case(namespace));
         of_namespace.flat_map(Plugin::target_configs).map(shape).collect()
@@ -275,11 +287,12 @@ impl Plugin {
         generated.directory().inspect_err(|reason| tracing::warn!(plugin = self.name, "{reason}")).ok()
     }
 
+    /// The rules of a type with all its properties. They differ from `rules` only for a generated schema.
     fn completed(&self, rules: &Arc<PluginTypeRules>) -> Arc<PluginTypeRules> {
         self.generated.as_ref().map_or_else(|| Arc::clone(rules), |generated| generated.complete(rules))
     }
 
-    /// Whether it is used instead of a built-in plugin. A broken one is too, so that its fault is seen.
+    /// Whether this plugin is used instead of a built-in one. A broken plugin is too, so that its fault is reported.
     fn hides(&self, built_in: &BuiltInPlugin) -> bool {
         self.name == built_in.name || self.namespace.eq_ignore_ascii_case(built_in.namespace)
     }
@@ -294,6 +307,7 @@ impl Plugin {
         format!("the plugin `{}` cannot be used: {}", self.name, faults.join("; "))
     }
 
+    /// A plugin of which only the name and a fault are known.
     fn broken(name: String, fault: impl Into<Fault>) -> Self {
         Self { faults: vec![fault.into()], ..Self::unknown(name) }
     }
@@ -353,6 +367,8 @@ async fn load(found: installed::Located, options: Arc<HostOptions>) -> Option<Pl
         Err((name, error)) => (name, Err(error)),
     };
     let plugin_options = options.plugins.get(&name).cloned().unwrap_or_default();
+    // Targets of a disabled or broken plugin can still be stored, so the settings that give access to the server's
+    // machine are read even then.
     if plugin_options.disabled {
         let host_settings = match &result {
             // A provider's plugin has an index, and declares no host settings.
@@ -367,21 +383,23 @@ async fn load(found: installed::Located, options: Arc<HostOptions>) -> Option<Pl
         Ok(installed) => installed,
         Err(error) => return Some(Plugin::broken(name, error)),
     };
+    // An indexed plugin is loaded from its index, without evaluating Pkl.
     let index = if installed.built_in.is_some() { Ok(None) } else { PluginIndex::read(&installed.directory) };
     if let Some(index) = index.transpose() {
         return Some(indexed::load_versions(&installed, index, &plugin_options, &options));
     }
-    let looked = {
+    let inspection = {
         let installed = installed.clone();
         let options = Arc::clone(&options);
         tokio::task::spawn_blocking(move || inspect_cached(&installed, &options)).await
     };
+    // A broken plugin still reports its version and directory.
     let placed = |plugin: Plugin, installed: Installed| Plugin {
         version: installed.version,
         directory: Some(installed.directory),
         ..plugin
     };
-    match looked {
+    match inspection {
         Ok(Ok((_, inspected))) if inspected.manifest.kind != PluginKind::Resource => None,
         Ok(Ok((files, inspected))) => {
             Some(load_inspected(installed, Some(&files), inspected, &plugin_options, &options).await)
@@ -392,6 +410,7 @@ async fn load(found: installed::Located, options: Arc<HostOptions>) -> Option<Pl
             let host_settings = ManifestSettings::of_unusable(&installed).await;
             Some(placed(Plugin { namespace, host_settings, ..plugin }, installed))
         }
+        // The task panicked or was cancelled.
         Err(error) => {
             let fault = Fault::Unseen { reason: error.to_string() };
             let host_settings = ManifestSettings::of_unusable(&installed).await;
@@ -400,7 +419,7 @@ async fn load(found: installed::Located, options: Arc<HostOptions>) -> Option<Pl
     }
 }
 
-/// A built-in plugin whose schema is generated.
+/// Loads a built-in plugin whose schema is generated.
 async fn load_generated(
     generated: Arc<Generated>,
     plugin_options: PluginOptions,
@@ -412,6 +431,7 @@ async fn load_generated(
     }
     match generated.inspect() {
         Ok((installed, inspected)) => {
+            // There are no files to fingerprint, so nothing is cached.
             let plugin = load_inspected(installed, None, inspected, &plugin_options, options).await;
             Plugin { directory: None, generated: Some(generated), ..plugin }
         }
@@ -448,6 +468,7 @@ async fn load_inspected(
     options: &HostOptions,
 ) -> Plugin {
     let launch = launch(&installed, &inspected.manifest, &inspected.resources, plugin_options, options);
+    // A process that starts later must serve the types of the known announcement.
     if let Some(kept) = &inspected.announcement {
         // This cannot fail: the cell is new and not shared yet.
         let _ = launch.served.set(kept.types.clone());
@@ -478,6 +499,7 @@ async fn load_inspected(
             files.write_cache(cache, &installed, &inspected);
         }
     }
+    // The operator's overrides are applied after caching, so the cache holds the plugin's own announcement.
     let Inspected { manifest, resources, configs, announcement, description, .. } = inspected;
     let announcement = announcement.map(|own| plugin_options.amend(own));
     let namespace = manifest.namespace.clone().unwrap_or_default();
@@ -523,6 +545,7 @@ impl Plugin {
         self.faults.extend(fault);
         for resource in resources {
             let known = served.get(resource.type_name.as_str());
+            // Without an announcement, as when no process may start, every declared type is assumed to be served.
             let unavailable = match (is_broken, known) {
                 (true, _) => Some(self.fault()),
                 (false, _) if known.is_some() || announcement.is_none() => None,
@@ -546,6 +569,7 @@ impl Plugin {
                 None => rules,
             }));
         }
+        // A served type that the schema lacks is a fault, except for the data source of a target's capabilities.
         let declared: BTreeSet<&str> = resources.iter().map(|resource| resource.type_name.as_str()).collect();
         for name in served.keys().filter(|name| !declared.contains(**name)) {
             match &self.hosted {
@@ -574,6 +598,7 @@ pub(crate) fn label_query<'c>(config: &'c LabelConfig, type_name: &str) -> Optio
     own.or(Some(&config.default_query)).map(String::as_str).filter(|query| !query.is_empty())
 }
 
+/// Assembles the command, environment and limits of a plugin's process, with the operator's overrides.
 fn launch(
     installed: &Installed,
     manifest: &Manifest,
@@ -631,6 +656,7 @@ fn by_name(plugins: &mut [Plugin]) -> BTreeMap<TypeName, Arc<PluginTypeRules>> {
             types.entry(name).or_insert_with(|| Arc::clone(rules));
         }
     }
+    // Only the conflicts remain. Each disables the type, and is a fault of every plugin that claims it.
     claims.retain(|_, claimants| claimants.len() > 1);
     for (name, claimants) in claims {
         let fault = Fault::Claimed { type_name: name.to_string(), claimants };

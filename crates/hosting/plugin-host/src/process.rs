@@ -1,4 +1,7 @@
 //! A running plugin process, and its shutdown.
+//!
+//! A process with *receipts* records the outcomes of its calls on disk, so it is left to finish them instead of being
+//! killed.
 
 use crate::launch::Client;
 use crate::output::StderrTail;
@@ -165,6 +168,7 @@ impl ProcessHandle {
         self.order(ShutdownRequest::Kill);
     }
 
+    /// Passes a shutdown request to the monitor, unless one at least as severe has been made.
     fn order(&self, order: ShutdownRequest) {
         self.orders.send_if_modified(|given| {
             let more = order > *given;
@@ -183,11 +187,13 @@ struct KillOnDrop {
 impl Drop for KillOnDrop {
     fn drop(&mut self) {
         if self.is_spared.load(Ordering::SeqCst) {
+            // The child was spawned with `kill_on_drop`, so it is leaked to keep it alive.
             std::mem::forget(self.child.take());
         }
     }
 }
 
+/// Runs until the process has exited or is left to finish. After an exit, kills the rest of its process group.
 async fn monitor(
     mut watched: KillOnDrop,
     input: Option<ChildStdin>,
@@ -222,11 +228,14 @@ async fn ended(
         status = child.wait() => return Some(Ended(status.ok())),
         order = escalation_beyond(ShutdownRequest::Live, &mut ordered) => order,
     };
+    // If the request is still `Live`, the wait ended because the handle was dropped.
     let is_dropped = *ordered.borrow() == ShutdownRequest::Live;
     if order == ShutdownRequest::Leave || is_dropped && is_spared.load(Ordering::SeqCst) {
+        // Closing standard input without a farewell looks like the host's death, so the process finishes and exits.
         drop(input);
         return tokio::time::timeout(grace, child.wait()).await.ok().map(|status| Ended(status.ok()));
     }
+    // Half of the grace period follows the farewell, and the other half SIGTERM.
     if order == ShutdownRequest::Stop {
         close_input(input).await;
         if let Some(how) = wait_for_exit(child, &mut ordered, grace / 2).await {
@@ -275,6 +284,7 @@ async fn escalation_beyond(
     ordered.wait_for(|given| *given > order).await.map_or(ShutdownRequest::Kill, |given| *given)
 }
 
+/// Sends a signal to the process group, if its id is known.
 fn signal(group: Option<Pid>, signal: Signal) {
     if let Some(group) = group {
         // It may be gone already.

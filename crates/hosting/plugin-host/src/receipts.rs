@@ -1,4 +1,7 @@
-//! The directory in which a plugin keeps its receipts, with its key and its token scope.
+//! The directory in which a plugin keeps its receipts: records of calls, from which it recovers outcomes after a crash.
+//!
+//! The directory has an encryption key, and a random id called the token scope. A client token is repeated only under
+//! the same scope.
 
 use formwork_core_model::InstanceKey;
 use formwork_files::{Draft, Flush, Mode};
@@ -36,7 +39,7 @@ impl ReceiptsDirectory {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).chosen = Some((directory, key));
     }
 
-    /// The directory, created if it is new.
+    /// Creates the directory if necessary, and returns its path, key and token scope.
     pub(crate) fn open(&self) -> io::Result<Receipts> {
         let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(opened) = &state.opened {
@@ -54,12 +57,13 @@ impl ReceiptsDirectory {
     }
 }
 
-/// The directory's id, made durable before any call is recorded under it.
+/// Reads the directory's id, creating it if necessary. It is made durable before any call is recorded under it.
 fn scope_of(directory: &Path) -> io::Result<String> {
     let path = directory.join(SCOPE_FILE);
     if !path.exists() {
         let mut draft = Draft::beside(&path, Mode::Private)?;
         draft.write_all(hex(&random_bytes::<16>()).as_bytes())?;
+        // If another process wins the race, its id is the one that is read below.
         draft.publish_if_absent(&path, Flush::ContentsAndName)?;
     }
     fs::read_to_string(path)

@@ -56,6 +56,7 @@ impl LogRedactor {
         };
         let mut clean = redactor.redact(line).into_owned();
         if !whole {
+            // Cut off as much as the longest secret could take up when encoded, at a character boundary.
             let kept = clean.len().saturating_sub(MAX_EXPANSION * longest);
             let end = (0..=kept.min(clean.len())).rev().find(|&end| clean.is_char_boundary(end));
             clean.truncate(end.unwrap_or(0));
@@ -66,6 +67,7 @@ impl LogRedactor {
 }
 
 impl RecentSecrets {
+    /// Adds a secret as the most recent, and evicts the oldest beyond the limits. The newest is always kept.
     fn remember(&mut self, text: &str) {
         if let Some(known) = self.latest.iter().position(|known| known.expose() == text) {
             // Move a repeated secret to the most recent position.
@@ -82,6 +84,7 @@ impl RecentSecrets {
         self.redactor = None;
     }
 
+    /// The redactor for the current secrets, built if necessary.
     fn redactor(&mut self) -> Arc<Redactor> {
         let latest = &self.latest;
         let made = self.redactor.get_or_insert_with(|| {

@@ -1,4 +1,7 @@
-//! The plugins' schema packages, which formae import, and the shapes of their classes.
+//! The plugins' schemas as Pkl packages, which a user's Pkl files import.
+//!
+//! Finds their files and API versions, and evaluates their types and the *shapes* of their classes, from which source
+//! code is generated for existing resources (an *extract*). A `Narrowing` selects a part of a schema.
 
 use crate::built_in::Generated;
 use crate::indexed::{IndexedTypes, PluginIndex};
@@ -54,6 +57,7 @@ impl InstalledSchema {
         let found = found.filter(|installed| names.contains(&installed.name.as_str()));
         let mut schemas: Vec<Self> = found.map(|installed| of(installed, Vec::new())).collect();
         for plugin in options.built_in.plugins.iter().filter(|built_in| names.contains(&built_in.name)) {
+            // An installed plugin hides the built-in one of the same name.
             if schemas.iter().all(|schema| schema.name != plugin.name) {
                 let mut scratch = Vec::new();
                 match options.built_in.find(plugin, &options.sockets, &mut scratch) {
@@ -62,6 +66,7 @@ impl InstalledSchema {
                 }
             }
         }
+        // A schema without a `PklProject` cannot be a dependency.
         schemas.retain(|schema| schema.directory.join(pkl_project::PROJECT_FILE).is_file());
         schemas
     }
@@ -97,6 +102,7 @@ enum Files {
 }
 
 impl Package {
+    /// The directory of its files. For a generated schema, the first call writes them.
     fn directory(&self) -> Result<PathBuf, String> {
         match &self.files {
             Files::In(directory) => Ok(directory.clone()),
@@ -104,6 +110,7 @@ impl Package {
         }
     }
 
+    /// Its API versions, if it has any.
     fn versions(&self) -> Option<SchemaManifest> {
         match &self.files {
             Files::In(directory) => versions(directory),
@@ -111,6 +118,7 @@ impl Package {
         }
     }
 
+    /// Describes the types that `narrowing` selects.
     fn types(&self, narrowing: &Narrowing) -> Result<Vec<ResourceDescriptor>, String> {
         match &self.files {
             Files::In(directory) => Ok(pkl::describe_within(directory, &self.source, narrowing)?.resources),
@@ -118,6 +126,7 @@ impl Package {
         }
     }
 
+    /// Evaluates the shapes of the selected classes, or takes them from the cache.
     fn shapes(&self, narrowing: &Narrowing) -> Result<Vec<ClassShape>, String> {
         let narrowed = self.indexed.as_ref().map(|indexed| indexed.narrow(narrowing)).transpose()?;
         let narrowing = narrowed.as_ref().unwrap_or(narrowing);
@@ -130,6 +139,7 @@ impl Package {
         })
     }
 
+    /// The error message for a failure to read this schema.
     fn unreadable(&self, reason: &str) -> String {
         format!("the schema of the plugin `{}` cannot be read: {reason}", self.name)
     }
@@ -167,6 +177,7 @@ impl SchemaPackages {
         let found: Vec<Installed> = installed::find(&options.directories).into_iter().flatten().collect();
         let is_enabled = |name: &str| options.plugins.get(name).is_none_or(|said| !said.disabled);
         let enabled = found.iter().filter(|installed| is_enabled(&installed.name));
+        // Indexed plugins, which are generated for Terraform providers, have no API versions.
         let enabled = enabled.filter(|installed| matches!(PluginIndex::read(&installed.directory), Ok(None)));
         let packages =
             enabled.filter(|installed| versions(&installed.schema()).is_some()).filter_map(|installed| {
@@ -182,6 +193,7 @@ impl SchemaPackages {
             });
         let mut packages: Vec<Package> = packages.collect();
         for plugin in options.built_in.plugins.iter().filter(|built_in| is_enabled(built_in.name)) {
+            // An installed plugin with the same name or namespace hides a built-in one.
             let is_hidden = found.iter().any(|installed| installed.name == plugin.name)
                 || packages.iter().any(|package| package.namespace.eq_ignore_ascii_case(plugin.namespace));
             if let Some(generated) = Generated::new(plugin, options)
@@ -219,12 +231,14 @@ impl SchemaPackages {
         source.joined(named.iter().map(|(name, directory)| (*name, directory.as_path())))
     }
 
+    /// The chosen packages of a namespace.
     fn of(&self, namespace: &str) -> impl Iterator<Item = &Package> {
         self.chosen().filter(move |package| package.namespace.eq_ignore_ascii_case(namespace))
     }
 }
 
 impl Schemas for SchemaPackages {
+    /// The API versions of each namespace that has any.
     fn versions(&self) -> BTreeMap<String, SchemaManifest> {
         self.packages
             .iter()
@@ -233,6 +247,7 @@ impl Schemas for SchemaPackages {
             .collect()
     }
 
+    /// The class shapes of each package of a namespace, with the prefix by which the package is imported.
     fn shapes(&self, namespace: &str, narrowing: &Narrowing) -> Result<Vec<PackageShapes>, String> {
         let shapes = self.of(namespace).map(|package| {
             let classes = package.shapes(narrowing).map_err(|reason| package.unreadable(&reason))?;
@@ -241,6 +256,7 @@ impl Schemas for SchemaPackages {
         shapes.collect()
     }
 
+    /// Describes the selected types of a namespace. An indexed plugin's are read from its index, without evaluation.
     fn types(&self, namespace: &str, narrowing: &Narrowing) -> Result<Vec<ResourceDescriptor>, String> {
         let mut types = Vec::new();
         for package in self.of(namespace) {
@@ -253,11 +269,13 @@ impl Schemas for SchemaPackages {
         Ok(types)
     }
 
+    /// The command that adds an API version to the namespace's schema, if that is possible.
     fn adding_command(&self, namespace: &str) -> Option<String> {
         let is_extensible = |package: &&Package| matches!(&package.files, Files::Generated(generated) if generated.is_extensible());
         self.of(namespace).find(is_extensible).map(|package| format!("formwork schema add {}", package.name))
     }
 
+    /// The package URI by which a project depends on a plugin's schema.
     fn published(&self, name: &str) -> Result<String, String> {
         let package = self.chosen().find(|package| package.name == name);
         let package = package.ok_or_else(|| format!("the plugin `{name}` is not installed"))?;

@@ -99,6 +99,8 @@ impl Source {
         Self::read(canonical(directory)?, |source, name| program.or_else(|| bundled(source, name)))
     }
 
+    /// Reads the name and version in the manifest in `source`. `program` finds the executable, given the directory and
+    /// the name.
     fn read(
         source: PathBuf,
         program: impl FnOnce(&Path, &str) -> Option<PathBuf>,
@@ -139,6 +141,7 @@ impl Staged {
             let path = path.to_owned();
             move |source| StageError::Io { path, source }
         };
+        // Imitate the layout of an installation: the manifest is copied, and the schema and the program are linked.
         let place = tempfile::Builder::new().prefix("formwork-try-").tempdir().map_err(failed(&source))?;
         let within = place.path().join(&name).join(format!("v{version}"));
         fs::create_dir_all(&within).map_err(failed(&within))?;
@@ -168,20 +171,20 @@ fn directory_of(path: &Path) -> PathBuf {
     path.parent().unwrap_or(path).to_owned()
 }
 
-/// The program beside the manifest, as it is installed, or in `bin`, where Go plugins build it.
+/// Finds the program beside the manifest, as it is installed, or in `bin`, where Go plugins build it.
 fn bundled(source: &Path, name: &str) -> Option<PathBuf> {
     [source.join(name), source.join("bin").join(name)].into_iter().find(|path| path.is_file())
 }
 
-/// The program that Cargo built last, for the plugin alone or for the workspace that it is in.
+/// Finds the program that Cargo built last, for the plugin alone or for the workspace that it is in.
 fn built(source: &Path, name: &str) -> Option<PathBuf> {
     let profiles =
         |above: &Path| ["release", "debug"].map(|profile| above.join("target").join(profile).join(name));
-    let when = |path: &PathBuf| {
+    let modified = |path: &PathBuf| {
         fs::metadata(path).and_then(|found| found.modified()).unwrap_or(SystemTime::UNIX_EPOCH)
     };
     source.ancestors().find_map(|above| {
         let built = profiles(above).into_iter().filter(|path| path.is_file());
-        built.max_by_key(when)
+        built.max_by_key(modified)
     })
 }

@@ -79,6 +79,7 @@ impl Supervisor {
         }
     }
 
+    /// Advances the state machine, starting a process if one is due, until it knows what the caller should do.
     fn next(self: &Arc<Self>) -> Next {
         let mut state = self.state();
         loop {
@@ -90,6 +91,7 @@ impl Supervisor {
                     Some(how) => *state = self.died(process, how, *failures),
                 },
                 State::Failed { why, failures, until } => {
+                    // A caller waits out a short restart delay, and fails at once on a long one.
                     let left = until.saturating_duration_since(Instant::now());
                     if left > self.launch.limits.patience {
                         return Next::GiveUp(why.clone());
@@ -170,6 +172,7 @@ impl Supervisor {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// The state after a failure, with a jittered delay before the next start.
     fn failed(&self, why: LaunchError, failures: u32) -> State {
         let pause = pause(&self.launch.limits, failures, random_bytes::<1>()[0]);
         State::Failed { why, failures, until: Instant::now() + pause }

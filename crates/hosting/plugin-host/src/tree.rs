@@ -31,6 +31,7 @@ pub(crate) fn walk<E: From<WalkError>>(
     walk_below(directory, Path::new(""), 0, visit)
 }
 
+/// Walks the subdirectory `within`, which is `depth` levels below `root`.
 fn walk_below<E: From<WalkError>>(
     root: &Path,
     within: &Path,

@@ -1,7 +1,8 @@
 //! Converts the descriptors of a plugin's types to the [`Schema`]s that the rest of the program uses.
 //!
-//! A descriptor has more information than a [`Schema`], such as the identifier and whether the type can be
-//! extracted, so it is kept beside the schema ([`PluginTypeRules::descriptor`]).
+//! A descriptor is the evaluated Pkl schema of one type, with a *hint* for each field that says how to treat it. It has
+//! more information than a [`Schema`], such as the identifier and whether the type can be extracted, so it is kept
+//! beside the schema ([`PluginTypeRules::descriptor`]).
 
 use crate::built_in::TypeHooks;
 use crate::error::Fault;
@@ -28,6 +29,7 @@ pub struct PluginTypeRules {
     identity: Vec<Path>,
     not_secret: Vec<Path>,
     unavailable: Option<String>,
+    /// The rules that are code. Only a built-in plugin with a generated schema has any.
     hooks: Option<TypeHooks>,
 }
 
@@ -114,6 +116,7 @@ impl PluginTypeRules {
 
     /// The same type with the properties and the parent of another descriptor. It is discovered as before.
     pub(crate) fn described_by(&self, descriptor: ResourceDescriptor, hooks: TypeHooks) -> Self {
+        // `made_unavailable` only serves as a copy here: the availability is restored below.
         let mut rules = self.made_unavailable(String::new());
         rules.hooks = Some(hooks);
         rules.unavailable.clone_from(&self.unavailable);
@@ -143,6 +146,7 @@ impl TypeRules for PluginTypeRules {
         &self.capabilities
     }
 
+    /// The optional calls that the plugin implements for this type.
     fn abilities(&self) -> TypeAbilities {
         self.abilities
     }
@@ -151,32 +155,37 @@ impl TypeRules for PluginTypeRules {
         self.provider_version.as_deref()
     }
 
-    /// Every plugin type requires a target, as a forma's resources do.
+    /// The first segment of the type's name. Every plugin type requires a target of that namespace.
     fn target_namespace(&self) -> Option<&str> {
         self.schema.type_name.as_str().split_once("::").map(|(namespace, _)| namespace)
     }
 
+    /// How its unmanaged objects are found; `None` unless the schema marks it discoverable.
     fn discovery(&self) -> Option<&Discovery> {
         self.discovery.as_ref()
     }
 
-    /// Also set for types that are not discoverable.
+    /// The parent type that the schema declares. Also set for types that are not discoverable.
     fn parent(&self) -> Option<&Parent> {
         self.parent.as_ref()
     }
 
+    /// Whether the schema allows its objects to be created again on another target.
     fn portable(&self) -> bool {
         self.descriptor().is_some_and(|descriptor| descriptor.schema.portable)
     }
 
+    /// The properties that become part of the native id or the label, and so must not be secret.
     fn identity(&self) -> &[Path] {
         &self.identity
     }
 
+    /// The write-only fields that the schema declares not to be secret.
     fn not_secret(&self) -> &[Path] {
         &self.not_secret
     }
 
+    /// The outputs that references can use: those that the process announces, then the others of the schema.
     fn provider_outputs(&self) -> Vec<Arc<str>> {
         let mut outputs = self.capabilities.outputs.clone();
         for name in self.descriptor().into_iter().flat_map(|descriptor| &descriptor.outputs) {
@@ -187,40 +196,48 @@ impl TypeRules for PluginTypeRules {
         outputs
     }
 
+    /// Asks the hooks for an object's place in the order of its target.
     fn tier(&self, properties: TextAt<'_>) -> Option<Tier> {
         (self.hooks?.tier)(&self.schema.type_name, properties)
     }
 
+    /// Asks the hooks whether a create with these properties would produce the object with this id.
     fn declares_id(&self, native_id: &NativeId, properties: TextAt<'_>) -> bool {
         self.hooks.is_some_and(|hooks| (hooks.declares_id)(&self.schema.type_name, native_id, properties))
     }
 
+    /// Asks the hooks for the path of a value that only affects the creation of an object.
     fn create_option(&self) -> Option<Path> {
         (self.hooks?.create_option)(&self.schema.type_name)
     }
 
+    /// Whether a change of a create-only property gets a dry run before it is planned as a replacement.
     fn tries_create_only(&self) -> bool {
         self.hooks.is_some_and(|hooks| hooks.tries_create_only)
     }
 
+    /// Asks the hooks for the name of the objects that are restored together after a failed apply.
     fn restore_group(&self, properties: &formwork_core_model::Json) -> Option<String> {
         (self.hooks?.restore_group)(&self.schema.type_name, properties)
     }
 
+    /// The hooks of one step of a plan, if the plugin defines any.
     fn hooks(&self, query: &formwork_core_model::HookQuery<'_>) -> Option<formwork_core_model::StepHooks> {
         (self.hooks?.step_hooks)(query)
     }
 
+    /// Asks the hooks for the secrets in a declaration that the schema does not mark.
     fn sensitive(&self, properties: &Expr) -> Vec<Path> {
         self.hooks.map(|hooks| (hooks.sensitive)(&self.schema.type_name, properties)).unwrap_or_default()
     }
 
+    /// The reason why the type cannot be used, if so.
     fn unavailable(&self) -> Option<&str> {
         self.unavailable.as_deref()
     }
 }
 
-/// The properties of a type: those that can be set and are not nested in another.
+/// Builds a type's schema from its top-level fields, those that can be set and are not nested in another.
 fn schema(descriptor: &ResourceDescriptor) -> Result<Schema, Fault> {
     let top = |key: &&String| descriptor.names.contains_key(*key);
     let mut nested = nested(descriptor)?;
@@ -230,9 +247,10 @@ fn schema(descriptor: &ResourceDescriptor) -> Result<Schema, Fault> {
             Some(described) => hint(descriptor, key, described)?,
             None => NestedKey::plain().hint.clone(),
         };
-        // A forma always has the value; a template that leaves it out leaves it to the provider.
+        // A property with a Pkl default is not required. A Pkl file always has the value, and a YAML or JSON template
+        // that omits it leaves it to the provider.
         hint.required &= !descriptor.defaults.contains(key);
-        // Descriptors do not include a property's Pkl type, which is checked when the forma is evaluated.
+        // Descriptors do not include a property's Pkl type, which is checked when the Pkl is evaluated.
         let within = Some(Box::new(nested.remove(key.as_str()).unwrap_or_default()));
         let schema = PropertySchema { hint, within, ..PropertySchema::new(Kind::Any, doc) };
         Ok((Arc::from(key.as_str()), schema))
@@ -243,6 +261,7 @@ fn schema(descriptor: &ResourceDescriptor) -> Result<Schema, Fault> {
         properties: descriptor.schema.fields.iter().filter(top).map(property).collect::<Result<_, _>>()?,
     };
     for (key, described) in descriptor.schema.hints.iter().chain(&descriptor.member_hints) {
+        // A co-owned collection also has elements of other writers. Record each at its top-level property.
         let Some(ownership) = &described.co_owned else { continue };
         let keys: Vec<String> =
             if top(&key) { vec![key.clone()] } else { key.split('.').map(str::to_owned).collect() };
@@ -264,11 +283,13 @@ fn nested(descriptor: &ResourceDescriptor) -> Result<BTreeMap<&str, NestedHints>
     Ok(nested)
 }
 
+/// Converts the dotted keys of the write-only fields that are not secret to paths.
 fn not_secret(descriptor: &ResourceDescriptor) -> Vec<Path> {
     let path = |key: &String| key.split('.').map(|name| Segment::Key(name.into())).collect::<Path>();
     descriptor.not_secret.iter().map(path).collect()
 }
 
+/// The parent type, with the mappings by which its children are listed.
 fn parent(descriptor: &ResourceDescriptor) -> Option<Parent> {
     let schema = &descriptor.schema;
     (!schema.parent.is_empty()).then(|| Parent {
@@ -284,7 +305,7 @@ fn list_parameter(mapping: &ParentMapping) -> ListParameter {
     }
 }
 
-/// The hint of a key.
+/// Converts the hint of the field `key`. An unknown update method or edge kind is a fault.
 fn hint(descriptor: &ResourceDescriptor, key: &str, described: &HintDescriptor) -> Result<FieldHint, Fault> {
     let unknown = |hint, found: &str| Fault::UnknownHint {
         type_name: descriptor.type_name.clone(),
@@ -324,6 +345,7 @@ fn update_method(described: &HintDescriptor) -> Option<UpdateMethod> {
     })
 }
 
+/// The kind of dependency that a reference in the field creates; `None` for an unknown name.
 fn edge_kind(described: &HintDescriptor) -> Option<EdgeKind> {
     Some(match described.edge_kind.as_str() {
         "attachesTo" => EdgeKind::AttachesTo,

@@ -54,15 +54,17 @@ pub fn go_sdk_modules(directory: &Path) -> [(String, PathBuf); 2] {
 
 /// The files of a new Go plugin, by path. Unless it uses a checkout, it has its own copy of the SDK.
 pub fn go_files(name: &Name, source: &Source) -> Vec<File> {
+    // Everything of the tutorial's plugin but its Rust code.
     let shared = TUTORIAL.iter().filter(|(path, _)| !path.starts_with("src/") && !path.starts_with("tests/"));
     let own = [(".github/workflows/ci.yml", include_str!("go-ci.yml.txt")), (".gitignore", "/bin\n")];
     let named = |(path, text): &(&str, &str)| File { path: name.apply_to(path), text: name.apply_to(text) };
     let mut files: Vec<File> = shared.chain(TEMPLATE).chain(&own).map(named).collect();
-    // Go takes a replacement for a directory only if it begins with `./`, `../` or `/`.
+    // Go treats the target of a `replace` directive as a directory only if it begins with `./`, `../` or `/`.
     let sdk = match source {
         Source::Bundled => Path::new(".").join(VENDORED),
         Source::Checkout(root) => root.join("sdk/go"),
     };
+    // Point the template's `replace` directives at the SDK.
     for file in files.iter_mut().filter(|file| file.path == "go.mod") {
         for (module, directory) in go_sdk_modules(&sdk) {
             let in_template = format!("=> ..{}", &module[MODULE_PREFIX.len()..]);

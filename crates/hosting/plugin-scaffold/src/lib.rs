@@ -1,7 +1,7 @@
-//! The files that a new plugin begins with.
+//! Generates the files of a new plugin project.
 //!
-//! They are those of the tutorial's plugin under another name, so that what is scaffolded is compiled and
-//! tested wherever the tutorial is. Nothing here touches a file.
+//! They are the files of the tutorial's plugin under another name, so the scaffold is compiled and tested along with
+//! the tutorial. This crate does no file I/O.
 
 mod go;
 mod rust_sdk;
@@ -62,7 +62,7 @@ pub enum NameError {
         .0.escape_debug()
     )]
     Shape(String),
-    /// It is the name of something that the plugin uses.
+    /// It is the name of a Pkl module that the plugin imports.
     #[error("`{}` is the name of a module that every plugin imports: choose another", .0.escape_debug())]
     Taken(String),
     /// Its namespace has other characters, or too many.
@@ -72,7 +72,7 @@ pub enum NameError {
         .0.escape_debug()
     )]
     Namespace(String),
-    /// Neither a module nor a crate can be called so.
+    /// It is a keyword, so neither a Pkl module nor a crate can have it.
     #[error(
         "a plugin can't be called `{}`: its module of Pkl and its crate have its name, and it is a keyword there",
         .0.escape_debug()
@@ -80,7 +80,7 @@ pub enum NameError {
     Keyword(String),
 }
 
-/// The keywords of Pkl and of Rust, and what Cargo calls no program.
+/// The keywords of Pkl and of Rust, and the names that Cargo forbids for a binary.
 const KEYWORDS: &[&str] = &[
     "abstract",
     "alloc",
@@ -178,7 +178,7 @@ const KEYWORDS: &[&str] = &[
 pub enum Source {
     /// In a copy of the SDK that is written into the plugin's directory.
     Bundled,
-    /// In a checkout of it.
+    /// In a checkout of Formwork's repository.
     Checkout(PathBuf),
 }
 
@@ -192,10 +192,10 @@ pub struct File {
 }
 
 impl Name {
-    /// A name as a person gives it.
+    /// Validates a name that the user gives, and derives the default namespace from it.
     ///
     /// # Errors
-    /// If a plugin can't have it.
+    /// The name is malformed or reserved.
     pub fn parse(text: &str) -> Result<Self, NameError> {
         let is_word = |word: &str| {
             !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit())
@@ -213,10 +213,10 @@ impl Name {
         Ok(Self { name: text.to_owned(), namespace: text.replace('-', "").to_uppercase() })
     }
 
-    /// The same name with another namespace than the name in capitals.
+    /// Replaces the default namespace, which is the name in capitals.
     ///
     /// # Errors
-    /// If a plugin can't have it.
+    /// The namespace is malformed.
     pub fn with_namespace(self, namespace: &str) -> Result<Self, NameError> {
         let begins = namespace.starts_with(|letter: char| letter.is_ascii_uppercase());
         if !begins || namespace.len() > LONGEST || !namespace.bytes().all(|byte| byte.is_ascii_alphanumeric())
@@ -231,23 +231,25 @@ impl Name {
         &self.name
     }
 
-    /// The namespace of its types: `MYCLOUD` for `my-cloud`, if nothing else was said.
+    /// The namespace of its types: by default `MYCLOUD` for `my-cloud`.
     pub fn namespace(&self) -> &str {
         &self.namespace
     }
 
+    /// The name in snake case.
     fn snake(&self) -> String {
         self.name.replace('-', "_")
     }
 
+    /// The name in Pascal case.
     fn pascal(&self) -> String {
         let capital = |word: &str| word[..1].to_uppercase() + &word[1..];
         self.name.split('-').map(capital).collect()
     }
 
-    /// A text of the tutorial under this name.
+    /// Replaces the name of the tutorial's plugin, `notes`, with this one in a path or a file's text.
     fn apply_to(&self, text: &str) -> String {
-        // The longer ones first, since the others are within them.
+        // The longer patterns come first, since they contain the shorter ones.
         text.replace("formwork-plugin-notes", &format!("formwork-plugin-{}", self.name))
             .replace("formwork_plugin_notes", &format!("formwork_plugin_{}", self.snake()))
             .replace("NotesPlugin", &format!("{}Plugin", self.pascal()))
@@ -277,7 +279,7 @@ pub fn files(name: &Name, source: &Source) -> Vec<File> {
     files
 }
 
-/// The dependencies that are Formwork's crates, from where they are.
+/// Replaces the placeholder `@SOURCE@` in each Cargo dependency with the path of that Formwork crate.
 fn with_source(text: &str, source: &Source) -> String {
     let line = |line: &str| {
         let Some((package, rest)) = line.split_once(" = { @SOURCE@") else { return format!("{line}\n") };
@@ -291,7 +293,7 @@ fn with_source(text: &str, source: &Source) -> String {
     text.lines().map(line).collect()
 }
 
-/// A file of an SDK, at its place in a new plugin.
+/// Moves a file of an SDK into the directory of a new plugin's copy.
 fn vendored(file: File) -> File {
     File { path: format!("{VENDORED}/{}", file.path), ..file }
 }

@@ -19,7 +19,7 @@ pub(crate) fn files() -> Vec<File> {
     std::iter::once(&licence).chain(SOURCES).map(file).collect()
 }
 
-/// A manifest with everything that it inherits written out. Both manifests have one entry on each line.
+/// Inlines everything that a Cargo manifest inherits from the workspace. Both must have one entry on each line.
 fn standalone(manifest: &str, workspace: &str) -> String {
     let mut is_kept = true;
     let mut lines = Vec::new();
@@ -41,10 +41,12 @@ fn written_out(line: &str, workspace: &str) -> Option<String> {
     }
     let (name, own) = line.split_once(" = { workspace = true")?;
     let inherited = value(workspace, "[workspace.dependencies]", name)?;
+    // The workspace has an inline table or a bare version. In the copy, the SDK's crates are siblings.
     let inherited = match inherited.strip_prefix("{ ") {
         Some(table) => table.strip_suffix(" }")?.replace("\"crates/", "\"../"),
         None => format!("version = {inherited}"),
     };
+    // Features are additive, so the two lists are merged into one key.
     let (inherited, first) = take_features(&inherited);
     let (own, second) = take_features(own.strip_suffix(" }")?);
     let features: Vec<&str> = first.into_iter().chain(second).collect();

@@ -1,4 +1,6 @@
-//! Deploys a plugin's test scenarios as formations, through the real use cases and a store in memory.
+//! A test bench that deploys a plugin's scenarios through Formwork's real control layer, with an in-memory store.
+//!
+//! A scenario is a YAML or JSON template, and a *formation* is one deployment of it.
 
 use crate::calls;
 use crate::served::Served;
@@ -24,10 +26,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 /// The name of the formation and of its project.
 const NAME: &str = "scenario";
 
-/// Why there is no bench.
+/// Why a bench cannot be set up.
 #[derive(Debug, thiserror::Error)]
 pub enum BenchError {
-    /// The use cases can't be opened.
+    /// The control layer cannot be opened.
     #[error("the plugin cannot be tested")]
     Control(#[source] ControlError),
 }
@@ -48,10 +50,10 @@ struct State {
 }
 
 impl Bench {
-    /// A bench for the types of a catalog, and what serves them.
+    /// Sets up a bench with an administrator and one project. `served` lists each plugin with its types.
     ///
     /// # Errors
-    /// [`BenchError`] if the use cases can't be opened.
+    /// [`BenchError`] if the control layer cannot be opened.
     pub async fn open(
         catalog: Arc<dyn Catalog>,
         hints: Arc<PluginHints>,
@@ -86,11 +88,12 @@ impl Bench {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// The id of the deployed formation.
     fn formation(&self) -> Result<StackId, String> {
         self.state().formation.clone().ok_or_else(|| "nothing is deployed".to_owned())
     }
 
-    /// Waits for the end of an operation.
+    /// Waits for the end of an operation, and returns its failure as the error.
     async fn wait_for_success(&self, deploy: &Deploy) -> Result<(), String> {
         self.control.operations().wait(&deploy.operation).await.map_err(|error| error_text(&error))?;
         let record = self
@@ -106,6 +109,7 @@ impl Bench {
         }
     }
 
+    /// The state entries of the formation's resources.
     async fn rows(&self) -> Result<Vec<Row>, String> {
         let view = self
             .control
@@ -130,16 +134,19 @@ fn target_config(template: &Json, label: &str) -> Json {
     config.cloned().unwrap_or_else(|| Json::Object(serde_json::Map::new()))
 }
 
+/// Formats an error as its diagnostics, if it has any.
 fn error_text(error: &ControlError) -> String {
     let details: Vec<String> =
         error.diagnostics.iter().map(|one| format!("{}: {}", one.path, one.message)).collect();
     if details.is_empty() { error.to_string() } else { details.join("; ") }
 }
 
+/// Formats the chain of reasons for a planned change.
 fn cause_text(cause: &Cause) -> String {
     cause.0.iter().map(|link| link.text.as_str()).collect::<Vec<_>>().join(" ← ")
 }
 
+/// Describes an object by its properties as last read, or else as its last write returned them. Secrets are masked.
 fn deployed(object: &Object) -> Deployed {
     let seen = object.observed.as_ref().map_or(&object.echo, |(seen, _)| seen);
     Deployed {
@@ -151,12 +158,14 @@ fn deployed(object: &Object) -> Deployed {
 
 #[async_trait]
 impl Deployer for Bench {
+    /// Creates the formation on the first call, and updates it on later ones. Waits for the operation to end.
     async fn deploy(&self, template: &Json) -> Result<(), String> {
         let known = self.state().formation.clone();
         if known.is_none() {
             self.state().whole = template.clone();
         }
         let template = TemplateInput::Json(template.clone());
+        // A failed deployment is not rolled back.
         let on_failure = OnFailure::Continue;
         let deploy = if let Some(id) = known {
             let request =
@@ -179,6 +188,7 @@ impl Deployer for Bench {
         self.wait_for_success(&deploy).await
     }
 
+    /// Plans a template against the live objects, and returns the changes other than no-ops.
     async fn plan(&self, template: &Json) -> Result<Vec<Change>, String> {
         let request = PlanFormation {
             project_id: None,
@@ -206,6 +216,7 @@ impl Deployer for Bench {
             .collect())
     }
 
+    /// The formation's objects by label, without its targets.
     async fn resources(&self) -> Result<BTreeMap<String, Deployed>, String> {
         let rows = self.rows().await?;
         let of_plugins = rows.iter().filter(|row| row.type_name.as_str() != TARGET_TYPE);
@@ -214,6 +225,7 @@ impl Deployer for Bench {
             .collect())
     }
 
+    /// The kind of drift of each resource that has any.
     async fn drift(&self) -> Result<BTreeMap<String, Drift>, String> {
         let drift = self
             .control
@@ -229,6 +241,7 @@ impl Deployer for Bench {
         Ok(drift.resources.iter().map(|one| (one.logical_id.clone(), kind(&one.found))).collect())
     }
 
+    /// Lists the unmanaged objects at the formation's targets. A type that cannot be listed is an error.
     async fn discover(&self) -> Result<Vec<(TypeName, NativeId)>, String> {
         let formation = self.formation()?;
         let found =
@@ -243,6 +256,7 @@ impl Deployer for Bench {
         Ok(found.found.into_iter().map(|one| (one.type_name, one.native_id)).collect())
     }
 
+    /// Whether a property is write-only or opaque, so that its value cannot be compared.
     fn is_hidden(&self, type_name: &TypeName, property: &str) -> bool {
         let rules = self.control.types().catalog().get(type_name);
         let schema = rules.as_ref().map(|rules| rules.schema().clone());
@@ -250,14 +264,17 @@ impl Deployer for Bench {
         hint.is_some_and(|hint| hint.write_only || hint.opaque)
     }
 
+    /// Whether discovery covers a type.
     fn is_discovered(&self, type_name: &TypeName) -> bool {
         self.control.types().catalog().get(type_name).is_some_and(|rules| rules.discovery().is_some())
     }
 
+    /// Creates an unmanaged object from the declaration `label`, by calling the plugin directly.
     async fn create_outside(&self, template: &Json, label: &str) -> Result<Deployed, String> {
         let rows = self.rows().await?;
         let declaration = template.get("resources").and_then(|all| all.get(label)).unwrap_or(&Json::Null);
         let type_name = TypeName::from(declaration.get("type").and_then(Json::as_str).unwrap_or_default());
+        // References in the declaration become the native ids of the deployed objects.
         let id_of = |name: &str| {
             let row = rows.iter().find(|row| row.label.as_str() == name)?;
             Some(Json::from(row.current.as_ref()?.native_id.as_str()))
@@ -272,16 +289,19 @@ impl Deployer for Bench {
         Ok(Deployed { type_name, native_id, properties })
     }
 
+    /// Deletes an object by calling the plugin directly, so that Formwork does not know.
     async fn delete_outside(&self, label: &str, object: &Deployed) -> Result<(), String> {
         let plugin = self.served.plugin(&object.type_name)?;
         let target_config = self.target_config(label);
         calls::delete(calls::to(&*plugin, &object.type_name, &target_config), &object.native_id).await
     }
 
+    /// Asks the plugin directly whether an object exists.
     async fn exists(&self, label: &str, deployed: &Deployed) -> Result<bool, String> {
         let plugin = self.served.plugin(&deployed.type_name)?;
         let target_config = self.target_config(label);
         let calls = calls::to(&*plugin, &deployed.type_name, &target_config);
+        // `true` asks the plugin to leave out sensitive properties.
         let read = calls.read(&deployed.native_id, true).await?;
         match read.error_code {
             None => Ok(true),
@@ -290,6 +310,7 @@ impl Deployer for Bench {
         }
     }
 
+    /// Deletes the formation, if there is one, and waits for the operation to end.
     async fn destroy(&self) -> Result<(), String> {
         let Some(id) = self.state().formation.take() else { return Ok(()) };
         let deploy = self.control.formations().delete(&self.principal, &id, &RequestOptions::default()).await;

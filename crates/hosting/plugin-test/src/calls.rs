@@ -1,4 +1,4 @@
-//! Direct calls to a plugin, outside any formation, which are polled until they end.
+//! Direct calls to a plugin, which bypass Formwork's engine and state, and are polled until they end.
 
 use formwork_core_model::{Json, NativeId, OperationErrorCode, TypeName};
 use formwork_plugin::ResourcePlugin;
@@ -10,7 +10,7 @@ const PATIENCE: Duration = Duration::from_secs(120);
 /// The pause between polls.
 const POLL: Duration = Duration::from_millis(200);
 
-/// Calls about objects of one type at one target.
+/// Prepares calls about the objects of one type at one target.
 pub(crate) fn to<'a>(
     plugin: &'a dyn ResourcePlugin,
     type_name: &'a TypeName,
@@ -21,13 +21,13 @@ pub(crate) fn to<'a>(
 
 /// The outcome of a create.
 pub(crate) struct CreateOutcome {
-    /// The object that is there now, also if it failed.
+    /// The object that exists afterwards, even if the create failed.
     pub(crate) left: Option<NativeId>,
-    /// Whether it failed, and why.
+    /// The new object's id, or the reason for the failure.
     pub(crate) failed: Result<NativeId, String>,
 }
 
-/// Makes an object.
+/// Creates an object, without a client token.
 pub(crate) async fn create(calls: Calls<'_>, properties: &Json) -> CreateOutcome {
     let ended = match calls.create(properties, None).await {
         Ok(ended) => ended,

@@ -1,5 +1,7 @@
 //! Builds conformance cases from the resources of scenarios. Each type that a scenario declares is tested by itself,
 //! after the resources that it refers to have been created.
+//!
+//! A scenario is a template that the plugin's author supplies. A *contract* is one rule that every plugin must obey.
 
 use crate::calls;
 use crate::scenarios::ScenarioError;
@@ -38,7 +40,7 @@ pub(crate) struct TrialTools<'a> {
     pub(crate) catalog: &'a dyn Catalog,
     /// How long a call may take.
     pub(crate) patience: Duration,
-    /// Who hears what the processes write.
+    /// Searches the output of the plugin's processes for secrets.
     pub(crate) listener: Option<&'a Listener>,
 }
 
@@ -47,7 +49,7 @@ pub(crate) struct TrialTools<'a> {
 pub(crate) struct Attempt {
     scenario: String,
     label: String,
-    /// The template: what the resource refers to is in it.
+    /// The whole template, which has the resources that this one refers to.
     template: Json,
     create: Json,
     update: Option<Json>,
@@ -57,10 +59,10 @@ pub(crate) struct Attempt {
     settings: Said,
 }
 
-/// The resources of scenarios to try the contracts on: of each type the first, and each that says how to.
+/// Selects the resources to test: the first of each type, and each that has `metadata.contracts`.
 ///
 /// # Errors
-/// A resource says something else than what can be said.
+/// A `metadata.contracts` is invalid.
 pub(crate) fn attempts(scenarios: &[Scenario]) -> Result<Vec<Attempt>, ScenarioError> {
     let mut seen = BTreeSet::new();
     let mut attempts = Vec::new();
@@ -111,6 +113,7 @@ fn properties_of(declaration: &Json) -> Json {
 }
 
 impl Attempt {
+    /// Derives the test data for a resource: its properties, their updated form, and those of further objects.
     fn of(
         scenario: &Scenario,
         label: &str,
@@ -124,6 +127,8 @@ impl Attempt {
         let template = &scenario.create;
         let siblings = settings.siblings.clone().unwrap_or_else(|| {
             let dependencies = dependencies(template, label);
+            // Another resource of the type can serve as a sibling if it is not a dependency of this one, and needs
+            // nothing beyond this one's dependencies.
             let is_free = |other: &str| {
                 let all_there =
                     self::dependencies(template, other).iter().all(|need| dependencies.contains(need));
@@ -154,7 +159,7 @@ impl Attempt {
         self.declaration(&self.label).map(type_of).unwrap_or_default()
     }
 
-    /// Makes what the resource refers to, tries it, and deletes the rest again.
+    /// Creates the resource's dependencies, tests the contracts on it, and deletes the dependencies again.
     pub(crate) async fn run(&self, served: &Served, tools: &TrialTools<'_>, report: &mut Report) {
         let type_name = TypeName::from(self.type_name());
         let mut fixture = Fixture { attempt: self, served, made: Vec::new() };
@@ -165,6 +170,7 @@ impl Attempt {
         match case.and_then(|case| Ok((case, served.plugin(&type_name)?))) {
             Ok((case, plugin)) => run_one(&*plugin, &case, report).await,
             Err(why) => {
+                // A failed setup is reported as a failure of the first contract.
                 let instead = format!("`{}` of `{}` cannot be tested: {why}", self.label, self.scenario);
                 report.note(type_name, Contract::CreateAnswers, Verdict::Broken { instead });
             }
@@ -172,6 +178,7 @@ impl Attempt {
         fixture.clear().await;
     }
 
+    /// Builds the conformance case, with references resolved and with the hints of the type's schema.
     fn case(
         &self,
         type_name: &TypeName,
@@ -188,6 +195,7 @@ impl Attempt {
             matches!(property.hint.update_method, UpdateMethod::Set | UpdateMethod::EntitySet(_))
         };
         let sets = rules.schema().properties.iter().filter(|(_, property)| is_set(property));
+        // Listing a child type needs the values that identify its parent, which the resource's properties hold.
         let parent = rules.discovery().and_then(|found| found.parent.as_ref());
         let parameter = |parameter: &std::sync::Arc<str>| {
             Some((parameter.to_string(), create.get(&**parameter)?.clone()))
@@ -219,13 +227,14 @@ impl Attempt {
     }
 }
 
-/// The labels of what a resource refers to, directly or not, each after what it refers to itself.
+/// The labels of a resource's direct and indirect dependencies, in an order in which they can be created.
 fn dependencies(template: &Json, label: &str) -> Vec<String> {
     let mut dependencies = Vec::new();
     gather(template, label, &mut BTreeSet::from([label.to_owned()]), &mut dependencies);
     dependencies
 }
 
+/// Appends the dependencies of `label` that are not in `seen`, depth first.
 fn gather(template: &Json, label: &str, seen: &mut BTreeSet<String>, dependencies: &mut Vec<String>) {
     for name in referred(template, label) {
         if seen.insert(name.clone()) {
@@ -235,14 +244,14 @@ fn gather(template: &Json, label: &str, seen: &mut BTreeSet<String>, dependencie
     }
 }
 
-/// The labels that a resource names: in its properties, as its target, and as what must be there first.
+/// The labels that a resource names: in its properties, as its target, and in `depends_on`.
 fn referred(template: &Json, label: &str) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     let Some(declaration) = template.get("resources").and_then(|all| all.get(label)) else { return names };
     let first = declaration.get("depends_on").and_then(Json::as_array).into_iter().flatten();
     let named = declaration.get("target").into_iter().chain(first).filter_map(Json::as_str);
     names.extend(named.map(str::to_owned));
-    // Every name is known here, so that all are seen.
+    // Each reference resolves to null, because an unresolved one would end the walk early.
     let _ = fill_references(&properties_of(declaration), &mut |name| {
         names.insert(name.to_owned());
         Some(Json::Null)
@@ -259,6 +268,7 @@ struct Fixture<'a> {
 }
 
 impl Fixture<'_> {
+    /// Creates the dependencies in order. Targets are only configuration, and are skipped.
     async fn prepare(&mut self) -> Result<(), String> {
         for label in dependencies(&self.attempt.template, &self.attempt.label) {
             let Some(declaration) = self.attempt.declaration(&label) else { continue };
@@ -277,6 +287,7 @@ impl Fixture<'_> {
         Ok(())
     }
 
+    /// Replaces the references in a value with the native ids of the objects created so far.
     fn filled(&self, value: &Json) -> Result<Json, String> {
         let found: BTreeMap<&str, &NativeId> =
             self.made.iter().map(|(label, id)| (label.as_str(), id)).collect();
@@ -284,6 +295,7 @@ impl Fixture<'_> {
         filled.map_err(|name| format!("`{name}` does not exist"))
     }
 
+    /// The configuration of a resource's target, with references resolved; empty if it has none.
     fn target_config(&self, label: &str) -> Result<Json, String> {
         let target =
             self.attempt.declaration(label).and_then(|declaration| declaration.get("target")?.as_str());
@@ -292,6 +304,7 @@ impl Fixture<'_> {
         config.map_or_else(|| Ok(Json::Object(serde_json::Map::new())), |config| self.filled(config))
     }
 
+    /// Deletes the objects in the reverse order of their creation.
     async fn clear(&mut self) {
         while let Some((label, native_id)) = self.made.pop() {
             let Some(declaration) = self.attempt.declaration(&label) else { continue };

@@ -1,5 +1,6 @@
-//! Tries a plugin out as its users would: the scenarios of a directory, deployed by the real use cases
-//! over a store in memory.
+//! Tests a plugin as its users would use it. A *scenario* is a template that the plugin's author supplies; it is
+//! deployed by Formwork's real control layer, with an in-memory store. A *contract* is a rule that every plugin must
+//! obey.
 //!
 //! ```text
 //! scenarios (YAML, JSON) ──► Trial ─┬─ contracts: each type by itself ──────► the plugin

@@ -1,7 +1,7 @@
-//! Scenarios as files: `name.yaml`, with `name-update.yaml` and `name-replace.yaml` beside it.
+//! Reads a plugin's test scenarios. Each is a template `name.yaml`, with the optional variants `name-update.yaml` and
+//! `name-replace.yaml` beside it.
 //!
-//! Parameters are given once for all, since a scenario stands for one deployment: every expression that
-//! names one is its value before anything is deployed.
+//! The same parameter values apply to all templates, and are substituted before anything is deployed.
 
 use formwork_core_model::Json;
 use formwork_diagnostics::{Color, render_human};
@@ -22,18 +22,18 @@ pub enum ScenarioError {
         #[source]
         source: std::io::Error,
     },
-    /// A file is no template.
+    /// A file is not a valid template.
     #[error("{0}")]
     NoTemplate(String),
     /// There is no scenario in the directory.
     #[error("`{}` has no scenario: a template `NAME.yaml` or `NAME.json`", .0.display())]
     Empty(PathBuf),
-    /// A variant stands alone.
+    /// A variant has no base template.
     #[error("`{variant}` is a variant of `{of}`, which does not exist")]
     Orphan {
         /// The variant.
         variant: String,
-        /// Of what.
+        /// The name of the missing template.
         of: String,
     },
     /// A parameter has no value.
@@ -56,13 +56,14 @@ pub enum ScenarioError {
     },
 }
 
+/// The suffixes of the names of a scenario's variants.
 const VARIANTS: [&str; 2] = ["-update", "-replace"];
 
-/// The scenarios of a directory, by name. `values` are for parameters that templates declare; the
-/// others are passed over.
+/// Reads the scenarios of a directory, sorted by name. Those `values` that no template declares as a parameter are
+/// ignored.
 ///
 /// # Errors
-/// [`ScenarioError`]: nothing is run where anything is wrong.
+/// [`ScenarioError`] for the first invalid file.
 pub fn scenarios(
     directory: &Path,
     values: &BTreeMap<String, String>,
@@ -79,6 +80,7 @@ pub fn scenarios(
             templates.insert(name.to_owned(), template(&path, name, values)?);
         }
     }
+    // Every variant needs its base template, and every base template is a scenario.
     let variant_of = |name: &str| VARIANTS.iter().find_map(|end| name.strip_suffix(end).map(str::to_owned));
     for name in templates.keys() {
         if let Some(of) = variant_of(name).filter(|of| !templates.contains_key(of)) {
@@ -98,6 +100,7 @@ pub fn scenarios(
     Ok(names.into_iter().map(scenario).collect())
 }
 
+/// Parses a template, substitutes its parameters, and removes their declarations.
 fn template(path: &Path, name: &str, values: &BTreeMap<String, String>) -> Result<Json, ScenarioError> {
     let bytes = formwork_diagnostics::text::read(path)
         .map_err(|source| ScenarioError::Unreadable { path: path.to_owned(), source })?
@@ -118,7 +121,7 @@ fn template(path: &Path, name: &str, values: &BTreeMap<String, String>) -> Resul
     Ok(template)
 }
 
-/// The declared parameters with what they stand for, if anything.
+/// The declared parameters, each with its given value or else its default, if any.
 fn declared(template: &Json, values: &BTreeMap<String, String>) -> BTreeMap<String, Option<String>> {
     let parameters = template.get("parameters").and_then(Json::as_object).into_iter().flatten();
     let value = |(name, declaration): (&String, &Json)| {
@@ -128,7 +131,7 @@ fn declared(template: &Json, values: &BTreeMap<String, String>) -> BTreeMap<Stri
     parameters.map(value).collect()
 }
 
-/// Puts values in the place of parameters.
+/// Replaces the uses of parameters in a template with their values.
 ///
 /// # Errors
 /// The name of a parameter that is used and has no value.
@@ -144,6 +147,7 @@ fn substitute_parameters(
     match value {
         Json::Array(items) => items.iter_mut().try_for_each(|item| substitute_parameters(item, parameters)),
         Json::Object(members) => {
+            // `{ "param": NAME }` becomes the value.
             if members.len() == 1
                 && let Some(name) = members.get("param").and_then(Json::as_str)
                 && let Some(given) = of(name)?
@@ -151,6 +155,7 @@ fn substitute_parameters(
                 *value = Json::String(given);
                 return Ok(());
             }
+            // In `{ "sub": TEXT }`, each `${NAME}` is replaced. Other placeholders are left for the deployment.
             if let (1, Some(Json::String(text))) = (members.len(), members.get_mut("sub")) {
                 for name in parameters.keys() {
                     let place = format!("${{{name}}}");

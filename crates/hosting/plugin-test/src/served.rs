@@ -12,7 +12,7 @@ impl Served {
     /// The plugin that serves a type.
     ///
     /// # Errors
-    /// Nothing does, in words.
+    /// A message, if no plugin serves it.
     pub(crate) fn plugin(&self, type_name: &TypeName) -> Result<Arc<dyn ResourcePlugin>, String> {
         let serves = self.0.iter().find(|(_, types)| types.contains(type_name));
         serves.map(|(plugin, _)| plugin.clone()).ok_or_else(|| format!("no plugin serves `{type_name}`"))

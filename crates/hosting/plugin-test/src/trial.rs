@@ -1,5 +1,5 @@
-//! A plugin tried out as a whole: the contracts of each type that its scenarios declare, and then the scenarios
-//! themselves.
+//! A complete test run of a plugin. It checks the *contracts* (the rules that every plugin must obey) for each type
+//! that the author's *scenarios* (templates) declare, and then deploys the scenarios themselves.
 
 use crate::bench::{Bench, BenchError};
 use crate::contracts::{Attempt, TrialTools, attempts};
@@ -18,7 +18,7 @@ use std::time::Duration;
 /// How long one call of the contracts may take, if the whole trial has time for it.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// A plugin to try out, and what with.
+/// A plugin to test, with its scenarios.
 pub struct Trial {
     catalog: Arc<dyn Catalog>,
     hints: Arc<PluginHints>,
@@ -37,15 +37,15 @@ pub struct TrialReport {
     pub scenarios: Vec<ScenarioReport>,
     /// The types that no scenario declares.
     pub untried: Vec<TypeName>,
-    /// The time that was given, if it was not enough. What the plugin made by then may still be there.
+    /// The time limit, if it was exceeded. Objects that the plugin had created by then may still exist.
     pub overdue: Option<Duration>,
 }
 
 impl Trial {
-    /// A trial of the types of a catalog, and of what serves them.
+    /// Prepares a trial of the types of a catalogue. `served` lists each plugin with its types.
     ///
     /// # Errors
-    /// [`ScenarioError`] if a scenario says how to try something in words that nobody knows.
+    /// [`ScenarioError`] if a resource's `metadata.contracts` is invalid.
     pub fn new(
         catalog: Arc<dyn Catalog>,
         served: Vec<(Arc<dyn ResourcePlugin>, Vec<TypeName>)>,
@@ -69,17 +69,17 @@ impl Trial {
         self
     }
 
-    /// Also listens whether secrets are in what the processes write, which this hears.
+    /// Also checks that no secret appears in the processes' output, which `listener` receives.
     #[must_use]
     pub fn overhearing(mut self, listener: Listener) -> Self {
         self.listener = Some(listener);
         self
     }
 
-    /// Runs it, for at most so long, whatever the plugin does.
+    /// Runs the trial for at most `limit`, even if the plugin hangs.
     ///
     /// # Errors
-    /// [`BenchError`] if there is nothing to deploy scenarios with.
+    /// [`BenchError`] if the test bench cannot be set up.
     pub fn run(&self, limit: Duration) -> BoxFuture<'_, Result<TrialReport, BenchError>> {
         Box::pin(async move {
             let mut report = TrialReport { untried: self.untried(), ..TrialReport::default() };
@@ -91,6 +91,7 @@ impl Trial {
         })
     }
 
+    /// Runs all tests. Results go into `report` as they come, so that they survive a timeout.
     async fn run_into(&self, limit: Duration, report: &mut TrialReport) -> Result<(), BenchError> {
         let patience = PATIENCE.min(limit / 2);
         for attempt in &self.attempts {
@@ -100,6 +101,7 @@ impl Trial {
         for scenario in &self.scenarios {
             report.scenarios.push(ScenarioReport::new(scenario));
             let Some(into) = report.scenarios.last_mut() else { continue };
+            // Each scenario starts with an empty store.
             let bench =
                 Bench::open(Arc::clone(&self.catalog), Arc::clone(&self.hints), self.served.0.clone())
                     .await?;
@@ -108,6 +110,7 @@ impl Trial {
         Ok(())
     }
 
+    /// The served types that no scenario declares.
     fn untried(&self) -> Vec<TypeName> {
         let tried: BTreeSet<&str> = self.attempts.iter().map(Attempt::type_name).collect();
         let served = self.served.0.iter().flat_map(|(_, types)| types);

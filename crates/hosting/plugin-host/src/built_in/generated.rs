@@ -49,7 +49,7 @@ pub type AddedTree = fn(&str, &str) -> Result<Vec<(String, String)>, String>;
 /// takes the name of a type first.
 #[derive(Clone, Copy, Debug)]
 pub struct TypeHooks {
-    /// An object's place in the order of its target.
+    /// The tier of an object, which orders it among the objects of its target.
     pub tier: fn(&TypeName, TextAt<'_>) -> Option<Tier>,
     /// Whether a declaration creates the object with an id.
     pub declares_id: fn(&TypeName, &NativeId, TextAt<'_>) -> bool,
@@ -59,7 +59,7 @@ pub struct TypeHooks {
     pub sensitive: fn(&TypeName, &Expr) -> Vec<Path>,
     /// Whether changes of create-only properties are tried with a dry run.
     pub tries_create_only: bool,
-    /// The hooks of a step. The step has the type.
+    /// The hooks to run around a step of a plan. The type is part of the query.
     pub step_hooks: fn(&formwork_core_model::HookQuery<'_>) -> Option<formwork_core_model::StepHooks>,
     /// The name of the objects that a restore updates together.
     pub restore_group: fn(&TypeName, &Json) -> Option<String>,
@@ -71,14 +71,16 @@ pub(crate) struct Generated {
     plugin: BuiltInPlugin,
     schema: GeneratedSchema,
     host: BuiltInPlugins,
+    /// The parent of a temporary directory for its files.
     temporary: PathBuf,
     /// Its directory, and the temporary directory that holds it if no other one is writable.
     directory: OnceLock<Result<(PathBuf, Vec<TempDir>), String>>,
+    /// The types that have been described in full.
     rules: Mutex<BTreeMap<TypeName, Arc<PluginTypeRules>>>,
 }
 
 impl Generated {
-    /// `None` for a plugin whose files are compiled in.
+    /// Wraps a plugin with a generated schema; `None` for a plugin whose files are compiled in.
     pub(crate) fn new(plugin: &BuiltInPlugin, options: &HostOptions) -> Option<Arc<Self>> {
         Some(Arc::new(Self {
             schema: plugin.generated?,
@@ -94,7 +96,8 @@ impl Generated {
         self.plugin.name
     }
 
-    /// The plugin without a directory, with the outlines of its types.
+    /// Describes the plugin from compiled-in data. It has no directory yet, and its types are outlines, which lack
+    /// their properties.
     pub(crate) fn inspect(&self) -> Result<(Installed, Inspected), InstallError> {
         let manifest = serde_json::from_value((self.schema.manifest)())
             .map_err(|error| InstallError::Schema { reason: error.to_string() })?;
@@ -110,10 +113,12 @@ impl Generated {
         Ok((self.host.installed(&self.plugin, PathBuf::new(), PathBuf::new()), inspected))
     }
 
+    /// Whether a project can add API versions to the schema.
     pub(crate) fn is_extensible(&self) -> bool {
         self.schema.added_tree.is_some()
     }
 
+    /// The API versions of the schema.
     pub(crate) fn versions(&self) -> Option<SchemaManifest> {
         SchemaManifest::of((self.schema.versions)().iter().map(String::as_str))
     }
@@ -124,12 +129,13 @@ impl Generated {
         outlines.iter().flat_map(|outline| self.describe(&outline.type_name, narrowing)).collect()
     }
 
+    /// Describes a type in the version that `narrowing` selects, or else in every version that has the type.
     fn describe(&self, type_name: &str, narrowing: &Narrowing) -> Vec<ResourceDescriptor> {
         let versions = narrowing.version().map_or_else(self.schema.versions, |only| vec![only.to_owned()]);
         versions.iter().filter_map(|version| (self.schema.describe)(type_name, version)).collect()
     }
 
-    /// The rules of a type with all its properties, given those of its outline.
+    /// Expands the rules of a type's outline with the properties of all its versions. The result is cached.
     pub(crate) fn complete(&self, outline: &Arc<PluginTypeRules>) -> Arc<PluginTypeRules> {
         let name = &outline.schema().type_name;
         let completed = || {

@@ -34,7 +34,7 @@ pub struct BuiltInPlugin {
 pub struct BuiltInPlugins {
     /// The plugins.
     pub plugins: Vec<BuiltInPlugin>,
-    /// The servers of indexed plugins, which are run in the same way.
+    /// The servers of indexed plugins, those generated for Terraform providers. They are run in the same way.
     pub servers: Vec<crate::IndexedServer>,
     /// The program that serves them, when it is run as `PROGRAM SUBCOMMAND NAME`.
     pub program: PathBuf,
@@ -56,6 +56,7 @@ pub(crate) struct BuiltIn {
 }
 
 impl BuiltInPlugins {
+    /// Describes a built-in plugin as if it were installed in `directory`, with its evaluated schema cached in `cache`.
     fn installed(&self, plugin: &BuiltInPlugin, directory: PathBuf, cache: PathBuf) -> Installed {
         Installed {
             name: plugin.name.to_owned(),
@@ -65,8 +66,8 @@ impl BuiltInPlugins {
         }
     }
 
-    /// Writes a plugin's files unless they already exist. If it needs a temporary directory, it creates one
-    /// in `temporary` and adds it to `scratch`.
+    /// Writes a plugin's files unless they already exist, and returns its location. If it needs a temporary directory,
+    /// it creates one in `temporary` and adds it to `scratch`.
     pub(crate) fn find(
         &self,
         plugin: &BuiltInPlugin,
@@ -86,6 +87,7 @@ impl BuiltInPlugins {
                 }
             }
         }
+        // No configured directory is writable. The temporary one lasts for as long as the caller keeps `scratch`.
         let created = tempfile::Builder::new().prefix("formwork-built-in-").tempdir_in(temporary);
         let found = created.and_then(|root| {
             let installed = within(root.path())?;

@@ -25,6 +25,7 @@ pub(super) fn into(root: &Path, plugin: &BuiltInPlugin) -> io::Result<PathBuf> {
     let paths: Vec<PathBuf> = files.iter().map(|(path, _)| directory.join(path)).collect();
     remove_others(&directory, &paths.iter().map(PathBuf::as_path).collect())?;
     for (path, (_, text)) in paths.iter().zip(files) {
+        // Write only the files that are missing or damaged.
         if !read_file(path, text.len() as u64).is_ok_and(|found| found == text.as_bytes()) {
             write(root, path, text)?;
         }
@@ -32,6 +33,7 @@ pub(super) fn into(root: &Path, plugin: &BuiltInPlugin) -> io::Result<PathBuf> {
     Ok(directory)
 }
 
+/// A short hexadecimal digest of the files' paths and contents.
 fn digest(files: &[(&str, &str)]) -> String {
     let mut digest = Sha256::new();
     for part in files.iter().flat_map(|(path, text)| [path, text]) {
@@ -48,7 +50,8 @@ fn remove_others(path: &Path, wanted: &BTreeSet<&Path>) -> io::Result<()> {
             let is_wanted = found.is_file() && wanted.contains(path);
             return if is_wanted { Ok(()) } else { fs::remove_file(path) };
         }
-        // The paths below a directory follow it directly.
+        // In sorted order, the paths below a directory directly follow it, so the next path shows whether any is
+        // wanted.
         let next = wanted.range::<Path, _>((Bound::Excluded(path), Bound::Unbounded)).next();
         if !next.is_some_and(|file| file.starts_with(path)) {
             return fs::remove_dir_all(path);
@@ -62,10 +65,11 @@ fn remove_others(path: &Path, wanted: &BTreeSet<&Path>) -> io::Result<()> {
     }
 }
 
+/// Writes a file below `root` atomically, creating its directories.
 fn write(root: &Path, path: &Path, text: &str) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(root)?;
     fs::create_dir_all(path.parent().unwrap_or(root))?;
-    // Outside the plugin's directory, where another process would remove it.
+    // The temporary file is in `root`, because in the plugin's directory another process would remove it as unwanted.
     let mut draft = Draft::in_directory(root, Mode::Exact(0o644))?;
     draft.write_all(text.as_bytes())?;
     draft.publish(path, Flush::Nothing).map(drop)

@@ -1,6 +1,10 @@
 //! The hints for plugins that declare none: builds of LOCAL, K8S and POSTGRES from before the hints, and providers.
 //!
-//! They also apply if such a plugin is broken, disabled or missing, since its targets and rows may still exist.
+//! A hint tells the core something that is specific to a plugin, such as which properties hold file contents, or which
+//! settings of a target name a part of the server's machine (a *host setting*).
+//!
+//! The defaults also apply if such a plugin is broken, disabled or missing, since its targets and resources may still
+//! be in the state.
 
 use formwork_core_model::{
     ContentHint, ContentNames, CoverageHint, HostCase, HostSetting, HostSettingKind, HostUse, PluginHints,
@@ -41,7 +45,8 @@ pub(super) fn add(hints: &mut PluginHints, is_built_in: impl Fn(&str) -> bool) {
     }
 }
 
-/// A grant on all objects skips those that its role owns, and a column can bring a sequence.
+/// The types whose objects each kind of `GrantOnAll` covers, and the properties whose change can extend the coverage:
+/// the grant skips objects that its role owns, and a new column can bring a sequence.
 fn grant_coverage() -> [CoverageHint; 3] {
     let coverage = |object_type: &str, covered_type: &str, extended_by: &[&str]| CoverageHint {
         selector: "objectType".to_owned(),
@@ -57,6 +62,7 @@ fn grant_coverage() -> [CoverageHint; 3] {
     ]
 }
 
+/// The properties of `LOCAL::FS::File` that hold its content or are derived from it.
 fn file_content() -> ContentHint {
     ContentHint {
         properties: strings(&["content", "contentBase64"]),
@@ -68,6 +74,7 @@ fn file_content() -> ContentHint {
     }
 }
 
+/// The host setting of LOCAL: the directory below which its files are.
 fn root() -> HostSetting {
     HostSetting {
         root_of: strings(&["LOCAL::FS::*"]),
@@ -75,6 +82,7 @@ fn root() -> HostSetting {
     }
 }
 
+/// The host setting of K8S: the kubeconfig file, or the other credentials of the server that `Auth.Type` selects.
 fn kubeconfig() -> HostSetting {
     let cloud_login = HostCase {
         uses: HostUse::Account,
@@ -115,6 +123,7 @@ fn kubeconfig() -> HostSetting {
     }
 }
 
+/// The host setting of POSTGRES: a `Host` that may be a Unix socket, unless `SslMode` requires TLS.
 fn socket() -> HostSetting {
     let with_tls = HostCase { uses: HostUse::Nothing, ..in_modes(&["require", "verify-ca", "verify-full"]) };
     HostSetting {
@@ -125,6 +134,7 @@ fn socket() -> HostSetting {
     }
 }
 
+/// A case that applies when the setting's `mode_key` has one of these values.
 fn in_modes(modes: &[&str]) -> HostCase {
     HostCase { modes: strings(modes), ..HostCase::default() }
 }

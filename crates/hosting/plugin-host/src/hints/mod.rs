@@ -1,4 +1,5 @@
-//! Collects the hints that plugins declare in their schemas and manifests.
+//! Collects the hints that plugins declare in their schemas and manifests: facts that the core needs about a plugin,
+//! such as which settings of a target name a part of the server's machine (*host settings*).
 
 mod defaults;
 
@@ -24,7 +25,7 @@ impl ManifestSettings {
     }
 
     /// The settings of a plugin that is broken or disabled; none if its manifest cannot be evaluated. A target that is
-    /// stored meanwhile stays allowed once the plugin works, so it must be checked all the same.
+    /// stored meanwhile stays allowed once the plugin works, so the target must be checked all the same.
     pub(crate) async fn of_unusable(installed: &Installed) -> Self {
         let path = installed.manifest();
         match tokio::task::spawn_blocking(move || pkl::manifest(&path)).await {
@@ -53,7 +54,8 @@ pub(crate) fn collect(plugins: &[Plugin]) -> PluginHints {
             hints.add_clone_setting(namespace, setting);
         }
         for rules in &plugin.types {
-            // A group's plugin configures the providers that its target names, so each of those must be allowed too.
+            // A group, such as a Terraform module, is one resource with many objects. Its plugin configures the
+            // providers that its target names, so each of those must be allowed too.
             if rules.abilities().groups_objects {
                 hints.add_nested_targets(&plugin.namespace);
             }

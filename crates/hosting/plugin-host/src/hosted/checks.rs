@@ -27,6 +27,7 @@ pub(super) struct UnsupportedCalls {
 }
 
 impl Hosted {
+    /// Asks the plugin to review a planned change. The review is empty if the plugin does not implement the call.
     pub(super) async fn ask_for_review(
         &self,
         context: &CallContext,
@@ -45,6 +46,7 @@ impl Hosted {
                 Ok(Response::new(Ok(Review::default()).into()))
             }
             answered => answered.inspect(|response| {
+                // With this header, the plugin says that it never reviews, so later calls are skipped.
                 self.omitted.reviews.fetch_or(response.metadata().contains_key(NO_REVIEWS), Relaxed);
             }),
         };
@@ -52,12 +54,13 @@ impl Hosted {
         answer.into_outcome(&self.plugin_name(), millis)
     }
 
-    /// The message for a request, whose secrets the plugin's log hides from now on.
+    /// Converts a request to its message, and registers its secrets for redaction from the plugin's log.
     pub(super) fn validation(&self, request: ValidateRequest) -> pb::ValidateRequest {
         self.supervisor.log_redactor().learn_at(&request.secret_paths, request.properties.expose());
         request.into()
     }
 
+    /// Validates one resource with a call of its own.
     pub(super) async fn validate_one(&self, message: pb::ValidateRequest) -> Validated {
         let send = async |mut client: Client, request| client.validate(request).await;
         let (answer, millis) = self
@@ -67,7 +70,7 @@ impl Hosted {
         answer.into_outcome(&self.plugin_name(), millis)
     }
 
-    /// Answers each request, in order.
+    /// Validates several resources, in one call if possible and otherwise concurrently. The results are in order.
     pub(super) async fn validate_all(&self, requests: Vec<ValidateRequest>) -> Vec<Validated> {
         let batch = pb::ValidateBatchRequest {
             requests: requests.into_iter().map(|request| self.validation(request)).collect(),
@@ -104,8 +107,8 @@ impl Hosted {
                 let error = self.nonsense(format!("it gave {} answers to {count} requests", answers.len()));
                 Some(vec![Err(error); count])
             }
-            // A batch that times out as a whole does not show which resource is slow. That happens with a plugin
-            // that ignores the time of each, and may run them one after another.
+            // Stop batching if the call is not implemented, or times out as a whole, which does not show which resource
+            // is slow. That happens with a plugin that ignores the timeout per request, and may run them in sequence.
             Ok((None, _)) | Err(PluginError::Deadline { .. }) => {
                 self.omitted.batches.store(true, Relaxed);
                 None
@@ -114,9 +117,10 @@ impl Hosted {
         }
     }
 
+    /// The timeout of one validation.
     fn time_to_validate(&self) -> Duration {
         // A plugin that runs a provider may have to start it first.
-        let turns = if self.report.description.provider_version.is_some() { 10 } else { 1 };
-        self.supervisor.limits().validate * turns
+        let factor = if self.report.description.provider_version.is_some() { 10 } else { 1 };
+        self.supervisor.limits().validate * factor
     }
 }

@@ -1,4 +1,5 @@
-//! The calls about the contents of deleted objects. Both are optional.
+//! The calls to a plugin's process about contents: the objects that are deleted along with a container. Both are
+//! optional.
 
 use super::{CallError, Hosted};
 use crate::launch::Client;
@@ -9,6 +10,7 @@ use formwork_plugin::{
 use tonic::{Code, Response};
 
 impl Hosted {
+    /// Lists the contents of objects that a plan deletes; none if the process does not implement the call.
     pub(super) async fn ask_for_contents(
         &self,
         context: &CallContext,
@@ -25,7 +27,8 @@ impl Hosted {
         answer.into_outcome(&self.plugin_name(), millis)
     }
 
-    /// Sends an ordinary delete to a process that does not know the call.
+    /// Deletes the old object of a replacement. Falls back to an ordinary delete if the process does not implement the
+    /// call.
     pub(super) async fn send_delete_replaced(
         &self,
         context: &CallContext,

@@ -1,11 +1,12 @@
-//! The call about the objects of groups.
+//! The call that identifies the objects of a group: one resource that manages many objects, such as a Terraform module.
 
 use super::{CallError, Hosted};
 use formwork_plugin::wire::pb;
 use formwork_plugin::{CallContext, IdentifyRequest, ObjectIdentity, PluginError};
 
 impl Hosted {
-    /// Unlike the other optional calls, this one has no default: a plugin that has groups must implement it.
+    /// Asks the process for the objects' identities. Unlike the other optional calls, this one has no default: a plugin
+    /// that has groups must implement it.
     pub(super) async fn ask_for_identities(
         &self,
         context: &CallContext,

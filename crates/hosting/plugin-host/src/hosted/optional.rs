@@ -1,4 +1,7 @@
-//! The calls with private bytes, and the attaching of receipts that precedes all calls.
+//! The calls to a plugin's process that carry private bytes, the opaque data that a plugin stores with an object.
+//!
+//! Also prepares a process for any call, by telling it where to keep receipts: its records of calls, from which it
+//! recovers their outcomes after a crash.
 
 use super::{CallError, Hosted};
 use crate::launch::chain;
@@ -23,17 +26,21 @@ impl Hosted {
             let error = answer.map_err(|status| chain(&status))?.into_inner().error;
             error.map_or(Ok(()), |error| Err(crate::escape::shown(&error, 500)))
         };
+        // Each process is told once. After a failure, the next call tries again.
         running.attached.get_or_try_init(attach).await?;
         running.handle.spare();
         Ok(running)
     }
 
+    /// Sends a create, update, delete or status poll with the object's private bytes, and returns the new ones too.
     pub(super) async fn apply(
         &self,
         context: &CallContext,
         call: Call,
         private: Option<Private>,
     ) -> Result<WithPrivate<ProgressResult>, PluginError> {
+        // A mutation that is too large to send becomes a failed result of its operation. A poll can only return an
+        // error.
         let operation = match call {
             Call::Create(_) => Some(Operation::Create),
             Call::Update(_) => Some(Operation::Update),
@@ -51,6 +58,7 @@ impl Hosted {
         }
     }
 
+    /// Reads an object, passing its private bytes, and returns the new ones too.
     pub(super) async fn read_private(
         &self,
         context: &CallContext,

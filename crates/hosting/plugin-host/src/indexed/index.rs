@@ -1,4 +1,5 @@
-//! The files that describe an indexed plugin.
+//! The files that describe an indexed plugin: one that is generated for a Terraform provider, and whose thousands of
+//! types are read one at a time. A *descriptor* is the evaluated schema of one type.
 //!
 //! | File | Content | Read |
 //! |---|---|---|
@@ -106,6 +107,7 @@ impl GeneratedPlugin {
         };
         let manifest = directory.join(crate::installed::MANIFEST);
         put(manifest.clone(), self.manifest.as_bytes())?;
+        // Write the schema's files, and hash their paths and contents.
         let mut digest = Sha256::new();
         for (path, text) in &self.files {
             put(directory.join(crate::installed::SCHEMA).join(path), text.as_bytes())?;
@@ -113,6 +115,7 @@ impl GeneratedPlugin {
             digest.update(text);
         }
         let text = |descriptor: &Json, key: &str| descriptor[key].as_str().unwrap_or_default().to_owned();
+        // The table is searched by bisection, and holds the byte range of each descriptor's line.
         self.types.sort_by_cached_key(|descriptor| text(descriptor, "Type"));
         let mut lines = Vec::new();
         let mut types = Vec::new();
@@ -130,6 +133,7 @@ impl GeneratedPlugin {
         put(directory.join(DESCRIPTORS), &lines)?;
         let table = Table { types, configs: vec![serde_json::from_value(self.config)?] };
         put(directory.join(TABLE), &serde_json::to_vec(&table)?)?;
+        // The index comes last. Its presence marks the directory as an indexed plugin.
         let (path, sha256) = self.program;
         let index = PluginIndex {
             format: FORMAT,
@@ -186,7 +190,8 @@ impl PluginIndex {
         Table::read(directory).map(drop)
     }
 
-    /// Hashes the program only if its size or modification time has changed.
+    /// Checks that the program is the one that was installed. It is hashed only if its size or modification time has
+    /// changed.
     pub(crate) fn check_program(&self, directory: &Path) -> Result<(), InstallError> {
         let path = directory.join(&self.program.path);
         let now = stamp(&path).map_err(|error| damaged(&path, error))?;
@@ -196,7 +201,7 @@ impl PluginIndex {
         if sha256(&path).map_err(|error| damaged(&path, error))? != self.program.sha256 {
             return Err(damaged(&path, "its checksum has changed since it was installed"));
         }
-        // If the directory is read-only, the next command hashes it again.
+        // Save the new stamp. If the directory is read-only, the next command hashes the program again.
         let program = IndexedProgram { stamp: now, ..self.program.clone() };
         let _ = Self { program, ..self.clone() }.save(directory);
         Ok(())
@@ -204,6 +209,7 @@ impl PluginIndex {
 }
 
 impl Table {
+    /// Reads the table, and checks that the file of descriptors ends where the last entry does.
     pub(crate) fn read(directory: &Path) -> Result<Self, InstallError> {
         let table: Self = read_json(&directory.join(TABLE))?;
         let path = directory.join(DESCRIPTORS);
@@ -226,6 +232,7 @@ impl Entry {
         let read = || -> io::Result<ResourceDescriptor> {
             let mut line = vec![0; usize::try_from(self.3.min(LARGEST)).unwrap_or_default()];
             File::open(&path)?.read_exact_at(&mut line, self.2)?;
+            // The hints are stored without their default keys, which are restored before deserialising.
             let mut descriptor: Json = serde_json::from_slice(&line)?;
             for hints in ["/Schema/Hints", "/MemberHints"] {
                 let hints = descriptor.pointer_mut(hints).and_then(Json::as_object_mut);
@@ -237,7 +244,7 @@ impl Entry {
     }
 }
 
-/// Adds the keys that a hint leaves out, which would make the file six times as large.
+/// Adds the default keys that a stored hint leaves out. Storing them would make the file six times as large.
 fn complete_hint(hint: &mut Json) {
     let mut whole = json!({
         "CreateOnly": false, "WriteOnly": false, "Required": false, "RequiredOnCreate": false,
@@ -250,6 +257,7 @@ fn complete_hint(hint: &mut Json) {
     *hint = whole;
 }
 
+/// A file's size and modification time, as a cheap sign of whether it has changed.
 fn stamp(path: &Path) -> io::Result<String> {
     let found = fs::metadata(path)?;
     Ok(format!("{}:{}.{}", found.len(), found.mtime(), found.mtime_nsec()))

@@ -30,7 +30,8 @@ pub struct IndexedServer {
     /// Opens the plugin in a directory as that process does, with the operator's settings for it. The host uses the result
     /// only to describe the plugin.
     pub inspect: fn(&Path, Option<&str>) -> Inspection,
-    /// Finds the version that wrote some private bytes, given the address of a plugin's provider.
+    /// Finds the provider version that wrote an object's private bytes (its opaque state), given the provider's
+    /// address.
     pub written_by: fn(&[u8], &str) -> Option<String>,
 }
 
@@ -64,6 +65,7 @@ pub(crate) struct IndexedTypes {
 }
 
 impl IndexedTypes {
+    /// Prepares the types for loading on demand. Nothing is read yet.
     pub(crate) fn new(
         directory: PathBuf,
         index: PluginIndex,
@@ -78,6 +80,7 @@ impl IndexedTypes {
             ) {
                 Ok(plugin) => {
                     let mut announcement = Announcement::of(&*plugin, "", "");
+                    // `read` finds a type by binary search.
                     announcement.types.sort_by(|left, right| left.name.cmp(&right.name));
                     let description = Description::of(&*plugin);
                     SelfReport { announcement: Some(options.amend(announcement)), description, failure: None }
@@ -101,6 +104,7 @@ impl IndexedTypes {
         Arc::clone(&self.report)
     }
 
+    /// The table of types, which the first call reads.
     fn table(&self) -> Result<&Table, &InstallError> {
         self.table.get_or_init(|| Table::read(&self.directory)).as_ref()
     }
@@ -108,6 +112,7 @@ impl IndexedTypes {
     /// Why none of its types can be used, if so.
     pub(crate) fn fault(&self) -> Option<&Fault> {
         let find = || {
+            // Damaged files are reported first, and only then is the server asked to open the plugin.
             let of_files =
                 self.table().err().cloned().or_else(|| self.index.check_program(&self.directory).err());
             of_files.map(Fault::from).or_else(|| Some(Fault::Unseen { reason: self.report.failure.clone()? }))
@@ -120,16 +125,18 @@ impl IndexedTypes {
         self.table().iter().flat_map(|table| &table.types).map(|entry| entry.0.as_str().into()).collect()
     }
 
+    /// The configuration classes of its targets; none if the table is damaged.
     pub(crate) fn configs(&self) -> &[ConfigDescriptor] {
         self.table().map(|table| table.configs.as_slice()).unwrap_or_default()
     }
 
+    /// The table's entries for the types that `narrowing` asks for.
     fn needed(&self, narrowing: &Narrowing) -> Result<Vec<&index::Entry>, String> {
         let table = self.table().map_err(ToString::to_string)?;
         Ok(table.types.iter().filter(|entry| narrowing.needs(&entry.0)).collect())
     }
 
-    /// Selects the modules of the types that are needed.
+    /// Converts a selection of types to a selection of the Pkl modules that declare them.
     pub(crate) fn narrow(&self, narrowing: &Narrowing) -> Result<Narrowing, String> {
         Ok(Narrowing::to_modules(self.needed(narrowing)?.into_iter().map(|entry| entry.1.clone())))
     }
@@ -141,7 +148,7 @@ impl IndexedTypes {
         self.needed(narrowing)?.into_iter().map(read).collect()
     }
 
-    /// The rules of a type of its namespace.
+    /// Loads and caches the rules of a type; `None` if the table lacks the type.
     pub(crate) fn get(&self, name: &TypeName, plugin: &dyn ResourcePlugin) -> Option<Arc<PluginTypeRules>> {
         let mut known = self.rules.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(rules) = known.get(name) {
@@ -153,6 +160,7 @@ impl IndexedTypes {
             Ok(table) => self.read(table.entry(name.as_str())?, name, self.fault().map(unusable)),
             Err(error) => Err(error.clone().into()),
         };
+        // A type that cannot be loaded still gets rules, which report the fault when the type is used.
         let rules = rules.map(|rules| rules.served_by(plugin));
         let rules =
             Arc::new(rules.unwrap_or_else(|fault| PluginTypeRules::unknown(name.clone(), unusable(&fault))));
@@ -160,6 +168,8 @@ impl IndexedTypes {
         Some(rules)
     }
 
+    /// Builds a type's rules from its descriptor and its announced capabilities. `unavailable` is the reason why the
+    /// plugin cannot be used, if so.
     fn read(
         &self,
         entry: &index::Entry,

@@ -29,6 +29,7 @@ impl Format {
             return Ok(None);
         }
         let mut head = Vec::new();
+        // Tar's magic string is the furthest from the start, at bytes 257 to 261.
         File::open(path)?.take(262).read_to_end(&mut head)?;
         Ok(match head.as_slice() {
             [0x1f, 0x8b, ..] => Some(Self::TarGzip),
@@ -55,6 +56,7 @@ pub(super) fn unpack(
     });
     unpacked.map_err(|error| failed(shown(&error.to_string(), 300)))?;
     let root = plugin_root(destination).ok_or_else(|| failed(format!("it has no `{MANIFEST}`")))?;
+    // These two errors are reworded to name the archive, and not the temporary directory.
     Source::find_within(&root, program).map_err(|error| match error {
         StageError::NoProgram { name, .. } => {
             failed(format!("it has neither `{name}` nor `bin/{name}`: name the program with `--program`"))
@@ -75,6 +77,7 @@ fn plugin_root(top: &Path) -> Option<PathBuf> {
     std::iter::successors(Some(top.to_owned()), only_directory).find(|path| path.join(MANIFEST).is_file())
 }
 
+/// Writes an archive's entries, within limits on their number and total size.
 struct Unpacker<'a> {
     destination: &'a Path,
     entries_left: usize,
@@ -82,6 +85,7 @@ struct Unpacker<'a> {
 }
 
 impl Unpacker<'_> {
+    /// Unpacks an uncompressed tar stream.
     fn tar(&mut self, archive: impl Read) -> io::Result<()> {
         // The limit also bounds the headers and the entries that are skipped.
         let mut archive = tar::Archive::new(archive.take(MAX_BYTES));
@@ -97,6 +101,7 @@ impl Unpacker<'_> {
         io::copy(&mut archive.into_inner(), &mut io::sink()).map(drop)
     }
 
+    /// Unpacks a zip file.
     fn zip(&mut self, archive: BufReader<File>) -> io::Result<()> {
         let mut archive = zip::ZipArchive::new(archive).map_err(io::Error::other)?;
         for index in 0..archive.len() {
@@ -121,6 +126,7 @@ impl Unpacker<'_> {
             let is_needed = name.ancestors().any(|above| above.ends_with(SCHEMA));
             return if is_needed { refuse("is not a regular file") } else { Ok(()) };
         }
+        // Reading one byte more than is allowed detects an excess without trusting the entry's header.
         let size = write_file(&self.destination.join(name), &mut content.take(self.bytes_left + 1))?;
         let too_large = || io::Error::other("it unpacks to more than 4 GiB");
         self.bytes_left = self.bytes_left.checked_sub(size).ok_or_else(too_large)?;

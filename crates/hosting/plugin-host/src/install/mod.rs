@@ -58,6 +58,7 @@ impl From<WalkError> for SetupError {
     }
 }
 
+/// Returns a converter for `map_err`, which adds the action and the path to an I/O error.
 fn cannot(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> SetupError + use<> {
     let path = path.to_owned();
     move |source| SetupError::Io { action, path, source }
@@ -119,6 +120,7 @@ impl PreparedPlugin {
         self.scratch.path().join("plugins")
     }
 
+    /// The directory of this version within the plugin directory `plugins`.
     fn version_in(&self, plugins: &Path) -> PathBuf {
         version_directory(plugins, &self.name, &self.version)
     }
@@ -144,6 +146,7 @@ impl PreparedPlugin {
             let _ = fs::rename(&replaced, &destination);
             return Err(cannot("create", &destination)(error));
         }
+        // Make the new directory entries durable too.
         for created in [&destination, &parent] {
             formwork_files::flush_name_if_possible(created).map_err(cannot("write", created))?;
         }
@@ -155,7 +158,7 @@ fn version_directory(plugins: &Path, name: &str, version: &str) -> PathBuf {
     plugins.join(name).join(format!("v{version}"))
 }
 
-/// A hidden directory on the file system of `plugins`, which the search for plugins skips.
+/// Creates a hidden temporary directory in `plugins`, so on the same file system. The search for plugins skips it.
 fn scratch_in(plugins: &Path) -> Result<TempDir, SetupError> {
     fs::create_dir_all(plugins).map_err(cannot("create", plugins))?;
     tempfile::Builder::new().prefix(".install-").tempdir_in(plugins).map_err(cannot("write to", plugins))
@@ -227,6 +230,7 @@ pub fn uninstall(plugins: &Path, name: &str, version: Option<&str>) -> Result<Ve
     if versions.is_empty() {
         return Ok(versions);
     }
+    // Each version is renamed away before it is deleted, so that no command sees half of one.
     let scratch = scratch_in(plugins)?;
     for version in &versions {
         let directory = version_directory(plugins, name, version);

@@ -1,4 +1,5 @@
-//! One evaluator for the schemas of several plugins, in which an extract is checked.
+//! One Pkl evaluator for the schemas of several plugins. It checks an *extract*: source code that Formwork generates
+//! from existing resources.
 
 use super::{MEMORY, PackageSource, SchemaDependencies, TIME, project};
 use crate::pkl::directory_uri;
@@ -17,6 +18,7 @@ impl PackageSource {
         let mut files = Vec::new();
         let mut of_projects = Vec::new();
         let mut all = Vec::new();
+        // Each schema has its own dependencies, and readers that are confined to its directory.
         for (name, directory) in schemas {
             let project = project(directory);
             let no_project = project.as_ref().err().cloned();
@@ -27,6 +29,7 @@ impl PackageSource {
             all.push(Schema { name: name.to_owned(), uri: directory_uri(directory), dependencies });
         }
         let packages = PackageReader::new(Arc::clone(&self.0));
+        // Combine the schemas' readers into one for each URI scheme.
         let files = AnyOf("file", files);
         let of_projects = AnyOf("projectpackage", of_projects);
         let builder = Evaluator::builder()
@@ -53,10 +56,12 @@ struct Schema {
 struct Schemas(Vec<Schema>);
 
 impl Dependencies for Schemas {
+    /// Resolves the dependency `@name`, as imported by the module at `base`, to a URI.
     fn locate(&self, base: &str, name: &str) -> Result<String, ReadError> {
         if name == SCHEME {
             return Ok(format!("{SCHEME}:"));
         }
+        // The extract itself imports each schema by its plugin's name.
         if base.starts_with(EXTRACT) {
             let schema = self.0.iter().find(|schema| schema.name == name).ok_or(ReadError::NotFound)?;
             return Ok(schema.uri.trim_end_matches('/').to_owned());

@@ -49,6 +49,8 @@ impl PackageSource {
         self.builder(directory, project).files(FileReader::below(directory)).build()
     }
 
+    /// Configures an evaluator with packages, dependencies and limits, but no reader of files. An error in `project`
+    /// is reported when a dependency is imported.
     fn builder(&self, directory: &Path, project: Result<Project, String>) -> EvaluatorBuilder {
         let no_project = project.as_ref().err().cloned();
         let declared = Arc::new(ProjectDependencies::new(Arc::clone(&self.0), project.ok()).resolving());
@@ -106,6 +108,7 @@ struct WithVersion {
 }
 
 impl WithVersion {
+    /// The version in the plugin's manifest, which is two directories above the schema.
     fn version(&self) -> Option<String> {
         #[derive(Deserialize)]
         struct Versioned {
@@ -121,6 +124,7 @@ impl ResourceReader for WithVersion {
         ResourceReader::scheme(&self.files)
     }
 
+    /// Reads a file, substituting the manifest's version for a missing `VERSION`.
     fn read(&self, uri: &str) -> Result<Option<Resource>, ReadError> {
         let is_version = pkl_core::reader::file_path(uri) == Some(self.schema.join(VERSION_FILE));
         match ResourceReader::read(&self.files, uri) {
@@ -140,9 +144,11 @@ struct SchemaDependencies {
 }
 
 impl Dependencies for SchemaDependencies {
+    /// Resolves the dependency `@name`, as imported by the module at `base`, to a URI.
     fn locate(&self, base: &str, name: &str) -> Result<String, ReadError> {
         match &self.no_project {
             _ if name == SCHEME => Ok(format!("{SCHEME}:")),
+            // Only the schema's own files need its project to find a dependency.
             Some(reason) if base.starts_with("file:") => {
                 let message =
                     format!("Cannot find the dependency `{}`: {reason}.", crate::escape::shown(name, 80));

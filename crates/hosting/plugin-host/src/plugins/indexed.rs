@@ -1,4 +1,5 @@
-//! Loads a plugin that has an index, and looks up its types.
+//! Loads an indexed plugin, and looks up its types. Such a plugin is generated for a Terraform provider, is run by a
+//! *server* in Formwork's own program, and may be installed in several versions.
 
 use super::{Plugin, Plugins, launch};
 use crate::error::{Fault, InstallError};
@@ -72,13 +73,16 @@ fn load(
         program: options.built_in.program.clone(),
         subcommand: Some(options.built_in.subcommand),
         server: Some(server.name),
+        // No types are declared in the handshake, because they have not been read.
         ..launch(installed, &index.manifest, &[], plugin_options, options)
     };
+    // Of the offered environment variables, the process gets only those that the index asks for.
     let is_passed =
         |name: &str| index.environment.iter().any(|pattern| crate::options::selects(pattern, name));
     let passed = options.offered.iter().filter(|(name, _)| is_passed(name));
     let named = options.offered_by_name.iter().filter(|(name, _)| index.environment.contains(name));
     launch.environment.extend(passed.chain(named).map(|(name, value)| (name.clone(), value.clone())));
+    // It learns the names of the others, but not their values.
     let is_withheld = |name: &&String| name.len() <= LONGEST_NAME && !launch.environment.contains_key(*name);
     let withheld: Vec<&str> =
         options.offered.keys().filter(is_withheld).take(MOST_WITHHELD).map(String::as_str).collect();
@@ -128,12 +132,13 @@ impl Plugins {
         })
     }
 
+    /// Every installed version of every plugin.
     pub(crate) fn every_version(&self) -> impl Iterator<Item = &Plugin> {
         self.installed.iter().flat_map(Plugin::versions)
     }
 
-    /// A type of an indexed plugin. If the chosen version lacks it, another version describes it, since the rows of a
-    /// stack with that version may be looked at too.
+    /// The rules of a type of an indexed plugin. If the chosen version lacks the type, another version describes it,
+    /// since the stored resources of a stack that uses that version may be read too.
     pub fn indexed_type(&self, name: &TypeName) -> Option<Arc<PluginTypeRules>> {
         let versions = self.chosen().chain(self.every_version());
         let mut of_namespace = versions.filter(|plugin| is_in_namespace(name.as_str(), &plugin.namespace));

@@ -12,7 +12,8 @@ use serde_json::json;
 /// The variable with that information, as JSON.
 const SURROUNDINGS: &str = "FORMWORK_PLUGIN_MODULES";
 
-/// The options of a built-in plugin. `None` for the one that runs modules, if there is neither a module nor a provider.
+/// Returns the options of a built-in plugin. The one that runs modules also gets [`SURROUNDINGS`], and is not loaded
+/// (`None`) if there is neither a module nor a provider.
 pub(super) fn options_of(
     plugin: &BuiltInPlugin,
     installed: &[Plugin],
@@ -36,6 +37,7 @@ pub(super) fn options_of(
     Some(own)
 }
 
+/// Describes an installed provider: its directory, environment and program. `None` for any other plugin.
 fn provider(plugin: &Plugin) -> Option<Json> {
     let program = &plugin.indexed.as_ref()?.index.program;
     let launch = plugin.supervisor.as_ref()?.launch();

@@ -65,6 +65,7 @@ pub(super) struct SourceLocation {
 }
 
 impl SourceLocation {
+    /// A mistake at this location.
     pub(super) fn mistake(&self, message: String) -> Mistake {
         Mistake { file: self.file.clone(), place: Some(self.place), message }
     }
@@ -79,6 +80,7 @@ impl Facts {
     }
 }
 
+/// A source location, as `facts.pkl` reports it.
 #[derive(Deserialize)]
 struct Location {
     line: u32,
@@ -86,6 +88,7 @@ struct Location {
     uri: String,
 }
 
+/// The basic facts about a class, without which it is skipped.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Head {
@@ -96,6 +99,7 @@ struct Head {
     is_open: bool,
 }
 
+/// The basic facts about a field, without which it is skipped.
 #[derive(Deserialize)]
 struct FieldHead {
     key: String,
@@ -115,6 +119,7 @@ pub(super) fn gather(
     let mut facts = Facts::default();
     for module in modules {
         let file = format!("{SCHEMA}/{module}");
+        // The program imports a placeholder, which is replaced with the module to inspect.
         let program = ModuleSource::Text {
             uri: format!("{}{FACTS_MODULE}", pkl::directory_uri(&schema)),
             text: PROGRAM.replace("\"formwork:subject\"", &literal::plain(module)),
@@ -130,6 +135,7 @@ pub(super) fn gather(
     facts
 }
 
+/// A Pkl session on one module. Each method that returns `None` has added the reason to `mistakes`.
 struct Gathering<'a, 's, 'v, 'e> {
     root: &'a Root,
     file: &'a str,
@@ -138,6 +144,7 @@ struct Gathering<'a, 's, 'v, 'e> {
 }
 
 impl Gathering<'_, '_, '_, '_> {
+    /// Adds the module's classes and referable properties to `facts`.
     fn gather(mut self, module: &str, facts: &mut Facts) {
         let count: usize = self.evaluated("classes.length").unwrap_or_default();
         for index in 0..count {
@@ -150,6 +157,7 @@ impl Gathering<'_, '_, '_, '_> {
         }
     }
 
+    /// Evaluates the facts about the class `classes[index]`, each on its own.
     fn class(&mut self, module: &str, index: usize, class: Handle) -> Option<ClassFacts> {
         let head: Head = self.property(class, "head")?;
         let members: Option<Vec<String>> = self.property(class, "members");
@@ -183,6 +191,7 @@ impl Gathering<'_, '_, '_, '_> {
         Some(facts)
     }
 
+    /// Evaluates the facts about a field.
     fn field(&mut self, field: Handle) -> Option<FieldFacts> {
         let head: FieldHead = self.property(field, "head")?;
         let location = self.source_location(&head.location);
@@ -194,27 +203,32 @@ impl Gathering<'_, '_, '_, '_> {
         })
     }
 
+    /// Makes a location relative to the plugin's directory. One outside it is attributed to the current module.
     fn source_location(&self, location: &Location) -> SourceLocation {
         let uri = location.uri.rsplit_once(", line ").map_or(location.uri.as_str(), |(uri, _)| uri);
         let file = self.root.file(uri).unwrap_or_else(|| self.file.to_owned());
         SourceLocation { file, place: (location.line, location.column) }
     }
 
+    /// Evaluates and deserialises a property of a value.
     fn property<T: DeserializeOwned>(&mut self, value: Handle, name: &str) -> Option<T> {
         let value = self.session.property(value, name);
         self.read(value)
     }
 
+    /// Evaluates and deserialises an expression.
     fn evaluated<T: DeserializeOwned>(&mut self, expression: &str) -> Option<T> {
         let value = self.session.evaluate(expression);
         self.read(value)
     }
 
+    /// Evaluates an expression without evaluating the members of its value.
     fn handle(&mut self, expression: &str) -> Option<Handle> {
         let value = self.session.evaluate(expression);
         self.ok_or_report(value)
     }
 
+    /// Deserialises the result of an evaluation.
     fn read<T: DeserializeOwned>(&mut self, value: Result<Handle, pkl_core::Error>) -> Option<T> {
         let value = self.ok_or_report(value)?;
         let tree = self.session.export(value);
@@ -228,6 +242,7 @@ impl Gathering<'_, '_, '_, '_> {
         }
     }
 
+    /// Unwraps a result, or records its error as a mistake.
     fn ok_or_report<T>(&mut self, value: Result<T, pkl_core::Error>) -> Option<T> {
         value.map_err(|error| self.mistakes.insert(self.root.mistake(self.file, &error))).ok()
     }

@@ -68,6 +68,7 @@ fn import_error(root: &Root, modules: &[String], module: &str, uri: &str) -> Opt
     if uri.split('/').next().is_some_and(|first| first.contains(':')) {
         return None;
     }
+    // Resolve the URI against the module's directory, without leaving the schema's.
     let mut parts: Vec<&str> = module.split('/').collect();
     parts.pop();
     for part in uri.split('/') {

@@ -98,6 +98,7 @@ impl<'a> ClassIndex<'a> {
 
     /// Checks that a type is declared only once in each version of the provider's API.
     fn check_unique(&self, class: &ClassFacts, type_name: &str, report: &mut dyn FnMut(String)) {
+        // Every declaration but the earliest is reported.
         let claims = self.by_type.get(type_name).into_iter().flatten();
         let first = claims.filter(|other| other.version == class.version).min_by_key(|other| &other.location);
         if let Some(first) = first.filter(|first| first.location != class.location) {
@@ -142,6 +143,7 @@ impl<'a> ClassIndex<'a> {
     /// Checks that the parent is a type in the schema, and that the properties on both sides of each mapping
     /// exist.
     fn check_parent(&self, class: &ClassFacts, report: &mut dyn FnMut(String)) {
+        // A mapping pairs a property of the parent with one of the child. The older `listParam` names only the first.
         let pairs =
             class.parent_refs.iter().map(|(parents, childs)| (parents.as_str(), Some(childs.as_str())));
         let older = class.list_params.iter().map(|parents| (parents.as_str(), None));
@@ -157,6 +159,7 @@ impl<'a> ClassIndex<'a> {
             return report(format!("the parent `{parent}` is not a type in this schema{near}"));
         };
         for (parents_property, childs_property) in pairs.chain(older) {
+            // A class whose fields could not be evaluated gets the benefit of the doubt.
             let holds = |class: &ClassFacts, property: &str| {
                 let first = property.split('.').next().unwrap_or_default();
                 !class.knows_fields || self.has_property(class, property) || self.has_property(class, first)
@@ -179,7 +182,7 @@ fn keys(class: &ClassFacts) -> impl Iterator<Item = &str> {
     class.fields.iter().map(|field| field.key.as_str())
 }
 
-/// Suggests a correction for an undeclared name. Only a near match counts as an error, because the provider
+/// Suggests a correction for an undeclared name. Only a near match is reported, because the provider
 /// may return properties that the schema does not list.
 fn misspelt<'a>(wanted: &str, known: impl Iterator<Item = &'a str>) -> Option<String> {
     let near =
@@ -187,6 +190,7 @@ fn misspelt<'a>(wanted: &str, known: impl Iterator<Item = &'a str>) -> Option<St
     (wanted.chars().count() >= SHORTEST && !near.is_empty()).then_some(near)
 }
 
+/// A "did you mean" suffix for a message; empty if no known name is similar.
 fn suggestion<'a>(wanted: &str, known: impl Iterator<Item = &'a str>) -> String {
     let near = Suggest::default().nearest(wanted, known);
     near.map(|near| format!(": did you mean `{near}`?")).unwrap_or_default()

@@ -72,12 +72,14 @@ struct Field {
 }
 
 impl Fields {
+    /// Evaluates each field on its own, and adds those that fail or have the wrong type to `mistakes`.
     fn read(root: &Root, session: &mut Session<'_, '_>, mistakes: &mut BTreeSet<Mistake>) -> Self {
         let module = session.module();
         let mut fields = Self::default();
         for name in STRING_FIELDS {
             match string_field(session, module, name) {
                 Ok(value) => {
+                    // An inherited default has no location in the manifest.
                     let place = session.place(module, name).and_then(|places| {
                         let place = places.place;
                         (root.file(&place.uri)? == MANIFEST).then_some((place.line, place.column))
@@ -95,6 +97,7 @@ impl Fields {
                 }
             }
         }
+        // These two fields are not strings, and are only checked.
         let namespaces = session.find_property(module, "namespaces");
         if let Err(error) = namespaces.and_then(|value| value.map(|value| session.export(value)).transpose())
         {
@@ -108,6 +111,7 @@ impl Fields {
         self.0.iter().find(|field| field.name == name)?.value.as_deref()
     }
 
+    /// The warning for a manifest that sets [`UNUSED`].
     fn unused(&self) -> Option<Mistake> {
         let field = self.0.iter().find(|field| field.name == UNUSED && field.value.is_some())?;
         let message = format!("`{UNUSED}` has no effect: set `reap` on a target");
@@ -134,6 +138,7 @@ impl Fields {
         if self.field("version").is_some_and(|version| Version::parse(version).is_none()) {
             wrong("version", "`version` must be a semantic version, such as `0.1.0`".to_owned());
         }
+        // An installed plugin must match its directory. A source directory may have any name.
         if let Some((name, version)) = installed(&root.directory) {
             for (field, found) in [("name", name), ("version", version)] {
                 if let Some(said) = self.field(field).filter(|said| *said != found) {

@@ -126,7 +126,7 @@ fn check_schema(
     Ok(types)
 }
 
-/// A mistake in how the modules are laid out.
+/// Converts a problem with the layout of the modules to a mistake.
 fn of_layout(pitfall: &Pitfall) -> Mistake {
     let within = match pitfall {
         Pitfall::RootCollision { root, .. } => root,
@@ -136,6 +136,7 @@ fn of_layout(pitfall: &Pitfall) -> Mistake {
 }
 
 impl Mistake {
+    /// A mistake in a file as a whole, without a line.
     fn of_file(file: &str, message: impl Into<String>) -> Self {
         Self { file: file.to_owned(), place: None, message: message.into() }
     }
@@ -155,9 +156,9 @@ impl Root {
     /// The relative path of a URI's file; `None` for a file outside this directory, and for [`FACTS_MODULE`].
     fn file(&self, uri: &str) -> Option<String> {
         let file = pkl_core::reader::percent_decode(uri.strip_prefix(&self.uri)?);
-        let is_asking =
+        let is_facts_module =
             file.strip_prefix(SCHEMA).is_some_and(|within| within.strip_prefix('/') == Some(FACTS_MODULE));
-        (!is_asking).then_some(file)
+        (!is_facts_module).then_some(file)
     }
 
     /// Converts an evaluation error to a mistake at the innermost frame in the plugin's own files, or else in
