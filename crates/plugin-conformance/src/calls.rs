@@ -1,4 +1,4 @@
-//! Calls as the engine makes them: with a context, and one deadline around a call and all its polls.
+//! Calls a plugin as Formwork's engine does: with a context, and one deadline for a call and all its polls.
 
 use formwork_model::{ClientToken, Json, NativeId, Secret, Timestamp, TypeName};
 use formwork_plugin::{
@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::time::Instant;
 
-/// Calls to a plugin, beside any formation, about the objects of one type at one target.
+/// Direct calls to a plugin, outside any deployment, about the objects of one type at one target.
 #[derive(Clone, Copy)]
 pub struct Calls<'a> {
     /// The plugin to call.
@@ -37,7 +37,7 @@ impl Ended {
     /// The result of a call that succeeded.
     ///
     /// # Errors
-    /// It failed, or did not end, in words.
+    /// A message, if the call failed or did not end.
     pub fn succeeded(self) -> Result<ProgressResult, String> {
         if let Some(Err(wrong)) = self.progress {
             return Err(wrong);
@@ -51,11 +51,12 @@ impl Ended {
 }
 
 impl Calls<'_> {
-    /// The moment at which a call that begins now is given up.
+    /// The deadline of a call that begins at this moment.
     fn until(&self) -> Instant {
         Instant::now() + self.patience
     }
 
+    /// The context of a call that belongs to no operation. `token` is its idempotency token.
     fn context(&self, token: Option<ClientToken>) -> CallContext {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let deadline = now.saturating_add(self.patience);
@@ -67,10 +68,10 @@ impl Calls<'_> {
         Secret::new(self.target_config.clone())
     }
 
-    /// Makes an object.
+    /// Creates an object, and polls until the call ends. `token` is an idempotency token.
     ///
     /// # Errors
-    /// It did not answer in time, or not in the protocol's words. So it is with the other calls.
+    /// A message, if the plugin did not answer in time or returned a [`PluginError`].
     pub async fn create(&self, properties: &Json, token: Option<ClientToken>) -> Result<Ended, String> {
         let request = CreateRequest {
             resource_type: self.type_name.clone(),
@@ -121,7 +122,7 @@ impl Calls<'_> {
         self.follow(until, &context, first, Some(native_id)).await
     }
 
-    /// Reads an object; `redacted`, without what is sensitive.
+    /// Reads an object. If `redacted`, the plugin is asked to leave out sensitive properties.
     ///
     /// # Errors
     /// See [`create`](Self::create).
@@ -160,6 +161,7 @@ impl Calls<'_> {
         }
     }
 
+    /// Awaits a call until the deadline, and turns a timeout or a [`PluginError`] into a message.
     async fn in_time<T>(
         &self,
         until: Instant,
@@ -172,7 +174,7 @@ impl Calls<'_> {
         }
     }
 
-    /// Asks how a call goes until it is over, or its time is.
+    /// Polls a call's status until the call ends or the deadline passes. `first` is the call's own result.
     async fn follow(
         &self,
         until: Instant,
@@ -198,7 +200,9 @@ impl Calls<'_> {
                 native_id: native_id.cloned().or_else(|| result.native_id.clone()),
                 target_config: self.target(),
             };
+            // Only the original call carries the token.
             let context = CallContext { token: None, ..context.clone() };
+            // A poll need not repeat the native id, so the last known one is carried over.
             let known = result.native_id.take();
             result = match self.in_time(until, self.plugin.status(&context, request)).await {
                 Ok(answer) => ProgressResult { native_id: answer.native_id.clone().or(known), ..answer },

@@ -1,4 +1,4 @@
-//! The fake cloud's plugin: a client of its socket.
+//! The plugin of the fake cloud, a provider for tests. It forwards each call over the cloud's Unix socket.
 
 use crate::cloud::wire::{Ask, Reply, What};
 use async_trait::async_trait;
@@ -26,14 +26,14 @@ impl FakeCloudPlugin {
         Self { namespace: namespace.into(), socket: socket.into(), types: Vec::new() }
     }
 
-    /// Says that it serves these types, as most are.
+    /// Announces these types, with the default capabilities.
     #[must_use]
     pub fn serving(mut self, types: &[&str]) -> Self {
         self.types.extend(types.iter().map(|name| PluginType::new(*name)));
         self
     }
 
-    /// Says how long a call to it may take, in milliseconds.
+    /// Sets the call timeout of the types announced so far, in milliseconds.
     #[must_use]
     pub fn within(mut self, millis: u64) -> Self {
         for served in &mut self.types {
@@ -42,6 +42,7 @@ impl FakeCloudPlugin {
         self
     }
 
+    /// Sends a call with its context, and parses the reply.
     async fn ask(
         &self,
         context: &CallContext,
@@ -64,6 +65,7 @@ impl FakeCloudPlugin {
         serde_json::from_str(&line).map_err(|error| self.nonsense(error.to_string()))
     }
 
+    /// Writes one line on a new connection, and reads one; empty if the cloud hangs up.
     async fn exchange(&self, ask: &Ask) -> std::io::Result<String> {
         let mut connection = UnixStream::connect(&self.socket).await?;
         let mut line = serde_json::to_vec(ask)?;
@@ -74,6 +76,7 @@ impl FakeCloudPlugin {
         Ok(answer)
     }
 
+    /// Sends a write or a poll, whose reply must be a progress result.
     async fn progress(
         &self,
         context: &CallContext,
@@ -86,14 +89,17 @@ impl FakeCloudPlugin {
         }
     }
 
+    /// The error for a call whose outcome is unknown.
     fn lost(&self, reason: String) -> PluginError {
         PluginError::Lost { namespace: self.namespace.clone(), reason }
     }
 
+    /// The error for an invalid reply.
     fn nonsense(&self, reason: String) -> PluginError {
         PluginError::Nonsense { namespace: self.namespace.clone(), reason }
     }
 
+    /// The error for a reply of the wrong kind.
     fn unexpected(&self, reply: &Reply) -> PluginError {
         let kind = match reply {
             Reply::Progress(_) => "progress",

@@ -14,13 +14,13 @@ pub struct PluginType {
 }
 
 impl PluginType {
-    /// A type as most are: see [`TypeCapabilities::of_plugin`].
+    /// A type with the default capabilities, [`TypeCapabilities::of_plugin`].
     pub fn new(name: impl Into<TypeName>) -> Self {
         Self { name: name.into(), capabilities: TypeCapabilities::of_plugin() }
     }
 }
 
-/// How many calls per second a provider bears.
+/// How many calls per second a provider tolerates.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct RateLimitConfig {
@@ -45,7 +45,7 @@ impl Default for RateLimitConfig {
     }
 }
 
-/// Resources that match all conditions are passed over by discovery.
+/// A filter for discovery, which skips the objects that match all its conditions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct MatchFilter {
@@ -65,7 +65,7 @@ pub struct FilterCondition {
     pub property_value: String,
 }
 
-/// How found resources get their labels.
+/// How discovered objects get their labels, the names of their resources.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct LabelConfig {

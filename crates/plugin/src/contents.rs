@@ -1,4 +1,5 @@
-//! The objects that go with a delete. Formwork rejects a plan that would lose a resource this way.
+//! Contents: the objects that are deleted along with a container, as a table is with its database. Formwork rejects a
+//! plan that would lose a resource this way.
 
 use crate::DeleteRequest;
 use formwork_model::{Json, NativeId, Secret, TypeName};
@@ -47,7 +48,7 @@ impl ManagedObject {
     }
 }
 
-/// Asks which objects go with the deletes of a plan at one target.
+/// A request for the objects that a plan's deletes at one target would also delete.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct ContentsRequest {
@@ -75,7 +76,7 @@ impl ContentsRequest {
 pub struct Contents {
     /// The deleted object, as an index into [`ContentsRequest::objects`].
     pub deleted: usize,
-    /// The objects among them that remain, as such indices. This list must be complete.
+    /// The indices of the affected objects whose fate is [`Fate::Remains`]. This list must be complete.
     pub managed: Vec<usize>,
     /// The verb that relates the deleted object to those, such as "owns". The default is "contains".
     pub relation: String,

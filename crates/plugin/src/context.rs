@@ -18,7 +18,7 @@ pub struct CallContext {
     pub step: Option<StepId>,
     /// The stack.
     pub stack: Option<StackId>,
-    /// The ledger row.
+    /// The id of the resource's entry in Formwork's state.
     pub row: Option<RowId>,
     /// The author's name for the resource.
     pub label: Option<Label>,
@@ -35,7 +35,7 @@ pub struct CallContext {
 }
 
 impl CallContext {
-    /// The context of an observation: no operation, no token.
+    /// The context of a call that only reads, and so has no operation and no token.
     pub fn observing(project: ProjectId, actor: ActorId, deadline: Timestamp) -> Self {
         Self {
             project,

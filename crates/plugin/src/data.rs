@@ -44,7 +44,7 @@ impl DataResult {
         Self { properties, secret_paths, problems: Vec::new(), warnings: Vec::new() }
     }
 
-    /// It could not be read.
+    /// The result for a data source that could not be read.
     pub fn rejected(problems: Vec<PropertyProblem>) -> Self {
         Self { problems, ..Self::new(Secret::new(Json::Null), Vec::new()) }
     }

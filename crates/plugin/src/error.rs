@@ -1,11 +1,11 @@
-//! When a call fails in a way the protocol has no code for.
+//! The error of a plugin call that fails in a way for which the protocol has no result code.
 
 use formwork_model::{Json, WireCode};
 
 /// An unexpected failure of a call. Unless a variant says otherwise, the call may have had an effect.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PluginError {
-    /// The plugin is not there: nothing was sent, so that the call certainly had no effect.
+    /// The plugin cannot be reached. Nothing was sent, so the call certainly had no effect.
     #[error("the plugin `{namespace}` is not available: {reason}")]
     Unavailable {
         /// Which plugin.
@@ -13,7 +13,7 @@ pub enum PluginError {
         /// Why.
         reason: String,
     },
-    /// The plugin died during the call, or is not there and nobody knows whether the call reached it.
+    /// The plugin died during the call, or it is unknown whether the call reached it.
     #[error("the plugin `{namespace}` is not available: {reason}")]
     Lost {
         /// Which plugin.
@@ -29,7 +29,7 @@ pub enum PluginError {
         /// How long it had.
         millis: u64,
     },
-    /// The plugin answered something that is not an answer.
+    /// The plugin's response is invalid.
     #[error("the plugin `{namespace}` gave an answer that makes no sense: {reason}")]
     Nonsense {
         /// Which plugin.
@@ -37,7 +37,7 @@ pub enum PluginError {
         /// The problem with the answer.
         reason: String,
     },
-    /// The plugin says itself what failed, where the call's result has no room for it.
+    /// A failure that the plugin reports itself, for a call whose result type has no field for it.
     #[error("{message}")]
     Failed {
         /// The code to show a person.
@@ -47,7 +47,7 @@ pub enum PluginError {
         /// Facts to show with it.
         meta: Json,
     },
-    /// The caller's lease is gone: nothing was done.
+    /// The caller has lost its lease (its lock on the stack), so nothing was done.
     #[error("the lease that the call was made under is no longer held")]
     Fenced,
 }

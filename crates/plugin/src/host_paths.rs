@@ -38,6 +38,7 @@ impl HostPaths {
         serde_json::json!({ "private": texts(&self.private), "shared": texts(&self.shared) }).to_string()
     }
 
+    /// Parses the value of [`VARIABLE`](Self::VARIABLE). Invalid JSON yields no paths.
     fn parse(text: &OsStr) -> Self {
         let all: serde_json::Value = serde_json::from_slice(text.as_encoded_bytes()).unwrap_or_default();
         let paths = |key: &str| {
@@ -51,6 +52,8 @@ impl HostPaths {
     /// exist.
     pub fn is_private(&self, path: &Path) -> bool {
         let path = resolved(path);
+        // Compare by device and inode, which every spelling and link shares. A private path that does not exist has
+        // none, and is compared by name.
         let way: Vec<_> = path.ancestors().filter_map(identity).collect();
         self.private.iter().any(|private| match identity(private) {
             Some(identity) => way.contains(&identity),
@@ -58,7 +61,7 @@ impl HostPaths {
         })
     }
 
-    /// The shared directory that a path is spelled below, but that a symbolic link leads out of.
+    /// The shared directory that `path` appears to be in, if a symbolic link leads the path out of it.
     pub fn escaped_by(&self, path: &Path) -> Option<&Path> {
         let mut above = self.shared.iter().map(PathBuf::as_path).filter(|shared| path.starts_with(shared));
         above.find(|shared| !resolved(path).starts_with(resolved(shared)))

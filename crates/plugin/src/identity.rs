@@ -1,8 +1,10 @@
-//! The identities of the objects in [groups](crate::TypeAbilities::groups_objects). Formwork compares them, and rejects a
-//! plan that deletes an object through one resource while another has it, creates it, or has its contents.
+//! The identities of the objects in [groups](crate::TypeAbilities::groups_objects). A group is one resource that
+//! manages many objects, such as a Terraform module. Formwork compares the identities, and rejects a plan that deletes
+//! an object through one resource while another resource has it, creates it, or has its contents.
 //!
-//! A plugin whose provider [plans](crate::TypeAbilities::plans) may identify its plain objects too. Two of those are one if
-//! they are in one place, and have an identity with the same kind and the same attributes.
+//! A plugin whose provider [plans](crate::TypeAbilities::plans) may identify the objects of its plain resources too.
+//! Two of those are the same object if they are in the same place, and their identities have the same kind and
+//! attributes.
 
 use formwork_model::{Json, TypeName};
 
@@ -113,6 +115,6 @@ pub enum AttributeRole {
     Name,
     /// The provider assigns it to an object that exists.
     Id,
-    /// It says what the object's name is unique in.
+    /// It names the parent within which the object's name is unique.
     Parent,
 }

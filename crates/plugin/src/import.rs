@@ -13,7 +13,7 @@ pub enum ImportSource {
     Identity(Json),
     /// One element of `resources[].instances[]` of a Terraform state file of version 4.
     TerraformState(Secret<Json>),
-    /// An object that Formwork knows already, for the sake of its declaration. The native id stays.
+    /// An object that Formwork already knows, imported again to get its declaration. The native id does not change.
     Known {
         /// Its native id.
         native_id: NativeId,
@@ -22,7 +22,7 @@ pub enum ImportSource {
     },
 }
 
-/// Asks for all that it takes to manage an existing object. Answering must change nothing.
+/// A request for everything that is needed to manage an existing object. Answering must change nothing.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct ImportRequest {

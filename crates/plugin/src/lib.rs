@@ -6,6 +6,9 @@
 //! An author's process needs the feature `serve`: its `main` is one call of `run`. Without features the crate is the
 //! trait alone.
 //!
+//! An *object* is the real thing that a resource stands for, and its *native id* is the provider's id of it. A *target*
+//! is a provider configuration: an address and credentials.
+//!
 //! **Architecture invariant:** nothing here knows of stacks or plans. A plugin is told what to do
 //! with one object.
 
@@ -88,7 +91,7 @@ pub trait ResourcePlugin: Send + Sync + 'static {
         None
     }
 
-    /// How many calls per second the provider bears.
+    /// How many calls per second the provider tolerates.
     fn rate_limit(&self) -> RateLimitConfig {
         RateLimitConfig::default()
     }
@@ -99,7 +102,7 @@ pub trait ResourcePlugin: Send + Sync + 'static {
         CallLimits::default()
     }
 
-    /// Which found resources discovery passes over.
+    /// Filters for the objects that discovery skips.
     fn discovery_filters(&self) -> Vec<MatchFilter> {
         Vec::new()
     }
@@ -108,7 +111,7 @@ pub trait ResourcePlugin: Send + Sync + 'static {
     /// Secrets in a call's properties are identified by its `secret_paths`.
     fn conceal(&self, _secret: &Secret<Json>) {}
 
-    /// How found resources get their labels.
+    /// How discovered objects get their labels.
     fn label_config(&self) -> LabelConfig {
         LabelConfig::default()
     }
@@ -123,7 +126,7 @@ pub trait ResourcePlugin: Send + Sync + 'static {
         Ok(Scope::default())
     }
 
-    /// Makes an object.
+    /// Creates an object.
     ///
     /// # Errors
     /// [`PluginError`] for the unexpected only; a refusal is a [`ProgressResult`] with
@@ -179,9 +182,9 @@ pub trait ResourcePlugin: Send + Sync + 'static {
         true
     }
 
-    /// Finds the objects that go with the deletes of a plan at one target, and must change nothing. The plan is rejected
-    /// if it would lose an object that remains. For a delete without an entry in the result, which is the default,
-    /// Formwork uses the parents that the schema declares.
+    /// Finds the objects that a plan's deletes at one target would also delete, and must change nothing. The plan is
+    /// rejected if it would lose an object that it means to keep. For a delete without an entry in the result, which
+    /// is the default, Formwork uses the parents that the schema declares.
     ///
     /// # Errors
     /// [`PluginError`] if the plugin cannot find out which of the remaining objects would be lost. The plan is then
@@ -230,8 +233,8 @@ pub trait ResourcePlugin: Send + Sync + 'static {
         Ok(self.delete_with_private(context, request.delete, None).await?.result)
     }
 
-    /// Asks how a call goes that answered [`OperationStatus::InProgress`]. A plugin whose calls are
-    /// all over when they answer never gave anybody an id to ask with, and need not write this.
+    /// Polls a call that returned [`OperationStatus::InProgress`]. A plugin whose calls always finish before they
+    /// return need not implement this.
     ///
     /// # Errors
     /// [`PluginError`] for the unexpected only.
@@ -245,8 +248,8 @@ pub trait ResourcePlugin: Send + Sync + 'static {
         Ok(ProgressResult::failure(Operation::CheckStatus, OperationErrorCode::NotFound, message))
     }
 
-    /// Lists the native ids of a type, a page at a time; nothing, where the capabilities of the types
-    /// say that they can't be listed.
+    /// Lists the native ids of a type, a page at a time. The default, an empty page, suits types whose capabilities
+    /// say that they cannot be listed.
     ///
     /// # Errors
     /// [`PluginError`] for the unexpected only.

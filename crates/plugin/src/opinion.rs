@@ -1,4 +1,5 @@
-//! Asking a provider what a declaration would change.
+//! The request and the response of `plan_change`, which asks a provider what a declaration would change. The response
+//! is called an *opinion*.
 
 use crate::{Private, PropertyProblem};
 use formwork_model::{Json, NativeId, Path, Secret, TypeName};

@@ -1,4 +1,5 @@
-//! Receipts: how a plugin supports client tokens for a provider that has none.
+//! Receipts: local records of calls, with which a plugin supports client tokens (idempotency keys) for a provider that
+//! has none.
 
 use formwork_model::{InstanceKey, Json, Secret, TypeName};
 use std::path::PathBuf;

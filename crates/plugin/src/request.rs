@@ -3,7 +3,7 @@
 use formwork_model::{Json, Label, NativeId, Path, Secret, TypeName};
 use std::collections::BTreeMap;
 
-/// Makes an object.
+/// A request to create an object.
 #[derive(Clone, Debug)]
 pub struct CreateRequest {
     /// The type.
@@ -16,7 +16,7 @@ pub struct CreateRequest {
     pub secret_paths: Vec<Path>,
 }
 
-/// Reads an object.
+/// A request to read an object.
 #[derive(Clone, Debug)]
 pub struct ReadRequest {
     /// The type.
@@ -31,7 +31,7 @@ pub struct ReadRequest {
     pub prior_properties: Option<Json>,
 }
 
-/// Changes an object in place.
+/// A request to change an object in place.
 #[derive(Clone)]
 pub struct UpdateRequest {
     /// The type.
@@ -65,7 +65,7 @@ impl std::fmt::Debug for UpdateRequest {
     }
 }
 
-/// Deletes an object.
+/// A request to delete an object.
 #[derive(Clone, Debug)]
 pub struct DeleteRequest {
     /// The type.
@@ -76,7 +76,7 @@ pub struct DeleteRequest {
     pub target_config: Secret<Json>,
 }
 
-/// Asks how an unfinished call goes.
+/// A request for the progress of an unfinished call.
 #[derive(Clone, Debug)]
 pub struct StatusRequest {
     /// The type.
@@ -89,16 +89,16 @@ pub struct StatusRequest {
     pub target_config: Secret<Json>,
 }
 
-/// Lists a type's objects.
+/// A request for a page of a type's objects.
 #[derive(Clone, Debug)]
 pub struct ListRequest {
     /// The type.
     pub resource_type: TypeName,
     /// Credentials and endpoint.
     pub target_config: Secret<Json>,
-    /// Where the last page ended.
+    /// The `next_page_token` of the previous page; `None` for the first.
     pub page_token: Option<String>,
-    /// How many to answer, about; 0 is the plugin's usual size.
+    /// The approximate number of objects to return; 0 is the plugin's usual size.
     pub page_size: u32,
     /// The parent's property values that select its children (the schema's `listParam`), by parameter name. Empty for a
     /// type without a parent.
@@ -114,7 +114,7 @@ pub struct ValidateRequest {
     pub label: Label,
     /// The properties, without those that are not known yet.
     pub properties: Secret<Json>,
-    /// Where in the properties secrets stand.
+    /// The paths of the secrets in the properties.
     pub secret_paths: Vec<Path>,
 }
 

@@ -4,13 +4,13 @@ use formwork_model::{Digest, Json, NativeId, OperationErrorCode, Path, TypeName}
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// How a call went.
+/// The outcome or the progress of a create, update or delete.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct ProgressResult {
     /// Which operation.
     pub operation: Operation,
-    /// How far it is.
+    /// Whether it has succeeded, failed or is still running.
     pub operation_status: OperationStatus,
     /// The id with which to poll its status, when it is in progress.
     #[serde(rename = "RequestID", default, skip_serializing_if = "Option::is_none")]
@@ -40,7 +40,7 @@ pub struct ProgressResult {
 }
 
 impl ProgressResult {
-    /// It is done.
+    /// A successful result, with the object's id and its properties after the call.
     pub fn success(operation: Operation, native_id: NativeId, properties: Json) -> Self {
         Self {
             native_id: Some(native_id),
@@ -49,12 +49,12 @@ impl ProgressResult {
         }
     }
 
-    /// The object is gone.
+    /// The result of a successful delete.
     pub fn deleted(native_id: NativeId) -> Self {
         Self { native_id: Some(native_id), ..Self::of(Operation::Delete, OperationStatus::Success) }
     }
 
-    /// It failed.
+    /// A failed result, with the provider's reason.
     pub fn failure(operation: Operation, code: OperationErrorCode, message: impl Into<String>) -> Self {
         Self {
             error_code: Some(code),
@@ -63,7 +63,7 @@ impl ProgressResult {
         }
     }
 
-    /// It goes on; ask with this id.
+    /// The result of a call that is still running. Formwork polls its status with `request_id`.
     pub fn in_progress(
         operation: Operation,
         request_id: impl Into<String>,
@@ -76,6 +76,7 @@ impl ProgressResult {
         }
     }
 
+    /// A result with no optional field set.
     fn of(operation: Operation, operation_status: OperationStatus) -> Self {
         Self {
             operation,
@@ -108,7 +109,7 @@ pub enum Operation {
     CheckStatus,
 }
 
-/// How far an operation is.
+/// The state of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub enum OperationStatus {
@@ -116,7 +117,7 @@ pub enum OperationStatus {
     Success,
     /// Failed.
     Failure,
-    /// Going on.
+    /// Still running.
     InProgress,
     /// Accepted, not begun.
     Pending,
@@ -146,13 +147,13 @@ pub struct ReadResult {
 }
 
 impl ReadResult {
-    /// The object is there, with these properties.
+    /// The result for an object that exists, with these properties.
     pub fn present(resource_type: TypeName, native_id: NativeId, properties: Json) -> Self {
         let error_code = None;
         Self { resource_properties: Some(properties), error_code, ..Self::absent(resource_type, native_id) }
     }
 
-    /// There is no such object.
+    /// The result for an object that does not exist.
     pub fn absent(resource_type: TypeName, native_id: NativeId) -> Self {
         Self {
             resource_type,
@@ -164,7 +165,7 @@ impl ReadResult {
         }
     }
 
-    /// It can't be read.
+    /// The result for an object that cannot be read.
     pub fn failure(
         resource_type: TypeName,
         native_id: NativeId,
@@ -213,7 +214,7 @@ impl ListResult {
         Self { resource_properties: objects.into_iter().collect(), ..Self::page(native_ids, next_page_token) }
     }
 
-    /// The type can't be listed.
+    /// The result for a type that cannot be listed.
     pub fn failure(code: OperationErrorCode, message: impl Into<String>) -> Self {
         Self { error_code: Some(code), status_message: Some(message.into()), ..Self::default() }
     }
@@ -233,7 +234,7 @@ pub struct DeleteBlocker {
 /// A problem in declared properties.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PropertyProblem {
-    /// Where, from the properties.
+    /// The location, relative to the properties.
     pub path: Path,
     /// The message for the user.
     pub message: String,

@@ -10,6 +10,7 @@ impl ProgressResult {
     /// Asks for a pause of at least this long before the next attempt, as `Retry-After` does. The maximum is ten minutes.
     #[must_use]
     pub fn with_retry_after(self, pause: Duration) -> Self {
+        // Round up to whole seconds.
         let seconds = pause.as_secs().saturating_add(u64::from(pause.subsec_nanos() > 0));
         self.with_meta(Failure::RETRY_AFTER, seconds.into())
     }
@@ -28,6 +29,7 @@ impl ProgressResult {
         self.with_meta(Failure::NO_EFFECT, true.into())
     }
 
+    /// Sets one member of `failure_meta`, and keeps the others.
     fn with_meta(mut self, name: &str, value: Json) -> Self {
         let mut members = self.failure_meta.as_ref().and_then(Json::as_object).cloned().unwrap_or_default();
         members.insert(name.to_owned(), value);

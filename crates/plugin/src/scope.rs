@@ -1,4 +1,4 @@
-//! Scopes: which place a target leads to.
+//! Scopes: ids of the place, such as a cluster or an account, that a target (a provider configuration) leads to.
 
 use formwork_model::{Json, Secret};
 use std::fmt;

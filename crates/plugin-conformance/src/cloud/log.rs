@@ -14,11 +14,11 @@ pub struct LogLine {
     pub operation: Option<Operation>,
     /// The type.
     pub type_name: String,
-    /// The row that the caller named.
+    /// The id of the resource's state entry, as the caller gave it.
     pub row: Option<String>,
     /// The label that the caller named.
     pub label: Option<String>,
-    /// The client token that came along.
+    /// The call's client token (idempotency key).
     pub token: Option<String>,
     /// The attempt that the caller named.
     pub attempt: u32,
@@ -31,7 +31,7 @@ pub struct LogLine {
 pub enum Moment {
     /// The call arrived.
     Received,
-    /// It came past its deadline and was left undone.
+    /// It was past its deadline, and was not carried out.
     Expired,
     /// It made an object.
     Created {
@@ -64,7 +64,7 @@ pub enum Moment {
 }
 
 impl Moment {
-    /// Whether an object came, changed or went.
+    /// Whether an object was created, updated or deleted.
     pub fn is_effect(&self) -> bool {
         matches!(self, Self::Created { .. } | Self::Updated { .. } | Self::Deleted { .. })
     }

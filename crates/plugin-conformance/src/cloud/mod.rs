@@ -1,4 +1,4 @@
-//! `FakeCloud`: a scriptable provider behind a Unix socket, and the record tests judge by.
+//! `FakeCloud`: a scriptable provider behind a Unix socket, with a log of its calls that tests can inspect.
 
 mod log;
 mod record;

@@ -1,4 +1,5 @@
-//! The fake cloud's state: objects, remembered tokens, unfinished calls, and the log. No I/O in here.
+//! The state and logic of the fake cloud, a provider for tests: its objects, the client tokens (idempotency keys) that
+//! it has seen, its unfinished calls, and its log. A test's *script* is a list of rules that make calls fail or wait.
 
 use super::log::{LogLine, Moment};
 use super::script::{Behaviour, Outcome, Rule, behaviour};
@@ -10,7 +11,7 @@ use indexmap::IndexMap;
 use serde_json::Map;
 use std::collections::BTreeMap;
 
-/// How many ids a page has, if nobody wants fewer.
+/// The default and maximum number of ids in a page.
 const PAGE: usize = 100;
 
 /// An object of the fake cloud.
@@ -20,7 +21,7 @@ pub struct CloudObject {
     pub type_name: String,
     /// Its properties, write-only ones included.
     pub properties: Json,
-    /// The row whose call made it; `None` for one that was put there.
+    /// The state entry of the resource whose call last wrote it; `None` for an object that a test inserted.
     pub row: Option<String>,
 }
 
@@ -33,10 +34,11 @@ pub struct Snapshot {
     pub log: Vec<LogLine>,
 }
 
+/// Everything that the fake cloud knows.
 #[derive(Debug, Default)]
 pub(super) struct Record {
     types: BTreeMap<String, CloudType>,
-    /// Whether types that it wasn't told of are refused.
+    /// Whether writes to undefined types are rejected.
     pub(super) only_defined: bool,
     pub(super) rules: Vec<Rule>,
     pub(super) objects: IndexMap<NativeId, CloudObject>,
@@ -44,6 +46,7 @@ pub(super) struct Record {
     unfinished: BTreeMap<String, Unfinished>,
     pub(super) log: Vec<LogLine>,
     calls: u64,
+    /// The counter for generated native ids and request ids.
     minted: u64,
 }
 
@@ -54,6 +57,7 @@ enum Remembered {
     Unfinished(String),
 }
 
+/// A call that reports `IN_PROGRESS` for `polls` more polls, and `then` its result.
 #[derive(Clone, Debug)]
 struct Unfinished {
     polls: u32,
@@ -76,15 +80,17 @@ struct UpdateInput<'a> {
 type Refusal = (OperationErrorCode, String);
 
 impl Record {
+    /// Adds or replaces the definition of a type.
     pub(super) fn define(&mut self, kind: CloudType) {
         self.types.insert(kind.name.clone(), kind);
     }
 
+    /// The definition of a type, or a default one.
     fn kind(&self, name: &str) -> CloudType {
         self.types.get(name).cloned().unwrap_or_else(|| CloudType::new(name))
     }
 
-    /// Notes the arrival of a call; answers its number and how it is to go.
+    /// Logs the arrival of a call, and returns its number and its scripted behaviour.
     pub(super) fn receive(&mut self, ask: &Ask, now: Timestamp) -> (u64, Behaviour) {
         self.calls += 1;
         let call = self.calls;
@@ -93,6 +99,7 @@ impl Record {
         (call, behaviour(&mut self.rules, ask.what.operation(), ask.type_name.as_str(), label))
     }
 
+    /// Logs an event of a call.
     pub(super) fn note(&mut self, at: Timestamp, call: u64, ask: &Ask, moment: Moment) {
         self.log.push(LogLine {
             at,
@@ -107,7 +114,7 @@ impl Record {
         });
     }
 
-    /// Notes what happened to an object without a call.
+    /// Logs a change that a test made to an object without a call.
     pub(super) fn note_out_of_band(&mut self, at: Timestamp, type_name: &str, moment: Moment) {
         self.log.push(LogLine {
             at,
@@ -122,7 +129,7 @@ impl Record {
         });
     }
 
-    /// Carries a call out; `None` if it came too late and nobody waits for its answer any more.
+    /// Executes a call; `None` for a write that is dropped because its deadline has passed.
     pub(super) fn carry_out(
         &mut self,
         call: u64,
@@ -151,6 +158,7 @@ impl Record {
         }
     }
 
+    /// Executes a create, update or delete.
     fn write(
         &mut self,
         kind: &CloudType,
@@ -167,6 +175,7 @@ impl Record {
             let message = format!("there is no type `{}`", kind.name);
             return ProgressResult::failure(operation, OperationErrorCode::InvalidRequest, message);
         }
+        // A repeated token gets the first call's outcome, without another effect.
         let token = if kind.tokens { ask.token.map(|token| token.to_string()) } else { None };
         if let Some(known) = token.as_ref().and_then(|token| self.remembered.get(token)).cloned() {
             self.note(now, call, ask, Moment::Repeated);
@@ -176,10 +185,12 @@ impl Record {
             Ok(done) => done,
             Err((code, message)) => return ProgressResult::failure(operation, code, message),
         };
+        // The change has been made, but the script may report it as a failure.
         let result = scripted_result(done, operation, &behaviour.outcome);
-        self.answer_or_go_on(kind, behaviour, token, operation, result)
+        self.finish_or_defer(kind, behaviour, token, operation, result)
     }
 
+    /// The response to a call whose token has been seen before.
     fn repeat(&self, operation: Operation, known: Remembered) -> ProgressResult {
         match known {
             Remembered::Done(result) => *result,
@@ -197,7 +208,8 @@ impl Record {
         }
     }
 
-    fn answer_or_go_on(
+    /// Returns `result`, or `IN_PROGRESS` if the call is to be polled first. Remembers the outcome under the token.
+    fn finish_or_defer(
         &mut self,
         kind: &CloudType,
         behaviour: &Behaviour,
@@ -223,6 +235,7 @@ impl Record {
         ProgressResult::in_progress(operation, request_id, native_id)
     }
 
+    /// Applies a write to the objects.
     fn take_effect(
         &mut self,
         kind: &CloudType,
@@ -242,6 +255,7 @@ impl Record {
         }
     }
 
+    /// Adds an object, unless its id or its unique properties are taken.
     fn create(
         &mut self,
         kind: &CloudType,
@@ -274,6 +288,7 @@ impl Record {
         Ok(ProgressResult::success(Operation::Create, native_id, shown))
     }
 
+    /// Replaces an object's properties, or creates a second object if a property in `kind.replaces` changes.
     fn update(
         &mut self,
         kind: &CloudType,
@@ -287,6 +302,7 @@ impl Record {
         };
         let before = object.properties.clone();
         let mut properties = with_defaults(kind, desired)?;
+        // Write-only and kept properties retain their values if the request omits them.
         for property in kind.write_only.iter().chain(kept) {
             if let (false, Some(own)) = (properties.contains_key(property), before.get(property)) {
                 properties.insert(property.clone(), own.clone());
@@ -300,6 +316,7 @@ impl Record {
         self.check_unique(kind, Some(native_id), &properties)?;
         let properties = Json::Object(properties);
         let shown = shown(kind, &properties);
+        // The old object of a replacement stays until the caller deletes it.
         let id = if replaced { self.mint(kind) } else { native_id.clone() };
         let object = CloudObject {
             type_name: kind.name.clone(),
@@ -316,6 +333,7 @@ impl Record {
         Ok(ProgressResult::success(Operation::Update, id, shown))
     }
 
+    /// Removes an object. Deleting a missing one succeeds.
     fn delete(
         &mut self,
         kind: &CloudType,
@@ -346,6 +364,7 @@ impl Record {
         }
     }
 
+    /// Counts a poll of an unfinished call, and returns its result after the last.
     fn status(&mut self, request_id: &str, behaviour: &Behaviour) -> ProgressResult {
         let operation = Operation::CheckStatus;
         if let Outcome::Refused { code, message } = &behaviour.outcome {
@@ -362,6 +381,7 @@ impl Record {
         ProgressResult { operation, ..unfinished.then.clone() }
     }
 
+    /// Lists a page of a type's objects. For a child type, only those of the parent that `parameters` names.
     fn list(
         &self,
         kind: &CloudType,
@@ -392,6 +412,7 @@ impl Record {
         ListResult::page(native_ids, next_page_token)
     }
 
+    /// Rejects properties whose unique values an object other than `own` already has.
     fn check_unique(
         &self,
         kind: &CloudType,
@@ -415,19 +436,21 @@ impl Record {
         }
     }
 
+    /// Generates a native id, such as `bucket-3`.
     pub(super) fn mint(&mut self, kind: &CloudType) -> NativeId {
         self.minted += 1;
         let short = kind.name.rsplit("::").next().unwrap_or("object").to_lowercase();
         NativeId::from(format!("{short}-{}", self.minted))
     }
 
+    /// Generates a native id for the type with this name.
     pub(super) fn mint_for(&mut self, type_name: &str) -> NativeId {
         let kind = self.kind(type_name);
         self.mint(&kind)
     }
 }
 
-/// The result of an effect as the script wants it told.
+/// Turns the result of a successful write into the failure that the script asks for, if any.
 fn scripted_result(done: ProgressResult, operation: Operation, outcome: &Outcome) -> ProgressResult {
     match outcome {
         Outcome::Usual | Outcome::Refused { .. } => done,
@@ -439,6 +462,7 @@ fn scripted_result(done: ProgressResult, operation: Operation, outcome: &Outcome
     }
 }
 
+/// Adds the type's defaults for the properties that were not sent.
 fn with_defaults(kind: &CloudType, sent: &Json) -> Result<Map<String, Json>, Refusal> {
     let Json::Object(sent) = sent else { return Err(invalid("the properties must be an object".to_owned())) };
     let mut properties = sent.clone();
@@ -450,6 +474,7 @@ fn with_defaults(kind: &CloudType, sent: &Json) -> Result<Map<String, Json>, Ref
     Ok(properties)
 }
 
+/// The properties without the write-only ones.
 fn shown(kind: &CloudType, properties: &Json) -> Json {
     let mut shown = properties.clone();
     if let Some(members) = shown.as_object_mut() {
@@ -458,6 +483,7 @@ fn shown(kind: &CloudType, properties: &Json) -> Json {
     shown
 }
 
+/// Whether the property `name` is equal in both, or absent from both.
 fn same_at(before: &Json, after: &Map<String, Json>, name: &str) -> bool {
     match (before.get(name), after.get(name)) {
         (Some(before), Some(after)) => same(before, after),
@@ -470,7 +496,7 @@ fn invalid(message: String) -> Refusal {
     (OperationErrorCode::InvalidRequest, message)
 }
 
-/// The code that an answer carries.
+/// The error code of a reply, if it has one.
 pub(super) fn code_of(reply: &Reply) -> Option<OperationErrorCode> {
     match reply {
         Reply::Progress(result) if result.operation_status == OperationStatus::Failure => result.error_code,

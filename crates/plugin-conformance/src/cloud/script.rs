@@ -1,10 +1,10 @@
-//! Scripts: which calls go how.
+//! Rules with which a test makes the fake cloud delay, fail or drop selected calls.
 
 use formwork_model::OperationErrorCode;
 use formwork_plugin::Operation;
 use std::time::Duration;
 
-/// Which calls are to go differently, and how. The first rule that matches a call is used.
+/// Selects calls, and gives them a [`Behaviour`]. The first rule that matches a call is used.
 #[derive(Clone, Debug)]
 pub struct Rule {
     operation: Option<Operation>,
@@ -15,7 +15,7 @@ pub struct Rule {
     behaviour: Behaviour,
 }
 
-/// How a call goes.
+/// The scripted behaviour of a call.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Behaviour {
     /// The pause between its arrival and its effect.
@@ -24,9 +24,9 @@ pub struct Behaviour {
     pub outcome: Outcome,
     /// The pause between its effect and its answer.
     pub after: Pause,
-    /// Whether its caller hears of it.
+    /// Whether the caller gets the response.
     pub answering: Answering,
-    /// How many times it answers that it is still going on; `None` is as its type does.
+    /// How many times it answers `IN_PROGRESS`; `None` uses the setting of its type.
     pub polls: Option<u32>,
 }
 
@@ -48,7 +48,7 @@ pub enum Outcome {
     /// The type's normal behaviour.
     #[default]
     Usual,
-    /// Nothing happens, and it says so.
+    /// The call fails without any effect.
     Refused {
         /// The code.
         code: OperationErrorCode,
@@ -84,7 +84,7 @@ impl Outcome {
     }
 }
 
-/// Whether a caller hears of its call.
+/// Whether the caller gets the response to its call.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Answering {
     /// It does.
@@ -168,7 +168,7 @@ impl Rule {
         self
     }
 
-    /// Takes effect and denies it.
+    /// Carries the call out, but reports a failure.
     #[must_use]
     pub fn do_but_deny(mut self, code: OperationErrorCode, message: &str) -> Self {
         self.behaviour.outcome = Outcome::DoneButDenied { code, message: message.to_owned() };
@@ -195,7 +195,7 @@ impl Rule {
             && self.label.as_deref().is_none_or(|wanted| Some(wanted) == label)
     }
 
-    /// The behaviour for a matching call, counting it.
+    /// Counts a matching call, and returns the behaviour unless the call is skipped or the rule is used up.
     fn take(&mut self) -> Option<Behaviour> {
         if self.skip > 0 {
             self.skip -= 1;

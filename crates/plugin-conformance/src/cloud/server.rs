@@ -1,4 +1,4 @@
-//! The server: a thread per connection around one [`Record`].
+//! The server of the fake cloud, a provider for tests. Each connection has a thread, and all share one [`Record`].
 
 use super::log::{LogLine, Moment};
 use super::record::{CloudObject, Record, Snapshot, code_of};
@@ -32,7 +32,7 @@ struct Shared {
 #[derive(Debug, Default)]
 struct State {
     record: Record,
-    /// Rises with every release; a call that waits for one goes on once it did.
+    /// The number of releases so far. A paused call continues when it increases.
     released: u64,
     stopping: bool,
 }
@@ -58,17 +58,17 @@ impl FakeCloud {
         &self.socket
     }
 
-    /// Tells it of a type.
+    /// Defines a resource type.
     pub fn define(&self, kind: CloudType) {
         self.shared.lock().record.define(kind);
     }
 
-    /// Refuses types that it wasn't told of; until then it serves any.
+    /// Rejects writes to undefined types. By default any type is served.
     pub fn serve_only_defined(&self) {
         self.shared.lock().record.only_defined = true;
     }
 
-    /// Adds a rule behind those that are in force.
+    /// Appends a rule. Earlier rules take precedence.
     pub fn script(&self, rule: Rule) {
         self.shared.lock().record.rules.push(rule);
     }
@@ -78,7 +78,7 @@ impl FakeCloud {
         self.shared.lock().record.rules.clear();
     }
 
-    /// Lets every call go on that waits in a [`Pause::UntilReleased`].
+    /// Resumes every call that waits in a [`Pause::UntilReleased`].
     pub fn release(&self) {
         self.shared.lock().released += 1;
         self.shared.changed.notify_all();
@@ -90,7 +90,7 @@ impl FakeCloud {
         Snapshot { objects: state.record.objects.clone(), log: state.record.log.clone() }
     }
 
-    /// Waits until the log satisfies a condition; answers whether it did in time.
+    /// Waits up to `patience` for the log to satisfy a condition, and returns whether it did.
     pub fn wait_for(&self, patience: Duration, mut condition: impl FnMut(&[LogLine]) -> bool) -> bool {
         let until = Instant::now() + patience;
         let mut state = self.shared.lock();
@@ -106,7 +106,7 @@ impl FakeCloud {
         }
     }
 
-    /// Puts an object there, without a call.
+    /// Creates an object out of band, without a call.
     pub fn insert(&self, type_name: &str, properties: Json) -> NativeId {
         let mut state = self.shared.lock();
         let native_id = state.record.mint_for(type_name);
@@ -119,7 +119,7 @@ impl FakeCloud {
         native_id
     }
 
-    /// Changes an object, without a call. Answers whether it was there.
+    /// Changes an object out of band, and returns whether it existed.
     pub fn edit(&self, native_id: &NativeId, change: impl FnOnce(&mut Json)) -> bool {
         let mut state = self.shared.lock();
         let Some(object) = state.record.objects.get_mut(native_id) else { return false };
@@ -132,7 +132,7 @@ impl FakeCloud {
         true
     }
 
-    /// Deletes an object, without a call. Answers whether it was there.
+    /// Deletes an object out of band, and returns whether it existed.
     pub fn remove(&self, native_id: &NativeId) -> bool {
         let mut state = self.shared.lock();
         let Some(object) = state.record.objects.shift_remove(native_id) else { return false };
@@ -158,12 +158,12 @@ impl Drop for FakeCloud {
 }
 
 impl Shared {
-    /// The state. A thread that panicked in a test may not hide what the cloud recorded.
+    /// Locks the state. Poisoning is ignored, so that a test's panic does not hide the log.
     fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Waits a pause out; answers whether the cloud is still there afterwards.
+    /// Blocks for the length of a pause. Returns false if the cloud is stopping.
     fn pause(&self, pause: Pause) -> bool {
         let mut state = self.lock();
         let until = match pause {
@@ -185,6 +185,7 @@ impl Shared {
     }
 }
 
+/// Spawns a thread for each connection, until the cloud stops.
 fn accept(listener: &UnixListener, shared: &Arc<Shared>) {
     for connection in listener.incoming() {
         if shared.lock().stopping {
@@ -196,7 +197,7 @@ fn accept(listener: &UnixListener, shared: &Arc<Shared>) {
     }
 }
 
-/// Serves one call. A line that is no call ends the connection.
+/// Serves one call. An invalid request ends the connection.
 fn serve(connection: &UnixStream, shared: &Shared) {
     let mut line = String::new();
     if BufReader::new(connection).read_line(&mut line).is_err() {
@@ -205,6 +206,7 @@ fn serve(connection: &UnixStream, shared: &Shared) {
     let Ok(ask) = serde_json::from_str::<Ask>(&line) else { return };
     let (call, behaviour) = shared.lock().record.receive(&ask, now());
     shared.changed.notify_all();
+    // The lock is released during both pauses, so that other calls and the test can act in between.
     if !shared.pause(behaviour.before) {
         return;
     }
@@ -222,6 +224,7 @@ fn serve(connection: &UnixStream, shared: &Shared) {
     shared.changed.notify_all();
 }
 
+/// Writes a reply as one line of JSON.
 fn send(mut connection: &UnixStream, reply: &Reply) -> io::Result<()> {
     let mut line = serde_json::to_vec(reply)?;
     line.push(b'\n');

@@ -3,7 +3,7 @@
 use formwork_model::Json;
 use serde_json::Map;
 
-/// A type of the fake cloud. A type it was not told of behaves like [`CloudType::new`].
+/// A resource type of the fake cloud. An undefined type behaves like [`CloudType::new`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct CloudType {
     /// Its name.
@@ -24,9 +24,9 @@ pub struct CloudType {
     pub write_only: Vec<String>,
     /// The default values of omitted properties.
     pub defaults: Map<String, Json>,
-    /// The property that names the object that one is part of: a list is told it, and shows nothing without it.
+    /// The property that names an object's parent. A list must give its value, and is empty otherwise.
     pub parent: Option<String>,
-    /// How many times a call answers that it is still going on.
+    /// How many times a call answers `IN_PROGRESS`.
     pub polls: u32,
 }
 
@@ -48,7 +48,7 @@ impl CloudType {
         }
     }
 
-    /// Knows client tokens.
+    /// Supports client tokens (idempotency keys).
     #[must_use]
     pub fn tokens(mut self) -> Self {
         self.tokens = true;

@@ -40,6 +40,7 @@ pub(crate) enum Reply {
 }
 
 impl What {
+    /// The operation of the plugin protocol; `None` for a list, which has none.
     pub(crate) fn operation(&self) -> Option<Operation> {
         match self {
             Self::Create { .. } => Some(Operation::Create),

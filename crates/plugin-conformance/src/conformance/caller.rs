@@ -1,4 +1,4 @@
-//! The calls of one case.
+//! Calls a plugin with the type, target and timeouts of one conformance [`Case`].
 
 use super::Case;
 use crate::calls::{Calls, Ended};
@@ -6,6 +6,7 @@ use formwork_model::{ClientToken, Json, NativeId, TypeName};
 use formwork_plugin::{ListResult, ReadResult, ResourcePlugin};
 use std::time::Duration;
 
+/// A plugin and the case that it is tested with. A write is polled until it ends; errors are messages for the report.
 pub(super) struct Caller<'a> {
     plugin: &'a dyn ResourcePlugin,
     case: &'a Case,
@@ -34,7 +35,7 @@ impl<'a> Caller<'a> {
         self.calls().create(properties, token).await
     }
 
-    /// Creates what the case does, as another type or at another target.
+    /// Creates an object with the case's properties, but as another type or at another target.
     pub(super) async fn create_at(
         &self,
         type_name: &TypeName,
@@ -56,16 +57,17 @@ impl<'a> Caller<'a> {
         self.calls().delete(native_id).await
     }
 
-    /// Reads an object, with what is sensitive.
+    /// Reads an object, including its sensitive properties.
     pub(super) async fn read(&self, native_id: &NativeId) -> Result<ReadResult, String> {
         self.calls().read(native_id, false).await
     }
 
-    /// Reads an object without what is sensitive.
+    /// Reads an object without its sensitive properties.
     pub(super) async fn read_redacted(&self, native_id: &NativeId) -> Result<ReadResult, String> {
         self.calls().read(native_id, true).await
     }
 
+    /// Reads an object as another type.
     pub(super) async fn read_as(
         &self,
         type_name: &TypeName,
@@ -82,7 +84,7 @@ impl<'a> Caller<'a> {
         self.calls().list(page_token, page_size, &self.case.list_parameters).await
     }
 
-    /// Begins an update and gives it up at once.
+    /// Starts an update and cancels it almost at once, by dropping its future.
     pub(super) async fn give_up_an_update(&self, native_id: &NativeId, prior: &Json, desired: &Json) {
         let update = self.update(native_id, prior, desired);
         let _ = tokio::time::timeout(Duration::from_micros(200), update).await;

@@ -1,4 +1,6 @@
 //! Takes one object through create, read, update, list and delete, and checks a contract at each step.
+//!
+//! A contract is a rule that every plugin must obey. Its verdict is *kept* (passed), *broken* or *not tried*.
 
 use super::caller::Caller;
 use super::report::because;
@@ -28,13 +30,15 @@ impl<'a> CaseRun<'a> {
         Self { caller: Caller::new(plugin, case), case, report, noted: BTreeSet::new(), made: Vec::new() }
     }
 
-    /// The whole life. Whatever becomes of it, what was made is deleted, and every contract has a verdict.
-    pub(super) async fn live(mut self) {
+    /// Runs all checks. Even after a failure, the created objects are deleted and every contract gets a verdict.
+    pub(super) async fn run(mut self) {
+        // The reason for the contracts without a verdict. After a full run, that is the one about asynchronous calls.
         let why = match self.run_steps().await {
             Some(()) => because::NOTHING_GOES_ON,
             None => "nothing could be created",
         };
-        self.refuse().await;
+        // These checks need no object, so they run even if none could be created.
+        self.check_invalid_requests().await;
         self.clean_up().await;
         for contract in Contract::ALL {
             if !self.noted.contains(&contract) {
@@ -43,6 +47,7 @@ impl<'a> CaseRun<'a> {
         }
     }
 
+    /// Runs the checks that need an object; `None` if none could be created.
     async fn run_steps(&mut self) -> Option<()> {
         let token = self.case.tokens.then(|| ClientToken(random_bytes()));
         let (native_id, shown) = self.create(token).await?;
@@ -63,7 +68,7 @@ impl<'a> CaseRun<'a> {
         Some(())
     }
 
-    /// Remembers what a call made, whatever else it says.
+    /// Records the object that a call names for the clean-up, even if the call failed.
     pub(super) fn remember(&mut self, ended: &Result<Ended, String>) {
         let made = ended.as_ref().ok().and_then(|ended| ended.result.native_id.as_ref());
         if let Some(native_id) = made.filter(|id| !self.made.contains(id)) {
@@ -71,6 +76,7 @@ impl<'a> CaseRun<'a> {
         }
     }
 
+    /// Creates the object and checks the response. Returns its id and the properties in the response.
     async fn create(&mut self, token: Option<ClientToken>) -> Option<(NativeId, Json)> {
         let ended = self.caller.create(&self.case.create, token).await;
         self.remember(&ended);
@@ -89,6 +95,7 @@ impl<'a> CaseRun<'a> {
         Some((native_id, shown))
     }
 
+    /// Checks that repeating the create with the same client token returns the same object.
     async fn repeat(&mut self, native_id: &NativeId, token: ClientToken) {
         let again = self.caller.create(&self.case.create, Some(token)).await;
         self.remember(&again);
@@ -105,6 +112,7 @@ impl<'a> CaseRun<'a> {
         }
     }
 
+    /// Reads the object, and judges `contract` by whether it has the `declared` properties.
     async fn read_back(&mut self, contract: Contract, native_id: &NativeId, declared: &Json) {
         let found = match self.caller.read(native_id).await {
             Ok(found) => found,
@@ -120,7 +128,7 @@ impl<'a> CaseRun<'a> {
         }
     }
 
-    /// Updates the object; answers its id from then on, which a replacement may change.
+    /// Updates the object and checks the response and a read. Returns its id, which a replacement may have changed.
     async fn update(&mut self, native_id: NativeId, prior: &Json) -> NativeId {
         let Some(desired) = &self.case.update else {
             self.not_tried(Contract::UpdateAnswers, because::NO_UPDATE);
@@ -145,6 +153,7 @@ impl<'a> CaseRun<'a> {
         native_id
     }
 
+    /// Creates the case's further objects, and checks that a list returns them and the object itself.
     async fn list(&mut self, native_id: &NativeId) {
         if self.case.siblings.is_empty() {
             return self.not_tried(Contract::ListIsComplete, because::NO_SIBLINGS);
@@ -172,6 +181,7 @@ impl<'a> CaseRun<'a> {
         }
     }
 
+    /// Lists all objects with a page size of 1, to exercise pagination. A duplicate is an error.
     async fn all_pages(&self) -> Result<BTreeSet<NativeId>, String> {
         let mut listed = BTreeSet::new();
         let mut page_token = None;
@@ -190,6 +200,7 @@ impl<'a> CaseRun<'a> {
         Err(format!("its pagination does not end after {MOST_PAGES} pages"))
     }
 
+    /// Deletes the object, and checks that the call succeeds.
     async fn delete(&mut self, native_id: &NativeId) {
         let ended = self.caller.delete(native_id).await;
         if self.expect_success(Contract::DeleteAnswers, ended).is_some() {
@@ -197,6 +208,7 @@ impl<'a> CaseRun<'a> {
         }
     }
 
+    /// Checks that, for a deleted object, a read returns `NOT_FOUND`, a delete succeeds and an update fails.
     async fn check_deleted_object(&mut self, native_id: &NativeId) {
         match self.caller.read(native_id).await {
             Err(instead) => self.broken(Contract::NotFoundIsACode, instead),
@@ -228,14 +240,15 @@ impl<'a> CaseRun<'a> {
         }
     }
 
-    /// Deletes what is left, whatever the plugin says to it.
+    /// Deletes every object that was created, ignoring failures.
     async fn clean_up(&mut self) {
         for native_id in std::mem::take(&mut self.made) {
             let _ = self.caller.delete(&native_id).await;
         }
     }
 
-    /// The result of a call that should succeed; what is wrong with it is reported.
+    /// Returns the result of a call that succeeded, or else records the failure under `contract`. Also judges the
+    /// call's polling.
     fn expect_success(&mut self, contract: Contract, ended: Result<Ended, String>) -> Option<ProgressResult> {
         let ended = match ended {
             Ok(ended) => ended,
@@ -258,7 +271,7 @@ impl<'a> CaseRun<'a> {
                 None
             }
             OperationStatus::InProgress | OperationStatus::Pending => {
-                // That it goes on for ever is told of its progress.
+                // This has been reported above, under `ProgressEnds`.
                 self.not_tried(contract, "the call did not end");
                 None
             }
@@ -280,14 +293,17 @@ impl<'a> CaseRun<'a> {
         })
     }
 
+    /// Records that a contract passed.
     pub(super) fn kept(&mut self, contract: Contract) {
         self.note(contract, Verdict::Kept);
     }
 
+    /// Records that a contract failed. `instead` describes the actual behaviour.
     pub(super) fn broken(&mut self, contract: Contract, instead: impl Into<String>) {
         self.note(contract, Verdict::Broken { instead: instead.into() });
     }
 
+    /// Records that a contract was skipped.
     pub(super) fn not_tried(&mut self, contract: Contract, because: &'static str) {
         self.note(contract, Verdict::NotTried { because });
     }
@@ -302,6 +318,7 @@ impl<'a> CaseRun<'a> {
 fn same_elements(one: &Json, other: &Json) -> bool {
     let (Some(one), Some(other)) = (one.as_array(), other.as_array()) else { return false };
     let mut left: Vec<&Json> = other.iter().collect();
+    // Each match is removed, so that duplicates must occur equally often.
     let taken = |wanted: &Json| {
         let place = left.iter().position(|element| same(wanted, element));
         place.map(|place| left.swap_remove(place)).is_some()

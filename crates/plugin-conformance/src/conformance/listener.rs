@@ -1,27 +1,28 @@
-//! Whether what a plugin's process writes has a secret in it, listened to while it writes.
+//! Scans the output of a plugin's process for a secret, as the output arrives.
 
 use formwork_secret::{Redactor, Secret};
 use std::borrow::Cow;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// How much of what came before is looked at again, in bytes: more than the longest spelling of a secret takes.
+/// How many bytes of earlier output are scanned again with each chunk: more than the longest encoding of a secret.
 const KEPT: usize = 8 << 10;
 /// How much is shown around a secret, in characters on either side.
 const AROUND: usize = 100;
 /// The placeholder for a secret in a redacted text.
 const REDACTED: &str = "(secret)";
-/// How long a process has, after it answered, until what it wrote before is here.
+/// The default time to wait, after a call has returned, for the process's output to arrive.
 const ON_ITS_WAY: Duration = Duration::from_millis(300);
 
-/// Hears what a plugin's process writes, as it writes it, and knows whether one of some secrets was in it, in any
-/// spelling that a [`Redactor`] finds. It keeps nothing of what it hears but the words around the first secret.
+/// Scans a plugin's output for a secret, in any encoding that a [`Redactor`] finds. It keeps only the text around the
+/// first occurrence.
 #[derive(Clone, Debug)]
 pub struct Listener {
     listening: Arc<Mutex<Listening>>,
     on_its_way: Duration,
 }
 
+/// The secret to look for, and the redacted text around it once it has been seen.
 #[derive(Debug, Default)]
 struct Listening {
     secrets: Redactor,
@@ -35,24 +36,24 @@ impl Default for Listener {
 }
 
 impl Listener {
-    /// Hears what is written at most so long after it was.
+    /// A listener for output that arrives at most `on_its_way` after it was written.
     pub fn hearing_within(on_its_way: Duration) -> Self {
         Self { listening: Arc::default(), on_its_way }
     }
 
-    /// For one stream that is written to.
+    /// Creates the scanner for one output stream.
     pub fn ear(&self) -> Ear {
         Ear { listener: self.clone(), last: Vec::new() }
     }
 
-    /// Listens for a secret from now on, and for no other.
+    /// Starts looking for this secret, in place of any earlier one.
     pub(super) fn listen_for(&self, secret: &Secret<String>) {
         let mut secrets = Redactor::new();
         secrets.add(secret);
         *self.listening() = Listening { secrets, heard: None };
     }
 
-    /// The words around the secret, without it, if it was written by now. Nothing is listened for after that.
+    /// Waits for pending output and stops looking. Returns the redacted text around the secret, if it appeared.
     pub(super) async fn heard(&self) -> Option<String> {
         if !self.on_its_way.is_zero() {
             tokio::time::sleep(self.on_its_way).await;
@@ -65,16 +66,16 @@ impl Listener {
     }
 }
 
-/// Hears one stream, piece by piece.
+/// Scans one output stream, chunk by chunk.
 #[derive(Debug)]
 pub struct Ear {
     listener: Listener,
-    /// The end of what was heard: a secret may come in pieces.
+    /// The end of the output so far, since a secret may span chunks.
     last: Vec<u8>,
 }
 
 impl Ear {
-    /// Hears what was written next.
+    /// Scans the next chunk of output.
     pub fn hear(&mut self, written: &[u8]) {
         let mut listening = self.listener.listening();
         if listening.secrets.is_empty() {
@@ -83,6 +84,7 @@ impl Ear {
         self.last.extend_from_slice(written);
         if listening.heard.is_none() {
             let text = String::from_utf8_lossy(&self.last);
+            // The redactor allocates only if it has found the secret.
             if let Cow::Owned(redacted) = listening.secrets.redact(&text) {
                 listening.heard = Some(around(&redacted));
             }
@@ -91,7 +93,7 @@ impl Ear {
     }
 }
 
-/// The line in which a secret was, as far as it is near.
+/// The line with the first redacted secret, cut to [`AROUND`] characters on either side.
 fn around(redacted: &str) -> String {
     let line = redacted.lines().find(|line| line.contains(REDACTED)).unwrap_or_default();
     let (before, after) = line.split_once(REDACTED).unwrap_or((line, ""));

@@ -1,7 +1,7 @@
 //! The conformance suite: tests each method's contract on real objects, for any plugin.
 //!
-//! [`run`] takes each [`Case`] through a whole life (create, read, update, read, list, delete, read)
-//! and reports every contract as kept, broken or not applicable. It deletes what it makes, also
+//! [`run`] takes each [`Case`] through a whole lifecycle (create, read, update, read, list, delete, read)
+//! and reports every contract as kept, broken or not applicable. It deletes the objects that it creates, even
 //! after a broken contract.
 
 mod caller;
@@ -21,7 +21,7 @@ use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// A type to try out, and what with.
+/// A type to test, and the data to test it with.
 #[derive(Clone, Debug)]
 pub struct Case {
     /// The type.
@@ -37,19 +37,19 @@ pub struct Case {
     pub siblings: Vec<Json>,
     /// Properties that are never read back: no answer shows them.
     pub write_only: Vec<String>,
-    /// Properties that only a read shows which asks for what is sensitive.
+    /// Sensitive properties, which only an unredacted read returns.
     pub opaque: Vec<String>,
     /// The members of the target's configuration that are secret.
     pub secret_config: Vec<String>,
-    /// Who hears what the plugin's process writes; `None` if nobody can.
+    /// Scans the plugin's output for secrets; `None` if the output is not captured.
     pub listener: Option<Listener>,
     /// Properties whose elements have no order.
     pub unordered: Vec<String>,
-    /// A property that takes any text, to try long and strange ones with.
+    /// A property that accepts any string, for the checks of long and non-ASCII text.
     pub text: Option<String>,
     /// The parent's property values that a list needs, by parameter name.
     pub list_parameters: BTreeMap<String, Json>,
-    /// Whether the type claims to know client tokens.
+    /// Whether the type claims to support client tokens (idempotency keys).
     pub tokens: bool,
     /// How long one call may take, all its polls together.
     pub patience: Duration,
@@ -86,7 +86,7 @@ impl Case {
         self
     }
 
-    /// Also lists, with these objects beside it.
+    /// Also tests listing, with further objects that have these properties.
     #[must_use]
     pub fn siblings(mut self, siblings: Vec<Json>) -> Self {
         self.siblings = siblings;
@@ -100,7 +100,7 @@ impl Case {
         self
     }
 
-    /// Expects these properties of no answer, but of a read that asks for what is sensitive.
+    /// Marks these properties as sensitive: only an unredacted read may return them.
     #[must_use]
     pub fn opaque(mut self, properties: &[&str]) -> Self {
         self.opaque = properties.iter().map(|name| (*name).to_owned()).collect();
@@ -114,35 +114,35 @@ impl Case {
         self
     }
 
-    /// Also listens whether secrets are written.
+    /// Also checks that no secret appears in the output that `listener` scans.
     #[must_use]
     pub fn overheard(mut self, listener: &Listener) -> Self {
         self.listener = Some(listener.clone());
         self
     }
 
-    /// Takes the elements of these properties in any order.
+    /// Ignores the order of the elements of these properties.
     #[must_use]
     pub fn unordered(mut self, properties: &[&str]) -> Self {
         self.unordered = properties.iter().map(|name| (*name).to_owned()).collect();
         self
     }
 
-    /// Also tries long and strange texts with this property.
+    /// Also tests long and non-ASCII strings in this property.
     #[must_use]
     pub fn text(mut self, property: &str) -> Self {
         self.text = Some(property.to_owned());
         self
     }
 
-    /// Lists below this parent.
+    /// Adds a list parameter, which identifies the parent of the objects.
     #[must_use]
     pub fn below(mut self, parameter: &str, value: Json) -> Self {
         self.list_parameters.insert(parameter.to_owned(), value);
         self
     }
 
-    /// Where the objects live.
+    /// Sets the target's configuration.
     #[must_use]
     pub fn at(mut self, target_config: Json) -> Self {
         self.target_config = target_config;
@@ -172,7 +172,7 @@ impl Case {
     }
 }
 
-/// Tries a plugin out.
+/// Tests a plugin with each case in turn.
 pub async fn run(plugin: &dyn ResourcePlugin, cases: &[Case]) -> Report {
     let mut report = Report::default();
     for case in cases {
@@ -181,19 +181,18 @@ pub async fn run(plugin: &dyn ResourcePlugin, cases: &[Case]) -> Report {
     report
 }
 
-/// Tries one type out. What is found stands in the report as soon as it is found, so that it is there also if nobody
-/// waits for the end.
+/// Tests one case. Each finding is added to `report` at once, so that it survives if the future is dropped.
 pub async fn run_one(plugin: &dyn ResourcePlugin, case: &Case, report: &mut Report) {
     run_one_boxed(plugin, case, report).await;
 }
 
-/// Compiled here, and not again in each crate that awaits it.
+/// The body of [`run_one`], boxed so that it is compiled here and not again in each crate that awaits it.
 fn run_one_boxed<'a>(
     plugin: &'a dyn ResourcePlugin,
     case: &'a Case,
     report: &'a mut Report,
 ) -> BoxFuture<'a, ()> {
     Box::pin(async move {
-        CaseRun::new(plugin, case, report).live().await;
+        CaseRun::new(plugin, case, report).run().await;
     })
 }

@@ -16,7 +16,7 @@ pub(super) mod because {
     pub(crate) const NO_SECRET: &str = "neither the case nor its target has a secret";
     pub(crate) const NOBODY_LISTENS: &str = "the plugin's output is not captured";
 
-    /// Those that say what a type, its case or the run hasn't got. The others say that something went wrong before.
+    /// The reasons that mean "not applicable" to the type, the case or the run. Any other means an earlier failure.
     pub(super) const OF_THE_TYPE: [&str; 9] = [
         NO_UPDATE,
         NO_PROPERTY,
@@ -36,7 +36,7 @@ pub(super) mod because {
 pub enum Contract {
     /// A create succeeds with a native id and the object's properties.
     CreateAnswers,
-    /// A call that goes on names a request, and its status ends in success or failure in time.
+    /// An asynchronous call returns a request id, and its status reaches success or failure in time.
     ProgressEnds,
     /// A read finds what was created.
     ReadAfterCreate,
@@ -58,28 +58,28 @@ pub enum Contract {
     NativeIdIsStable,
     /// Write-only properties are in no answer, and sensitive ones only in a read that asks for them.
     WriteOnlyStaysAway,
-    /// A read that is to leave out what is sensitive does.
+    /// A redacted read leaves out the sensitive properties.
     RedactsWhenAsked,
     /// A type that the plugin doesn't serve is refused with a code.
     UnknownTypeFails,
-    /// A target configuration that is none is refused with a code.
+    /// An invalid target configuration is refused with a code.
     WrongTargetFails,
     /// A text of a megabyte is kept whole, or refused as an invalid request.
     LargeIsKeptOrRefused,
     /// Text of any script is kept as it is, or refused as an invalid request.
     UnicodeIsKeptOrRefused,
-    /// Many reads at once answer as one does.
+    /// Concurrent reads return the same as a single one.
     ReadsSideBySide,
-    /// A call that nobody waits for any more leaves the plugin as able as before.
+    /// The plugin still works after a call is cancelled.
     GivenUpCallsLeaveItAble,
-    /// No secret that the plugin is told is in what its process writes, in no spelling.
+    /// No secret that the plugin is sent appears in its process's output, in any encoding.
     SecretsAreNotWritten,
     /// A create that is repeated under its token makes nothing new and names the same object.
     TokenRepeats,
 }
 
 impl Contract {
-    /// All contracts, in the order in which they are tried.
+    /// All contracts.
     pub const ALL: [Self; 21] = [
         Self::CreateAnswers,
         Self::ProgressEnds,
@@ -161,7 +161,7 @@ pub enum Verdict {
 }
 
 impl Verdict {
-    /// Takes what became of another try.
+    /// Merges the verdict of another attempt: broken outranks kept, which outranks not tried.
     fn join(&mut self, other: Self) {
         match (&mut *self, other) {
             (Self::Broken { instead }, Self::Broken { instead: also }) => {
@@ -171,7 +171,7 @@ impl Verdict {
                 }
             }
             (Self::Broken { .. }, _) | (Self::Kept, Self::Kept | Self::NotTried { .. }) => {}
-            // That something went wrong says more than that a case has not got what it takes.
+            // An earlier failure is a more informative reason than "not applicable".
             (Self::NotTried { because }, Self::NotTried { because: also }) => {
                 if because::OF_THE_TYPE.contains(because) && !because::OF_THE_TYPE.contains(&also) {
                     *because = also;
@@ -190,8 +190,8 @@ pub struct Report {
 }
 
 impl Report {
-    /// Adds what became of a contract. It is one finding for a type, however often it is tried: broken if it was once, and
-    /// kept if it was and never broken.
+    /// Records a verdict. A contract has one finding per type, however often it is tried: broken if it failed once, and
+    /// otherwise kept if it passed once.
     pub fn note(&mut self, type_name: TypeName, contract: Contract, verdict: Verdict) {
         let before = (self.findings.iter_mut())
             .find(|found| found.contract == contract && found.type_name == type_name);

@@ -1,4 +1,7 @@
-//! Robustness checks: invalid requests, long and non-ASCII text, concurrent reads and cancelled calls.
+//! Robustness checks of a plugin: invalid requests, long and non-ASCII text, concurrent reads and cancelled calls.
+//!
+//! Each check records its contract as `kept` (passed), `broken` or `not_tried`. `remember` notes an object for
+//! clean-up.
 
 use super::Contract;
 use super::checks::CaseRun;
@@ -12,7 +15,7 @@ use futures_util::future::join_all;
 const AT_ONCE: usize = 32;
 /// How long a long text is, in bytes.
 const LONG: usize = 1 << 20;
-/// Letters of several scripts, a picture of two code points, a combining accent, quotes, escapes.
+/// Letters of several scripts, an emoji of several code points, a combining accent, quotes and escapes.
 const STRANGE: &str = "Grüße, 世界 👩‍🚀 e\u{301} \"two\" 'one' \\ $1 %s {{x}} <b> tab\tend";
 
 impl CaseRun<'_> {
@@ -39,6 +42,7 @@ impl CaseRun<'_> {
         let read = read.resource_properties.unwrap_or_default();
         let write_only = &self.case.write_only;
         let opaque = &self.case.opaque;
+        // This read was not redacted, so it may return opaque properties. The create may return neither kind.
         let shown = self
             .shown(write_only, "the create", created)
             .or_else(|| self.shown(opaque, "the create", created))
@@ -69,7 +73,8 @@ impl CaseRun<'_> {
         }
     }
 
-    /// Which of some properties an answer shows, as they were sent.
+    /// Describes the first of the properties `names` whose sent value appears anywhere in `answer`. `who` names the
+    /// call.
     fn shown(&self, names: &[String], who: &str, answer: &Json) -> Option<String> {
         let sent = names.iter().filter_map(|name| Some((name, self.case.create.get(name)?)));
         let mut shown = sent.filter(|(_, secret)| holds(answer, secret));
@@ -111,11 +116,12 @@ impl CaseRun<'_> {
     }
 
     /// Checks that an unknown type and an invalid target configuration are rejected with an error code.
-    pub(super) async fn refuse(&mut self) {
+    pub(super) async fn check_invalid_requests(&mut self) {
         let unknown = unknown_type(&self.case.type_name);
         let contract = Contract::UnknownTypeFails;
         let answers = self.caller.create_at(&unknown, &self.case.target_config).await;
         self.remember(&answers);
+        // Both a read and the create of the unknown type must fail.
         match self.caller.read_as(&unknown, &"conformance".into()).await {
             Ok(ReadResult { error_code: None, .. }) => {
                 self.broken(contract, "it reads an object of that type");
@@ -126,6 +132,7 @@ impl CaseRun<'_> {
         let wrong = Json::from("no configuration");
         let answers = self.caller.create_at(&self.case.type_name, &wrong).await;
         self.remember(&answers);
+        // A type that ignores its target's configuration succeeds, which breaks no contract.
         if let Ok(Ended { result: ProgressResult { native_id: Some(_), operation_status, .. }, .. }) =
             &answers
             && *operation_status == OperationStatus::Success
@@ -180,6 +187,7 @@ impl CaseRun<'_> {
         }
     }
 
+    /// Checks that a create either stored `property` unchanged or was rejected as an invalid request.
     async fn kept_or_refused(
         &mut self,
         property: &str,
@@ -190,7 +198,7 @@ impl CaseRun<'_> {
         match (result.operation_status, result.error_code, result.native_id) {
             (OperationStatus::Success, _, Some(native_id)) => {
                 let read = self.caller.read(&native_id).await;
-                // The next text is tried under the same name.
+                // Delete it at once, because the next string is tried under the same name.
                 let _ = self.caller.delete(&native_id).await;
                 if self.case.is_hidden(property) {
                     return Ok(());
@@ -208,13 +216,13 @@ impl CaseRun<'_> {
     }
 }
 
-/// A type that no plugin serves, of the namespace of one that it does.
+/// A type name that no plugin serves, in the namespace of `type_name`.
 fn unknown_type(type_name: &TypeName) -> TypeName {
     let namespace = type_name.as_str().split("::").next().unwrap_or_default();
     format!("{namespace}::Conformance::Unknown").as_str().into()
 }
 
-/// Whether a value is somewhere in another, or, for a text, within one of its texts.
+/// Whether `wanted` occurs anywhere in `value`. A string also counts as a substring.
 fn holds(value: &Json, wanted: &Json) -> bool {
     let within = match (value, wanted) {
         (Json::String(text), Json::String(wanted)) => !wanted.is_empty() && text.contains(wanted.as_str()),

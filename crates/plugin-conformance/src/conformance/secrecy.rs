@@ -14,6 +14,7 @@ impl CaseRun<'_> {
         let Some(listener) = &self.case.listener else {
             return self.not_tried(contract, because::NOBODY_LISTENS);
         };
+        // The plugin may accept the first secret and reject the second, or write the second in an escaped form.
         for secret in [plain(), strange()] {
             let with = Secrets::of(self, secret.expose());
             if with.is_empty() {
@@ -48,6 +49,7 @@ impl CaseRun<'_> {
                 let _ = self.caller.delete(&latest).await;
             }
         }
+        // The secrets of the target's configuration get a create of their own.
         if let Some(target_config) = &secrets.target_config {
             let type_name = &self.case.type_name;
             let ended = self.caller.create_at(type_name, target_config).await;
@@ -68,6 +70,7 @@ struct Secrets {
 }
 
 impl Secrets {
+    /// Puts `secret` into the case's write-only and opaque properties, and its secret configuration.
     fn of(life: &CaseRun<'_>, secret: &str) -> Self {
         let case = life.case;
         let hidden: Vec<&String> = case.write_only.iter().chain(&case.opaque).collect();
@@ -84,7 +87,7 @@ impl Secrets {
     }
 }
 
-/// An object with a secret in each text of some members.
+/// A copy of `object` with `secret` in place of every string in the members `names`; `None` if they have no string.
 fn placed(object: &Json, names: &[&String], secret: &str) -> Option<Json> {
     let mut placed = object.clone();
     let mut count = 0;
@@ -96,7 +99,7 @@ fn placed(object: &Json, names: &[&String], secret: &str) -> Option<Json> {
     (count > 0).then_some(placed)
 }
 
-/// Puts a secret in the place of each text; how many there were.
+/// Replaces every string in `value` with `secret`, and returns their number.
 fn put(value: &mut Json, secret: &str) -> usize {
     match value {
         Json::String(text) => {
@@ -109,7 +112,7 @@ fn put(value: &mut Json, secret: &str) -> usize {
     }
 }
 
-/// A secret that is a word, and base64 as well.
+/// An alphanumeric secret that is also valid base64.
 fn plain() -> Secret<String> {
     Secret::new(format!("Canary7x{}", hex(&random_bytes::<16>())))
 }

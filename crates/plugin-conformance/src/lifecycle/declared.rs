@@ -2,7 +2,7 @@
 
 use formwork_model::{Json, TARGET_TYPE, same};
 
-/// The resources of a template that a plugin makes: label and declaration.
+/// The label and declaration of each resource of a template, except its targets.
 pub fn resources(template: &Json) -> impl Iterator<Item = (&str, &Json)> {
     let members = template.get("resources").and_then(Json::as_object).into_iter().flatten();
     let is_target = |declaration: &Json| declaration.get("type").and_then(Json::as_str) == Some(TARGET_TYPE);
@@ -11,7 +11,7 @@ pub fn resources(template: &Json) -> impl Iterator<Item = (&str, &Json)> {
         .map(|(label, declaration)| (label.as_str(), declaration))
 }
 
-/// A template without a resource.
+/// A copy of a template without the resource `label`.
 pub(super) fn without(template: &Json, label: &str) -> Json {
     let mut template = template.clone();
     if let Some(resources) = template.get_mut("resources").and_then(Json::as_object_mut) {
@@ -22,6 +22,7 @@ pub(super) fn without(template: &Json, label: &str) -> Json {
 
 /// Whether another resource, or an output, of a template may refer to a resource.
 pub(super) fn is_mentioned(template: &Json, label: &str) -> bool {
+    // Any string that equals the label, or contains `${label`, counts. This may find too many.
     fn names(value: &Json, label: &str) -> bool {
         match value {
             Json::String(text) => text == label || text.contains(&format!("${{{label}")),

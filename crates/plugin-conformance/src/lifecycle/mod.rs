@@ -1,8 +1,8 @@
 //! The lifecycle suite: deploys a template, then checks sync, discovery, update, replacement, deletion outside
 //! Formwork and destroy. A [`Deployer`] does the deploying.
 //!
-//! A [`Scenario`] is a template and two variants of it. What is deployed is compared with what the
-//! template says, and each [`Phase`] is reported as kept, broken or not tried.
+//! A [`Scenario`] is a template and two variants of it, and a *formation* is its deployment. The deployed objects are
+//! compared with the template, and each [`Phase`] is reported as kept, broken or not tried.
 
 mod declared;
 mod phases;
@@ -16,7 +16,7 @@ use formwork_model::{Json, NativeId, TypeName};
 use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 
-/// A template, and what it becomes.
+/// A template, and its variants.
 #[derive(Clone, Debug)]
 pub struct Scenario {
     /// Its name in reports.
@@ -65,7 +65,7 @@ pub enum Drift {
 /// Deploys and inspects the one formation of a scenario. Errors are messages for the report.
 #[async_trait]
 pub trait Deployer: Send + Sync {
-    /// Makes the formation what the template says.
+    /// Creates or updates the formation to match the template.
     async fn deploy(&self, template: &Json) -> Result<(), String>;
 
     /// The changes that a deploy of the template would make.
@@ -74,45 +74,44 @@ pub trait Deployer: Send + Sync {
     /// The resources that have an object, targets left out, by label.
     async fn resources(&self) -> Result<BTreeMap<String, Deployed>, String>;
 
-    /// The resources that are not as they were, looked at just now.
+    /// Reads the live objects, and returns the resources that have drifted.
     async fn drift(&self) -> Result<BTreeMap<String, Drift>, String>;
 
-    /// The objects at the formation's targets that it does not stand for, of the types that are discovered.
+    /// The unmanaged objects at the formation's targets, of the types that are discoverable.
     async fn discover(&self) -> Result<Vec<(TypeName, NativeId)>, String>;
 
-    /// Whether no answer shows a property.
+    /// Whether a property is left out of the plugin's responses.
     fn is_hidden(&self, type_name: &TypeName, property: &str) -> bool;
 
     /// Whether a type is discovered.
     fn is_discovered(&self, type_name: &TypeName) -> bool;
 
-    /// Makes the object that a resource of the template would have behind the formation's back; what it refers to is
-    /// deployed.
+    /// Creates the object of a resource of the template out of band. The resources that it refers to are deployed.
     async fn create_outside(&self, template: &Json, label: &str) -> Result<Deployed, String>;
 
-    /// Deletes an object behind the formation's back; `label` is the resource that says where it is.
+    /// Deletes an object out of band, at the target of the resource `label`.
     async fn delete_outside(&self, label: &str, object: &Deployed) -> Result<(), String>;
 
-    /// Whether the object is there, asked of its plugin.
+    /// Asks the plugin whether the object exists.
     async fn exists(&self, label: &str, deployed: &Deployed) -> Result<bool, String>;
 
-    /// Deletes the formation with all that it made.
+    /// Deletes the formation and its objects.
     async fn destroy(&self) -> Result<(), String>;
 }
 
-/// Takes a scenario through all phases, and deletes what it made.
+/// Takes a scenario through all phases, and deletes the objects that it created.
 pub async fn run(deployer: &dyn Deployer, scenario: &Scenario) -> ScenarioReport {
     let mut report = ScenarioReport::new(scenario);
     run_into(deployer, scenario, &mut report).await;
     report
 }
 
-/// The same, with each phase in the report as soon as it is over, so that it is there also if nobody waits for the end.
+/// Like [`run`], but adds each phase to `report` as it ends, so that the findings survive if the future is dropped.
 pub async fn run_into(deployer: &dyn Deployer, scenario: &Scenario, report: &mut ScenarioReport) {
     run_into_boxed(deployer, scenario, report).await;
 }
 
-/// Compiled here, and not again in each crate that awaits it.
+/// The body of [`run_into`], boxed so that it is compiled here and not again in each crate that awaits it.
 fn run_into_boxed<'a>(
     deployer: &'a dyn Deployer,
     scenario: &'a Scenario,

@@ -1,4 +1,5 @@
-//! The phases of a scenario, each of which leaves behind what the next one begins with.
+//! Runs the phases of a scenario, a template with which a plugin is tested. Each phase starts from the deployment that
+//! the previous one leaves.
 
 use super::declared::{difference, is_mentioned, resources, without};
 use super::{Change, Deployed, Deployer, Drift, Phase, PhaseFinding, Scenario, ScenarioReport};
@@ -39,6 +40,7 @@ impl<'a> ScenarioRun<'a> {
         Self { deployer, scenario, report, matches_declaration: true, is_stable: true }
     }
 
+    /// Runs all phases, and gives each a finding.
     pub(super) async fn run(mut self) {
         let create = &self.scenario.create;
         let created = PhaseOutcome::from(self.deployer.deploy(create).await);
@@ -48,10 +50,11 @@ impl<'a> ScenarioRun<'a> {
             let verified = self.verify(create).await;
             self.matches_declaration = verified.is_ok();
             self.note(Phase::Verify, verified.into());
+            // Sync runs before the second plan, which is skipped if the objects drift by themselves.
             let synced = self.sync().await;
             self.is_stable = synced.is_ok();
             self.note(Phase::Sync, synced.into());
-            let again = self.again().await;
+            let again = self.check_reapply().await;
             self.note(Phase::ReApply, again);
             let discovered = self.discover().await;
             self.note(Phase::Discover, discovered);
@@ -62,6 +65,7 @@ impl<'a> ScenarioRun<'a> {
             let made_again = self.check_out_of_band_delete().await.into();
             self.note(Phase::OutOfBandDelete, made_again);
         }
+        // Even a failed create may have left objects.
         let destroyed = self.destroy().await.into();
         self.note(Phase::Destroy, destroyed);
         for phase in Phase::ALL {
@@ -85,22 +89,25 @@ impl<'a> ScenarioRun<'a> {
         Ok(())
     }
 
-    async fn again(&mut self) -> PhaseOutcome {
+    /// Checks that deploying the same template again would change nothing.
+    async fn check_reapply(&mut self) -> PhaseOutcome {
         if !self.is_stable {
             return PhaseOutcome::NotTried("it drifts");
         }
-        let again = self.nothing_to_do(&self.scenario.create).await;
+        let again = self.check_plan_is_empty(&self.scenario.create).await;
         self.is_stable = again.is_ok();
         again.into()
     }
 
-    async fn nothing_to_do(&self, template: &Json) -> Result<(), String> {
+    /// Checks that the plan for a template is empty.
+    async fn check_plan_is_empty(&self, template: &Json) -> Result<(), String> {
         match self.deployer.plan(template).await?.as_slice() {
             [] => Ok(()),
             changes => Err(format!("it would {}", in_words(changes))),
         }
     }
 
+    /// Checks that no resource shows drift.
     async fn sync(&self) -> Result<(), String> {
         let drift = self.deployer.drift().await?;
         match drift.iter().next() {
@@ -122,27 +129,31 @@ impl<'a> ScenarioRun<'a> {
             Ok(deployed) => deployed,
             Err(instead) => return PhaseOutcome::Broken(instead),
         };
-        let is_meant = |label: &&&str| {
+        // Choose the last resource that is discoverable, and can be left out because nothing refers to it.
+        let is_candidate = |label: &&&str| {
             let is_discovered = |label: &str| {
                 deployed.get(label).is_some_and(|resource| self.deployer.is_discovered(&resource.type_name))
             };
             is_discovered(label) && !is_mentioned(template, label)
         };
-        let Some(label) = labels.iter().rev().find(is_meant) else {
+        let Some(label) = labels.iter().rev().find(is_candidate) else {
             return PhaseOutcome::NotTried(
                 "it has no discoverable resource that no other resource depends on",
             );
         };
-        let found = self.found_beside(template, label).await;
-        // Whatever was found, the next phase begins with all of it.
+        let found = self.check_discovers_unmanaged(template, label).await;
+        // Whatever the result, the next phase needs the whole template deployed.
         let again = self.deployer.deploy(template).await;
         found.and(again).into()
     }
 
-    async fn found_beside(&self, template: &Json, label: &str) -> Result<(), String> {
+    /// Deploys the template without `label`, creates that object out of band, and checks that discovery finds it and
+    /// no managed object.
+    async fn check_discovers_unmanaged(&self, template: &Json, label: &str) -> Result<(), String> {
         self.deployer.deploy(&without(template, label)).await?;
         let before = self.deployer.discover().await?;
         let other = self.deployer.create_outside(template, label).await?;
+        // These two errors are held back until the unmanaged object has been deleted.
         let found = self.deployer.discover().await;
         let managed = self.deployer.resources().await;
         self.deployer.delete_outside(label, &other).await?;
@@ -169,6 +180,7 @@ impl<'a> ScenarioRun<'a> {
         }
     }
 
+    /// Checks that the scenario's update variant changes the objects in place.
     async fn update(&self) -> PhaseOutcome {
         let Some(template) = &self.scenario.update else {
             return PhaseOutcome::NotTried("the scenario has no update");
@@ -176,6 +188,7 @@ impl<'a> ScenarioRun<'a> {
         self.change(template, false).await.into()
     }
 
+    /// Checks that the scenario's replacement variant replaces an object.
     async fn replace(&self) -> PhaseOutcome {
         let Some(template) = &self.scenario.replace else {
             return PhaseOutcome::NotTried("the scenario has no replacement");
@@ -191,6 +204,7 @@ impl<'a> ScenarioRun<'a> {
         if plan.is_empty() {
             return Err("the plan shows no change".to_owned());
         }
+        // A replacement must plan at least one `replace`, and an update nothing but `update`s.
         let in_place = plan.iter().all(|change| change.action == "update");
         if replaces != plan.iter().any(|change| change.action == "replace") || in_place == replaces {
             return Err(format!("the plan is to {}", in_words(&plan)));
@@ -208,12 +222,13 @@ impl<'a> ScenarioRun<'a> {
             self.verify(template).await?;
         }
         if self.is_stable {
-            self.nothing_to_do(template).await?;
+            self.check_plan_is_empty(template).await?;
         }
         Ok(())
     }
 
-    /// Deletes the last declared resource outside, which must be noticed; then deploys again.
+    /// Deletes the last declared resource out of band, and checks that this shows as drift and that a deploy repairs
+    /// it.
     async fn check_out_of_band_delete(&self) -> Result<(), String> {
         let template = &self.scenario.create;
         self.deployer.deploy(template).await?;
@@ -231,6 +246,7 @@ impl<'a> ScenarioRun<'a> {
         self.check_deployed(template).await
     }
 
+    /// Destroys the deployment, and checks with the plugin that every object is gone.
     async fn destroy(&self) -> Result<(), String> {
         let deployed = self.deployer.resources().await.unwrap_or_default();
         self.deployer.destroy().await?;
@@ -242,6 +258,7 @@ impl<'a> ScenarioRun<'a> {
         Ok(())
     }
 
+    /// Adds a phase's outcome to the report.
     fn note(&mut self, phase: Phase, outcome: PhaseOutcome) {
         let verdict = match outcome {
             PhaseOutcome::Kept => Verdict::Kept,
@@ -252,7 +269,7 @@ impl<'a> ScenarioRun<'a> {
     }
 }
 
-/// A resource that stands for another object than before.
+/// The label of the first resource whose native id has changed.
 fn changed<'d>(
     before: &'d BTreeMap<String, Deployed>,
     after: &BTreeMap<String, Deployed>,
@@ -263,6 +280,7 @@ fn changed<'d>(
     before.iter().find(another).map(|(label, _)| label)
 }
 
+/// Lists planned changes for a message.
 fn in_words(changes: &[Change]) -> String {
     let change = |change: &Change| format!("{} `{}` ({})", change.action, change.label, change.detail);
     changes.iter().map(change).collect::<Vec<_>>().join(", ")

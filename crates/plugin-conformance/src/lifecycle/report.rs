@@ -15,7 +15,7 @@ pub enum Phase {
     Verify,
     /// Deploying the same again would change nothing.
     ReApply,
-    /// Looking at it shows no drift.
+    /// Reading the live objects shows no drift.
     Sync,
     /// An unmanaged object is discovered, and no managed one is.
     Discover,
@@ -25,12 +25,12 @@ pub enum Phase {
     Replace,
     /// An object that is deleted outside Formwork is detected and recreated.
     OutOfBandDelete,
-    /// All is deleted.
+    /// All objects are deleted.
     Destroy,
 }
 
 impl Phase {
-    /// All phases, in their order.
+    /// All phases, in the order in which they are reported.
     pub const ALL: [Self; 9] = [
         Self::Create,
         Self::Verify,

@@ -53,9 +53,9 @@ use tonic::transport::Server;
 /// How long calls may go on once the process was told to stop.
 const GRACE: Duration = Duration::from_secs(30);
 
-/// How much may be on its way to one call before it is read, in bytes.
+/// The HTTP/2 flow-control window of one call, in bytes.
 const STREAM_WINDOW: u32 = 1024 * 1024;
-/// The same for all calls together.
+/// The HTTP/2 flow-control window of the whole connection, in bytes.
 const CONNECTION_WINDOW: u32 = 8 * 1024 * 1024;
 
 /// A plugin's name and version, which must match its manifest. [`about!`](crate::about) takes them from `Cargo.toml`.
@@ -67,8 +67,8 @@ pub struct About {
     pub version: &'static str,
 }
 
-/// The name of the program in which it is written, which is the plugin's, and the version of its package, as an
-/// [`About`]. Elsewhere than in a program: the name of the package.
+/// Builds an [`About`] from the name of the calling binary and the version of its package. Outside a binary, it uses
+/// the name of the package.
 #[macro_export]
 macro_rules! about {
     () => {
@@ -104,7 +104,7 @@ impl ServeOptions {
 /// Why a process can't be a plugin.
 #[derive(Debug, thiserror::Error)]
 pub enum ServeError {
-    /// Nobody started it as a plugin.
+    /// Formwork did not start the process as a plugin.
     #[error("`{variable}` is not set: this is a plugin, which Formwork starts by itself")]
     NotLaunched {
         /// The missing environment variable.
@@ -128,7 +128,7 @@ pub enum ServeError {
         /// Why.
         source: std::io::Error,
     },
-    /// It can't ask the operating system for something.
+    /// A system call failed.
     #[error("cannot {action}")]
     System {
         /// The action that failed.
@@ -149,8 +149,8 @@ pub async fn serve(plugin: impl ResourcePlugin) -> Result<(), ServeError> {
     serve_as(About::default(), plugin).await
 }
 
-/// Serves a plugin that says its name and version until Formwork ends the process or is gone. If Formwork is gone without
-/// having said so, this doesn't return: the process ends, with all that it started and that is still of its group.
+/// Like [`serve`], but also announces the plugin's name and version. If Formwork dies without asking the plugin to
+/// stop, this does not return: the process kills its whole process group.
 ///
 /// # Errors
 /// [`ServeError`], if Formwork did not start this process or it can't listen.
@@ -170,7 +170,8 @@ pub async fn serve_with(
     serve_shared(about, options, Arc::new(plugin)).await
 }
 
-/// Neither generic nor `async`, so that the gRPC server is compiled once, here, and not in each plugin.
+/// Serves a plugin until it is told to stop, and then shuts it down. Neither generic nor `async`, so that the gRPC
+/// server is compiled once, here, and not in each plugin.
 #[inline(never)]
 fn serve_shared(
     about: About,
@@ -182,12 +183,13 @@ fn serve_shared(
         let (stop, orphaned) = stop::stop_signal(options.finish_within)?;
         let served = serve_until(stop, &socket, Service::new(Arc::clone(&plugin), about, token)).await;
         plugin.shut_down().await;
+        // If Formwork has died, this kills the process group and does not return.
         orphaned.end();
         served
     })
 }
 
-/// Answers calls until it is told to stop and they are over, or have had their time.
+/// Answers calls until `stop` resolves, and then waits up to [`GRACE`] for the calls in progress.
 async fn serve_until(
     stop: impl Future<Output = ()>,
     socket: &Path,
@@ -201,7 +203,7 @@ async fn serve_until(
     let (stopping, stopped) = tokio::sync::oneshot::channel();
     let told = async move {
         stop.await;
-        // Nobody waits any more only if serving ended by itself.
+        // Start the grace period. The receiver is gone only if serving has already ended.
         let _ = stopping.send(());
     };
     let serving = Server::builder()
@@ -230,11 +232,12 @@ pub fn run_with(about: About, options: ServeOptions, plugin: impl ResourcePlugin
     run_shared(about, options, Arc::new(plugin))
 }
 
+/// The non-generic body of [`run_with`].
 fn run_shared(about: About, options: ServeOptions, plugin: Arc<dyn ResourcePlugin>) -> ExitCode {
     let lines = tracing_subscriber::fmt().without_time().with_ansi(false).with_writer(std::io::stderr);
     // Standard error is closed once the host is gone, and reporting that on standard error would panic.
     let lines = lines.log_internal_errors(false);
-    // One that the author chose stays.
+    // This fails if the author has installed a subscriber, which then stays.
     let _ = lines.try_init();
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let served = match runtime {

@@ -1,4 +1,5 @@
-//! The calls of the protocol, answered by a plugin of this process.
+//! The gRPC service of a plugin's process. Each method decodes its request, calls the [`ResourcePlugin`] method of the
+//! same name, and encodes the result.
 
 use super::About;
 use crate::wire::{Announcement, Description, PROTOCOL, TIMEOUT_OF_EACH, TRACEPARENT, WireError, pb};
@@ -25,6 +26,7 @@ impl Service {
         Self { plugin, about, token: Mutex::new(Some(token)) }
     }
 
+    /// Awaits a call to the plugin, and turns a panic into an error.
     async fn outcome<T>(&self, call: impl Future<Output = Result<T, PluginError>>) -> Result<T, PluginError> {
         outcome(&*self.plugin, call).await
     }
@@ -40,6 +42,7 @@ impl Service {
             namespace: self.plugin.namespace().to_owned(),
             millis: millis.unwrap_or_default(),
         };
+        // Each outcome is a timeout until its task reports.
         let mut outcomes = vec![Err(timed_out); requests.len()];
         // Dropping the set cancels the validations that are still running, as the end of a single call does.
         let mut running = JoinSet::new();
@@ -69,7 +72,7 @@ async fn outcome<T>(
     call: impl Future<Output = Result<T, PluginError>>,
 ) -> Result<T, PluginError> {
     let lost = |_| {
-        // Its message went to standard error; it isn't looked at, since it may hold what was sent.
+        // The panic's message went to standard error. It is not returned, since it may hold secrets of the request.
         let reason = "it panicked during the call".to_owned();
         Err(PluginError::Lost { namespace: plugin.namespace().to_owned(), reason })
     };
@@ -78,6 +81,7 @@ async fn outcome<T>(
 
 #[tonic::async_trait]
 impl pb::plugin_server::Plugin for Service {
+    /// Answers the handshake with the plugin's description and the token that proves this process's identity.
     async fn announce(
         &self,
         request: Request<pb::AnnounceRequest>,
@@ -140,6 +144,7 @@ impl pb::plugin_server::Plugin for Service {
         let (context, request) = read(request)?;
         let mut response =
             Response::new(self.outcome(self.plugin.review_change(&context, request)).await.into());
+        // Tell the host that it can skip this call from here on.
         if !self.plugin.reviews_changes() {
             response.metadata_mut().insert(crate::wire::NO_REVIEWS, MetadataValue::from_static("true"));
         }
@@ -199,6 +204,7 @@ impl pb::plugin_server::Plugin for Service {
         Ok(Response::new(self.outcome(self.plugin.validate(request)).await.into()))
     }
 
+    /// Validates several resources concurrently, with the timeout that the metadata gives for each.
     async fn validate_batch(
         &self,
         request: Request<pb::ValidateBatchRequest>,
@@ -211,15 +217,18 @@ impl pb::plugin_server::Plugin for Service {
         Ok(Response::new(pb::ValidateBatchResponse { responses }))
     }
 
+    /// Reports the optional calls that each type implements.
     async fn describe(&self, _: Request<pb::DescribeRequest>) -> Result<Response<pb::Description>, Status> {
         Ok(Description::of(&*self.plugin).into_response())
     }
 
+    /// Dispatches a create, update, delete or poll that carries the plugin's private bytes of the object.
     async fn apply_with_private(
         &self,
         request: Request<pb::PrivateApplyRequest>,
     ) -> Result<Response<pb::PrivateProgressResponse>, Status> {
         use pb::private_apply_request::Call;
+        // The inner request is decoded with the outer one's metadata, which has the trace context.
         let (metadata, extensions, message) = request.into_parts();
         let plugin = &self.plugin;
         let private = message.private.map(Private::new);
@@ -317,6 +326,7 @@ where
     Ok((CallContext { trace, ..context }, read))
 }
 
+/// The gRPC status for a request that cannot be decoded.
 #[expect(clippy::needless_pass_by_value, reason = "it is how errors are mapped")]
 fn unreadable(error: WireError) -> Status {
     Status::invalid_argument(format!("the request makes no sense: {error}"))

@@ -1,4 +1,6 @@
-//! When a plugin's process ends: when it is told to, and when whoever started it is gone.
+//! Detects when a plugin's process must end: when its host, the Formwork that started it, asks it to or dies.
+//!
+//! The host closes the process's standard input in both cases, but writes a farewell message first only in the former.
 
 use super::{GRACE, ServeError};
 use crate::wire::FAREWELL;
@@ -26,8 +28,8 @@ impl Orphaned {
     }
 }
 
-/// Waits for SIGTERM, or for the end of standard input: its other end is held by the host, so that it ends with it,
-/// however it ends.
+/// Returns a future that resolves on SIGTERM or at the end of standard input, and a flag that is set if the host has
+/// died. The host holds the other end of the pipe, so the input ends however the host does.
 pub(super) fn stop_signal(
     finish_within: Duration,
 ) -> Result<(impl Future<Output = ()>, Orphaned), ServeError> {
@@ -42,6 +44,7 @@ pub(super) fn stop_signal(
             let _ = gone.send(());
             return;
         }
+        // The host has died. If the shutdown hangs, only this thread is left to end the process.
         known.0.store(true, Ordering::SeqCst);
         let _ = gone.send(());
         std::thread::sleep((GRACE + EXIT_MARGIN).saturating_add(finish_within));
@@ -60,8 +63,8 @@ pub(super) fn stop_signal(
     Ok((told, orphaned))
 }
 
-/// Waits for the end of the input, and tells whether the host said that it ends it. A host that is there waits for
-/// the process, and ends what the process left behind.
+/// Reads to the end of the input, and returns whether it ended with the host's farewell. A host that sent one waits
+/// for the process, and kills the children that it leaves behind.
 fn is_farewell(mut input: impl Read) -> bool {
     let mut last = Vec::new();
     let mut bytes = [0; 64];
@@ -69,6 +72,7 @@ fn is_farewell(mut input: impl Read) -> bool {
         match input.read(&mut bytes) {
             Ok(0) | Err(_) => return last.ends_with(FAREWELL),
             Ok(count) => {
+                // Keep only as many of the last bytes as the farewell has.
                 last.extend_from_slice(&bytes[..count]);
                 let surplus = last.len().saturating_sub(FAREWELL.len());
                 last.drain(..surplus);
@@ -77,8 +81,8 @@ fn is_farewell(mut input: impl Read) -> bool {
     }
 }
 
-/// Ends the process's group, itself included. A process that was not started as the first of a group shares one with
-/// others, which it leaves alone.
+/// Kills the process's group, itself included. A process that is not the group's leader shares the group with
+/// unrelated processes, and kills nothing.
 fn end_group() {
     if getpgrp() == getpid() {
         let _ = kill_process_group(getpgrp(), Signal::KILL);

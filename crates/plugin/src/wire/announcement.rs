@@ -22,11 +22,11 @@ pub struct Announcement {
     pub version: String,
     /// The types that it serves.
     pub types: Vec<PluginType>,
-    /// How many calls per second the provider bears.
+    /// How many calls per second the provider tolerates.
     pub rate_limit: RateLimitConfig,
-    /// Which found resources discovery passes over.
+    /// Filters for the objects that discovery skips.
     pub discovery_filters: Vec<MatchFilter>,
-    /// How found resources get their labels.
+    /// How discovered objects get their labels.
     pub label_config: LabelConfig,
 }
 
@@ -44,7 +44,7 @@ impl Announcement {
         }
     }
 
-    /// As a message, with the token that the process was given.
+    /// Converts it to its message, adding the handshake token that the process was given.
     pub fn into_message(self, token: String) -> pb::Announcement {
         pb::Announcement {
             protocol: PROTOCOL,
@@ -65,7 +65,7 @@ impl Announcement {
     }
 }
 
-/// Versions and tokens are compared by whoever asked.
+/// Ignores the protocol version and the handshake token, which the host checks itself.
 impl TryFrom<pb::Announcement> for Announcement {
     type Error = WireError;
 
@@ -131,7 +131,7 @@ impl TryFrom<pb::PluginType> for PluginType {
     }
 }
 
-/// Both directions of an enum of which the first value is "not said".
+/// Converts an enum to and from its protobuf counterpart, whose `Unspecified` selects a default.
 macro_rules! rule_enum {
     ($name:ident of $field:literal { $($variant:ident)* }) => {
         impl From<$name> for pb::$name {
@@ -141,7 +141,7 @@ macro_rules! rule_enum {
         }
 
         impl pb::$name {
-            /// The rule; `usual` if the message doesn't say.
+            /// Decodes the rule; `usual` if it is unspecified.
             fn read(value: i32, usual: $name) -> Result<$name, WireError> {
                 match Self::try_from(value) {
                     Ok(Self::Unspecified) => Ok(usual),
@@ -162,7 +162,7 @@ rule_enum! { Concurrency of "capabilities.concurrency" { Serial Parallel } }
 impl From<&TypeCapabilities> for pb::TypeCapabilities {
     fn from(capabilities: &TypeCapabilities) -> Self {
         let texts = |texts: &[std::sync::Arc<str>]| texts.iter().map(ToString::to_string).collect();
-        // Not what authorises the type: that is for the host to say.
+        // `iam` is not sent: the host decides how access to a type is authorised.
         Self {
             read: Some(capabilities.read),
             list: Some(capabilities.list),
@@ -183,6 +183,7 @@ impl From<&TypeCapabilities> for pb::TypeCapabilities {
     }
 }
 
+/// Encodes the rule for finding the object of a create whose outcome is unknown.
 fn lookup(rule: &LookupRule) -> Option<pb::LookupRule> {
     use pb::lookup_rule::Rule;
     let rule = match rule {
@@ -194,6 +195,7 @@ fn lookup(rule: &LookupRule) -> Option<pb::LookupRule> {
     Some(pb::LookupRule { rule: Some(rule) })
 }
 
+/// Encodes the rule for a change of a create-only property.
 fn immutable(rule: &ImmutableRule) -> pb::ImmutableRule {
     use pb::immutable_rule::Rule;
     let rule = match rule {
@@ -208,6 +210,7 @@ impl TryFrom<pb::TypeCapabilities> for TypeCapabilities {
     type Error = WireError;
 
     fn try_from(message: pb::TypeCapabilities) -> Result<Self, WireError> {
+        // Every field that the message leaves unset gets the default for plugins.
         let usual = Self::of_plugin();
         let texts = |texts: Vec<String>| texts.into_iter().map(Into::into).collect();
         Ok(Self {
@@ -231,6 +234,7 @@ impl TryFrom<pb::TypeCapabilities> for TypeCapabilities {
     }
 }
 
+/// Decodes the rule for finding the object of a create whose outcome is unknown.
 fn read_lookup(message: pb::LookupRule) -> Result<LookupRule, WireError> {
     use pb::lookup_rule::Rule;
     Ok(match present("capabilities.lookup.rule", message.rule)? {
@@ -241,6 +245,7 @@ fn read_lookup(message: pb::LookupRule) -> Result<LookupRule, WireError> {
     })
 }
 
+/// Decodes the rule for a change of a create-only property.
 fn read_immutable(message: pb::ImmutableRule) -> Result<ImmutableRule, WireError> {
     use pb::immutable_rule::Rule;
     let field = "capabilities.on_immutable.rule";

@@ -1,8 +1,10 @@
-//! The messages of `ListContents` and `DeleteReplaced`.
+//! Protobuf conversions for `ListContents`, which finds the objects that are deleted along with a container, and for
+//! `DeleteReplaced`, which deletes the old object of a replacement.
 
 use super::pb;
 use super::value::{
-    WireError, non_empty, optional, optional_non_empty, present, secret, secret_text, text, value,
+    WireError, decode_json, decode_optional, decode_secret, encode_json, encode_secret, non_empty,
+    optional_non_empty, present,
 };
 use crate::{
     CallContext, Contents, ContentsRequest, DeleteReplacedRequest, DeleteRequest, Fate, ManagedObject,
@@ -16,7 +18,7 @@ impl From<ManagedObject> for pb::ManagedObject {
             Fate::DeletedElsewhere => pb::Fate::DeletedElsewhere,
             Fate::Remains => pb::Fate::Remains,
         };
-        let unless_null = |properties: &Json| (!properties.is_null()).then(|| text(properties));
+        let unless_null = |properties: &Json| (!properties.is_null()).then(|| encode_json(properties));
         Self {
             resource_type: object.resource_type.to_string(),
             native_id: object.native_id.as_ref().map(ToString::to_string),
@@ -38,8 +40,8 @@ impl TryFrom<pb::ManagedObject> for ManagedObject {
             Ok(pb::Fate::Unspecified) => return Err(WireError::Missing { field: "fate" }),
             Err(_) => return Err(WireError::Unknown { field: "fate", value: message.fate }),
         };
-        let prior = optional("prior_properties", message.prior_properties.as_deref())?;
-        let desired = optional("desired_properties", message.desired_properties.as_deref())?;
+        let prior = decode_optional("prior_properties", message.prior_properties.as_deref())?;
+        let desired = decode_optional("desired_properties", message.desired_properties.as_deref())?;
         Ok(Self {
             resource_type: non_empty("resource_type", message.resource_type)?,
             native_id: optional_non_empty(message.native_id),
@@ -54,7 +56,7 @@ impl From<(&CallContext, ContentsRequest)> for pb::ContentsRequest {
     fn from((context, request): (&CallContext, ContentsRequest)) -> Self {
         Self {
             context: Some(context.into()),
-            target_config: secret_text(&request.target_config),
+            target_config: encode_secret(&request.target_config),
             objects: request.objects.into_iter().map(Into::into).collect(),
         }
     }
@@ -65,7 +67,7 @@ impl TryFrom<pb::ContentsRequest> for (CallContext, ContentsRequest) {
 
     fn try_from(message: pb::ContentsRequest) -> Result<Self, WireError> {
         let objects = message.objects.into_iter().map(ManagedObject::try_from).collect::<Result<_, _>>()?;
-        let request = ContentsRequest::new(secret("target_config", &message.target_config)?, objects);
+        let request = ContentsRequest::new(decode_secret("target_config", &message.target_config)?, objects);
         Ok((message.context.try_into()?, request))
     }
 }
@@ -112,8 +114,8 @@ impl From<(&CallContext, DeleteReplacedRequest)> for pb::DeleteReplacedRequest {
     fn from((context, request): (&CallContext, DeleteReplacedRequest)) -> Self {
         Self {
             delete: Some((context, request.delete).into()),
-            prior_properties: text(&request.prior_properties),
-            desired_properties: text(&request.desired_properties),
+            prior_properties: encode_json(&request.prior_properties),
+            desired_properties: encode_json(&request.desired_properties),
         }
     }
 }
@@ -124,8 +126,8 @@ impl TryFrom<pb::DeleteReplacedRequest> for (CallContext, DeleteReplacedRequest)
     fn try_from(message: pb::DeleteReplacedRequest) -> Result<Self, WireError> {
         let (context, delete): (CallContext, DeleteRequest) =
             present("delete", message.delete)?.try_into()?;
-        let prior = value("prior_properties", &message.prior_properties)?;
-        let desired = value("desired_properties", &message.desired_properties)?;
+        let prior = decode_json("prior_properties", &message.prior_properties)?;
+        let desired = decode_json("desired_properties", &message.desired_properties)?;
         Ok((context, DeleteReplacedRequest::new(delete, prior, desired)))
     }
 }

@@ -7,7 +7,7 @@ use formwork_model::{StepId, Timestamp};
 
 impl From<&CallContext> for pb::CallContext {
     fn from(context: &CallContext) -> Self {
-        // All but the lease and the trace context, which is metadata.
+        // The lease stays in the host, and the trace context travels as gRPC metadata.
         let CallContext {
             project, actor, operation, step, stack, row, label, token, attempt, deadline, ..
         } = context;

@@ -1,4 +1,4 @@
-//! The message of `Describe`.
+//! The response to `Describe`, in which a plugin's process lists the optional calls that each of its types implements.
 
 use super::{GROUP_TYPES, pb};
 use crate::ResourcePlugin;
@@ -33,8 +33,8 @@ impl Description {
         self.abilities.get(resource_type).copied().unwrap_or_default()
     }
 
-    /// The response to `Describe`. Its metadata has the groups, since a new field would break Rust code that builds the
-    /// message.
+    /// Encodes the response to `Describe`. The types that are groups of objects go into its metadata, since a new field
+    /// would break Rust code that builds the message.
     pub fn into_response(self) -> Response<pb::Description> {
         let groups = self.abilities.iter().filter(|(_, abilities)| abilities.groups_objects);
         let names: Vec<AsciiMetadataValue> =
@@ -46,7 +46,7 @@ impl Description {
         response
     }
 
-    /// The description in a response to `Describe`.
+    /// Decodes a response to `Describe`, including the groups in its metadata.
     pub fn from_response(response: Response<pb::Description>) -> Self {
         let (metadata, message, _) = response.into_parts();
         let mut description = Self::from(message);

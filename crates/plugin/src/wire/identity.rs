@@ -1,7 +1,7 @@
-//! The messages of `IdentifyObjects`.
+//! Protobuf conversions for `IdentifyObjects`, with which Formwork recognises one object in two resources.
 
 use super::pb;
-use super::value::{WireError, non_empty, text, value};
+use super::value::{WireError, decode_json, encode_json, non_empty};
 use crate::{
     AttributeRole, CallContext, IdentifyRequest, IdentifyingAttribute, ObjectIdentity, ResourceProperties,
 };
@@ -10,7 +10,7 @@ impl From<(&CallContext, IdentifyRequest)> for pb::IdentifyRequest {
     fn from((context, request): (&CallContext, IdentifyRequest)) -> Self {
         let message = |resource: &ResourceProperties| pb::ResourceProperties {
             resource_type: resource.resource_type.to_string(),
-            properties: text(&resource.properties),
+            properties: encode_json(&resource.properties),
         };
         Self { context: Some(context.into()), resources: request.resources.iter().map(message).collect() }
     }
@@ -24,7 +24,7 @@ impl TryFrom<pb::IdentifyRequest> for (CallContext, IdentifyRequest) {
         for resource in message.resources {
             resources.push(ResourceProperties {
                 resource_type: non_empty("resource_type", resource.resource_type)?,
-                properties: value("properties", &resource.properties)?,
+                properties: decode_json("properties", &resource.properties)?,
             });
         }
         Ok((message.context.try_into()?, IdentifyRequest::new(resources)))
@@ -39,7 +39,7 @@ impl From<IdentifyingAttribute> for pb::IdentifyingAttribute {
             AttributeRole::Id => pb::AttributeRole::Id,
             AttributeRole::Parent => pb::AttributeRole::Parent,
         };
-        Self { name: attribute.name, value: text(&attribute.value), role: role.into() }
+        Self { name: attribute.name, value: encode_json(&attribute.value), role: role.into() }
     }
 }
 
@@ -55,7 +55,7 @@ impl TryFrom<pb::IdentifyingAttribute> for IdentifyingAttribute {
             Ok(pb::AttributeRole::Unspecified) => return Err(WireError::Missing { field: "role" }),
             Err(_) => return Err(WireError::Unknown { field: "role", value: message.role }),
         };
-        Ok(Self { name: message.name, value: value("value", &message.value)?, role })
+        Ok(Self { name: message.name, value: decode_json("value", &message.value)?, role })
     }
 }
 

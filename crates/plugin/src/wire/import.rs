@@ -1,8 +1,9 @@
-//! The messages of `Import`.
+//! Protobuf conversions for `Import`, which fetches everything that is needed to manage an existing object.
 
 use super::pb::import_request::Source;
 use super::value::{
-    WireError, non_empty, optional, optional_non_empty, present, secret, secret_text, text, value,
+    WireError, decode_json, decode_optional, decode_secret, encode_json, encode_secret, non_empty,
+    optional_non_empty, present,
 };
 use super::{path, pb, private};
 use crate::{CallContext, ImportRequest, ImportSource, Imported, Private};
@@ -12,14 +13,14 @@ impl From<(&CallContext, ImportRequest)> for pb::ImportRequest {
     fn from((context, request): (&CallContext, ImportRequest)) -> Self {
         let (source, private) = match request.source {
             ImportSource::Id(id) => (Source::Id(id), None),
-            ImportSource::Identity(identity) => (Source::Identity(text(&identity)), None),
-            ImportSource::TerraformState(state) => (Source::TerraformState(secret_text(&state)), None),
+            ImportSource::Identity(identity) => (Source::Identity(encode_json(&identity)), None),
+            ImportSource::TerraformState(state) => (Source::TerraformState(encode_secret(&state)), None),
             ImportSource::Known { native_id, private } => (Source::NativeId(native_id.to_string()), private),
         };
         Self {
             context: Some(context.into()),
             resource_type: request.resource_type.to_string(),
-            target_config: secret_text(&request.target_config),
+            target_config: encode_secret(&request.target_config),
             source: Some(source),
             private: private::bytes(private.as_ref()),
             wants_declaration: request.wants_declaration,
@@ -33,8 +34,10 @@ impl TryFrom<pb::ImportRequest> for (CallContext, ImportRequest) {
     fn try_from(message: pb::ImportRequest) -> Result<Self, WireError> {
         let source = match present("source", message.source)? {
             Source::Id(id) => ImportSource::Id(id),
-            Source::Identity(identity) => ImportSource::Identity(value("identity", &identity)?),
-            Source::TerraformState(state) => ImportSource::TerraformState(secret("terraform_state", &state)?),
+            Source::Identity(identity) => ImportSource::Identity(decode_json("identity", &identity)?),
+            Source::TerraformState(state) => {
+                ImportSource::TerraformState(decode_secret("terraform_state", &state)?)
+            }
             Source::NativeId(id) => ImportSource::Known {
                 native_id: non_empty("native_id", id)?,
                 private: message.private.map(Private::new),
@@ -42,7 +45,7 @@ impl TryFrom<pb::ImportRequest> for (CallContext, ImportRequest) {
         };
         let request = ImportRequest {
             resource_type: non_empty("resource_type", message.resource_type)?,
-            target_config: secret("target_config", &message.target_config)?,
+            target_config: decode_secret("target_config", &message.target_config)?,
             source,
             wants_declaration: message.wants_declaration,
         };
@@ -54,9 +57,9 @@ impl From<Option<Imported>> for pb::ImportResult {
     fn from(imported: Option<Imported>) -> Self {
         imported.map_or_else(Self::default, |imported| Self {
             native_id: Some(imported.native_id.to_string()),
-            properties: text(&imported.properties),
+            properties: encode_json(&imported.properties),
             private: private::bytes(imported.private.as_ref()),
-            declaration: imported.declaration.as_ref().map(secret_text),
+            declaration: imported.declaration.as_ref().map(encode_secret),
             secret_paths: path::to_wire(&imported.secret_paths),
             warnings: imported.warnings,
         })
@@ -67,12 +70,13 @@ impl TryFrom<pb::ImportResult> for Option<Imported> {
     type Error = WireError;
 
     fn try_from(message: pb::ImportResult) -> Result<Self, WireError> {
+        // A result without a native id means that the object does not exist.
         let Some(native_id) = optional_non_empty(message.native_id) else { return Ok(None) };
         Ok(Some(Imported {
             native_id,
-            properties: value("properties", &message.properties)?,
+            properties: decode_json("properties", &message.properties)?,
             private: message.private.map(Private::new),
-            declaration: optional("declaration", message.declaration.as_deref())?.map(Secret::new),
+            declaration: decode_optional("declaration", message.declaration.as_deref())?.map(Secret::new),
             secret_paths: path::from_wire(message.secret_paths)?,
             warnings: message.warnings,
         }))

@@ -1,6 +1,9 @@
-//! The messages of `PlanChange` and `ReadData`.
+//! Protobuf conversions for `PlanChange`, whose response is the provider's *opinion* of what a declaration would
+//! change, and for `ReadData`, which reads a data source.
 
-use super::value::{WireError, non_empty, optional, optional_non_empty, secret, secret_text, text};
+use super::value::{
+    WireError, decode_optional, decode_secret, encode_json, encode_secret, non_empty, optional_non_empty,
+};
 use super::{path, pb, private};
 use crate::{CallContext, DataRequest, DataResult, Opinion, PlanChangeRequest, Private, PropertyChange};
 
@@ -9,12 +12,12 @@ impl From<(&CallContext, PlanChangeRequest)> for pb::PlanChangeRequest {
         Self {
             context: Some(context.into()),
             resource_type: request.resource_type.to_string(),
-            target_config: secret_text(&request.target_config),
-            properties: secret_text(&request.properties),
+            target_config: encode_secret(&request.target_config),
+            properties: encode_secret(&request.properties),
             unknown_paths: path::to_wire(&request.unknown_paths),
             secret_paths: path::to_wire(&request.secret_paths),
             native_id: request.native_id.map(|id| id.to_string()),
-            prior_properties: request.prior_properties.as_ref().map(text),
+            prior_properties: request.prior_properties.as_ref().map(encode_json),
             private: private::bytes(request.private.as_ref()),
             pending_dependencies: request.pending_dependencies,
         }
@@ -27,12 +30,12 @@ impl TryFrom<pb::PlanChangeRequest> for (CallContext, PlanChangeRequest) {
     fn try_from(message: pb::PlanChangeRequest) -> Result<Self, WireError> {
         let request = PlanChangeRequest {
             resource_type: non_empty("resource_type", message.resource_type)?,
-            target_config: secret("target_config", &message.target_config)?,
-            properties: secret("properties", &message.properties)?,
+            target_config: decode_secret("target_config", &message.target_config)?,
+            properties: decode_secret("properties", &message.properties)?,
             unknown_paths: path::from_wire(message.unknown_paths)?,
             secret_paths: path::from_wire(message.secret_paths)?,
             native_id: optional_non_empty(message.native_id),
-            prior_properties: optional("prior_properties", message.prior_properties.as_deref())?,
+            prior_properties: decode_optional("prior_properties", message.prior_properties.as_deref())?,
             private: message.private.map(Private::new),
             pending_dependencies: message.pending_dependencies,
         };
@@ -43,11 +46,12 @@ impl TryFrom<pb::PlanChangeRequest> for (CallContext, PlanChangeRequest) {
 impl From<Opinion> for pb::Opinion {
     fn from(opinion: Opinion) -> Self {
         let change = |change: PropertyChange| {
+            // A plugin may have set the flag without removing the values.
             let change = if change.secret { change.into_secret() } else { change };
             pb::PropertyChange {
                 path: Some((&change.path).into()),
-                before: change.before.as_ref().map(text),
-                after: change.after.as_ref().map(text),
+                before: change.before.as_ref().map(encode_json),
+                after: change.after.as_ref().map(encode_json),
                 unknown: change.unknown,
                 secret: change.secret,
             }
@@ -69,11 +73,12 @@ impl TryFrom<pb::Opinion> for Opinion {
         let change = |change: pb::PropertyChange| {
             let change = PropertyChange {
                 path: change.path.unwrap_or_default().try_into()?,
-                before: optional("changes.before", change.before.as_deref())?,
-                after: optional("changes.after", change.after.as_deref())?,
+                before: decode_optional("changes.before", change.before.as_deref())?,
+                after: decode_optional("changes.after", change.after.as_deref())?,
                 unknown: change.unknown,
                 secret: change.secret,
             };
+            // The values of a secret are dropped, even if the plugin sent them.
             Ok(if change.secret { change.into_secret() } else { change })
         };
         Ok(Self {
@@ -91,8 +96,8 @@ impl From<(&CallContext, DataRequest)> for pb::DataRequest {
         Self {
             context: Some(context.into()),
             resource_type: request.resource_type.to_string(),
-            target_config: secret_text(&request.target_config),
-            properties: secret_text(&request.properties),
+            target_config: encode_secret(&request.target_config),
+            properties: encode_secret(&request.properties),
             secret_paths: path::to_wire(&request.secret_paths),
         }
     }
@@ -104,8 +109,8 @@ impl TryFrom<pb::DataRequest> for (CallContext, DataRequest) {
     fn try_from(message: pb::DataRequest) -> Result<Self, WireError> {
         let request = DataRequest {
             resource_type: non_empty("resource_type", message.resource_type)?,
-            target_config: secret("target_config", &message.target_config)?,
-            properties: secret("properties", &message.properties)?,
+            target_config: decode_secret("target_config", &message.target_config)?,
+            properties: decode_secret("properties", &message.properties)?,
             secret_paths: path::from_wire(message.secret_paths)?,
         };
         Ok((message.context.try_into()?, request))
@@ -115,7 +120,7 @@ impl TryFrom<pb::DataRequest> for (CallContext, DataRequest) {
 impl From<DataResult> for pb::DataResult {
     fn from(result: DataResult) -> Self {
         Self {
-            properties: secret_text(&result.properties),
+            properties: encode_secret(&result.properties),
             secret_paths: path::to_wire(&result.secret_paths),
             problems: pb::PropertyProblemList::from(result.problems).problems,
             warnings: result.warnings,
@@ -128,11 +133,14 @@ impl TryFrom<pb::DataResult> for DataResult {
 
     fn try_from(message: pb::DataResult) -> Result<Self, WireError> {
         let problems: Vec<_> = pb::PropertyProblemList { problems: message.problems }.try_into()?;
+        // With problems, the properties are ignored and need not be valid JSON.
         if !problems.is_empty() {
             return Ok(Self { warnings: message.warnings, ..Self::rejected(problems) });
         }
-        let values =
-            Self::new(secret("properties", &message.properties)?, path::from_wire(message.secret_paths)?);
+        let values = Self::new(
+            decode_secret("properties", &message.properties)?,
+            path::from_wire(message.secret_paths)?,
+        );
         Ok(Self { warnings: message.warnings, ..values })
     }
 }

@@ -1,6 +1,8 @@
 //! Converts the results and errors of calls to and from protobuf messages.
 
-use super::value::{WireError, non_empty, optional, optional_non_empty, present, text, value};
+use super::value::{
+    WireError, decode_json, decode_optional, encode_json, non_empty, optional_non_empty, present,
+};
 use super::{pb, request};
 use crate::{
     DeleteBlocker, ListResult, Operation, OperationStatus, PluginError, ProgressResult, PropertyProblem,
@@ -8,7 +10,7 @@ use crate::{
 };
 use formwork_model::{Json, OperationErrorCode, WireCode};
 
-/// Both directions of an enum of the protocol.
+/// Converts an enum to and from its protobuf counterpart, whose `Unspecified` is an error.
 macro_rules! same_enum {
     ($ours:ident = $theirs:ident of $field:literal { $($variant:ident)* }) => {
         impl From<$ours> for pb::$theirs {
@@ -40,17 +42,17 @@ same_enum! {
 
 impl From<ProgressResult> for pb::ProgressResult {
     fn from(result: ProgressResult) -> Self {
-        // Digests are made where the instance key is: never in another process.
+        // `secret_digests` is not sent: digests need the instance key, which a plugin's process does not have.
         Self {
             operation: pb::Operation::from(result.operation).into(),
             operation_status: pb::OperationStatus::from(result.operation_status).into(),
             request_id: result.request_id,
             native_id: result.native_id.map(|id| id.to_string()),
-            resource_properties: result.resource_properties.as_ref().map(text),
+            resource_properties: result.resource_properties.as_ref().map(encode_json),
             error_code: result.error_code.map(|code| pb::OperationErrorCode::from(code).into()),
             status_message: result.status_message,
             failure_code: result.failure_code,
-            failure_meta: result.failure_meta.as_ref().map(text),
+            failure_meta: result.failure_meta.as_ref().map(encode_json),
         }
     }
 }
@@ -64,11 +66,14 @@ impl TryFrom<pb::ProgressResult> for ProgressResult {
             operation_status: pb::OperationStatus::read(message.operation_status)?,
             request_id: optional_non_empty(message.request_id),
             native_id: optional_non_empty(message.native_id),
-            resource_properties: optional("resource_properties", message.resource_properties.as_deref())?,
+            resource_properties: decode_optional(
+                "resource_properties",
+                message.resource_properties.as_deref(),
+            )?,
             error_code: message.error_code.map(pb::OperationErrorCode::read).transpose()?,
             status_message: optional_non_empty(message.status_message),
             failure_code: optional_non_empty(message.failure_code),
-            failure_meta: optional("failure_meta", message.failure_meta.as_deref())?,
+            failure_meta: decode_optional("failure_meta", message.failure_meta.as_deref())?,
             secret_digests: Vec::new(),
         })
     }
@@ -79,7 +84,7 @@ impl From<ReadResult> for pb::ReadResult {
         Self {
             resource_type: result.resource_type.to_string(),
             native_id: result.native_id.to_string(),
-            resource_properties: result.resource_properties.as_ref().map(text),
+            resource_properties: result.resource_properties.as_ref().map(encode_json),
             error_code: result.error_code.map(|code| pb::OperationErrorCode::from(code).into()),
             status_message: result.status_message,
         }
@@ -93,7 +98,10 @@ impl TryFrom<pb::ReadResult> for ReadResult {
         Ok(Self {
             resource_type: non_empty("resource_type", message.resource_type)?,
             native_id: non_empty("native_id", message.native_id)?,
-            resource_properties: optional("resource_properties", message.resource_properties.as_deref())?,
+            resource_properties: decode_optional(
+                "resource_properties",
+                message.resource_properties.as_deref(),
+            )?,
             error_code: message.error_code.map(pb::OperationErrorCode::read).transpose()?,
             status_message: optional_non_empty(message.status_message),
             secret_digests: Vec::new(),
@@ -105,7 +113,7 @@ impl From<ListResult> for pb::ListResult {
     fn from(result: ListResult) -> Self {
         let properties = result.resource_properties.iter();
         Self {
-            resource_properties: properties.map(|(id, json)| (id.to_string(), text(json))).collect(),
+            resource_properties: properties.map(|(id, json)| (id.to_string(), encode_json(json))).collect(),
             native_ids: result.native_ids.iter().map(ToString::to_string).collect(),
             next_page_token: result.next_page_token,
             error_code: result.error_code.map(|code| pb::OperationErrorCode::from(code).into()),
@@ -120,7 +128,7 @@ impl TryFrom<pb::ListResult> for ListResult {
     fn try_from(message: pb::ListResult) -> Result<Self, WireError> {
         let ids = message.native_ids.into_iter().map(|id| non_empty("native_ids", id));
         let properties = (message.resource_properties.into_iter())
-            .map(|(id, json)| Ok((id.into(), value("resource_properties", &json)?)));
+            .map(|(id, json)| Ok((id.into(), decode_json("resource_properties", &json)?)));
         Ok(Self {
             resource_properties: properties.collect::<Result<_, WireError>>()?,
             native_ids: ids.collect::<Result<_, _>>()?,
@@ -188,21 +196,23 @@ impl From<PluginError> for pb::CallFailure {
             meta: None,
         };
         match error {
-            PluginError::Failed { code, message, meta } => {
-                Self { code: code.as_str().to_owned(), meta: Some(text(&meta)), ..of(Kind::Failed, message) }
-            }
+            PluginError::Failed { code, message, meta } => Self {
+                code: code.as_str().to_owned(),
+                meta: Some(encode_json(&meta)),
+                ..of(Kind::Failed, message)
+            },
             PluginError::Unavailable { reason, .. } => of(Kind::Unavailable, reason),
             PluginError::Lost { reason, .. } => of(Kind::Lost, reason),
             PluginError::Nonsense { reason, .. } => of(Kind::Nonsense, reason),
             error @ PluginError::Deadline { .. } => of(Kind::Deadline, error.to_string()),
-            // No lease travels to another process, so that it has none to find lost.
+            // A plugin's process gets no lease, so the protocol has no kind for losing one.
             error @ PluginError::Fenced => of(Kind::Lost, error.to_string()),
         }
     }
 }
 
 impl pb::CallFailure {
-    /// The failure of a call that had `millis` to a plugin of this namespace.
+    /// Decodes the failure. The plugin's `namespace` and the call's timeout, `millis`, are only for error messages.
     fn read(self, namespace: &str, millis: u64) -> Result<PluginError, WireError> {
         use pb::CallFailureKind as Kind;
         let namespace = namespace.to_owned();
@@ -215,7 +225,7 @@ impl pb::CallFailure {
                 // A code that this version doesn't know is still a failure of the plugin.
                 code: WireCode::parse(&self.code).unwrap_or(WireCode::PluginUnavailable),
                 message: reason,
-                meta: optional("failure.meta", self.meta.as_deref())?.unwrap_or(Json::Null),
+                meta: decode_optional("failure.meta", self.meta.as_deref())?.unwrap_or(Json::Null),
             },
             Kind::Unavailable => PluginError::Unavailable { namespace, reason },
             Kind::Lost => PluginError::Lost { namespace, reason },
@@ -225,7 +235,7 @@ impl pb::CallFailure {
     }
 }
 
-/// A response of the protocol, in both directions.
+/// Converts a call's result or error to and from its response message.
 macro_rules! response {
     ($response:ident, $module:ident, $result:ty) => {
         impl From<Result<$result, PluginError>> for pb::$response {
@@ -239,7 +249,7 @@ macro_rules! response {
         }
 
         impl pb::$response {
-            /// The outcome of a call that had `millis` to a plugin of this namespace.
+            /// Decodes the response. The plugin's `namespace` and the call's timeout, `millis`, are only for errors.
             ///
             /// # Errors
             /// The plugin's own error, or [`PluginError::Nonsense`] if its response is invalid.

@@ -1,4 +1,5 @@
-//! The responses that carry private bytes.
+//! Protobuf conversions for the responses that carry private bytes, the opaque data that a plugin stores with an
+//! object.
 
 use super::pb;
 use crate::{PluginError, Private, ProgressResult, ReadResult, WithPrivate};
@@ -8,7 +9,7 @@ pub(super) fn bytes(private: Option<&Private>) -> Option<Vec<u8>> {
     private.map(|private| private.expose().to_vec())
 }
 
-/// A response with private bytes, in both directions.
+/// Converts a result with private bytes to and from its response message.
 macro_rules! private_response {
     ($response:ident, $result:ty) => {
         impl From<Result<WithPrivate<$result>, PluginError>> for pb::$response {
@@ -19,7 +20,7 @@ macro_rules! private_response {
         }
 
         impl pb::$response {
-            /// The outcome of a call that had `millis` to a plugin of this namespace.
+            /// Decodes the response. The plugin's `namespace` and the call's timeout, `millis`, are only for errors.
             ///
             /// # Errors
             /// The plugin's own error, or [`PluginError::Nonsense`] if its response is invalid.

@@ -1,7 +1,8 @@
-//! The messages of `AttachReceipts`, `ReleaseReceipts` and `Cancel`.
+//! Protobuf conversions for `AttachReceipts`, `ReleaseReceipts` and `Cancel`. A receipt is a plugin's local record of a
+//! call, from which it recovers the outcome after a crash.
 
 use super::pb;
-use super::value::{WireError, non_empty, secret, secret_text};
+use super::value::{WireError, decode_secret, encode_secret, non_empty};
 use crate::{CallContext, CancelRequest, Receipts};
 use formwork_model::{ClientToken, InstanceKey};
 use std::ffi::OsString;
@@ -56,7 +57,7 @@ impl From<(&CallContext, CancelRequest)> for pb::CancelRequest {
             context: Some(context.into()),
             resource_type: request.resource_type.to_string(),
             request_id: request.request_id,
-            target_config: secret_text(&request.target_config),
+            target_config: encode_secret(&request.target_config),
         }
     }
 }
@@ -68,7 +69,7 @@ impl TryFrom<pb::CancelRequest> for (CallContext, CancelRequest) {
         let request = CancelRequest::new(
             non_empty("resource_type", message.resource_type)?,
             non_empty("request_id", message.request_id)?,
-            secret("target_config", &message.target_config)?,
+            decode_secret("target_config", &message.target_config)?,
         );
         Ok((message.context.try_into()?, request))
     }

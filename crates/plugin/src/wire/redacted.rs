@@ -1,4 +1,4 @@
-//! Messages that may hold secrets can't be printed: only their names are.
+//! `Debug` implementations for the protobuf messages that may hold secrets. They print only the message's name.
 
 use super::pb;
 use std::fmt;

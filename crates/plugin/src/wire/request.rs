@@ -1,6 +1,9 @@
 //! Converts the basic requests, each with its [`CallContext`], to and from protobuf messages.
 
-use super::value::{WireError, non_empty, optional, optional_non_empty, secret, secret_text, text, value};
+use super::value::{
+    WireError, decode_json, decode_optional, decode_secret, encode_json, encode_secret, non_empty,
+    optional_non_empty,
+};
 use super::{path, pb};
 use crate::{
     CallContext, CreateRequest, DeleteRequest, ListRequest, ReadRequest, StatusRequest, UpdateRequest,
@@ -13,8 +16,8 @@ impl From<(&CallContext, CreateRequest)> for pb::CreateRequest {
         Self {
             context: Some(context.into()),
             resource_type: request.resource_type.to_string(),
-            properties: secret_text(&request.properties),
-            target_config: secret_text(&request.target_config),
+            properties: encode_secret(&request.properties),
+            target_config: encode_secret(&request.target_config),
             secret_paths: path::to_wire(&request.secret_paths),
         }
     }
@@ -26,8 +29,8 @@ impl TryFrom<pb::CreateRequest> for (CallContext, CreateRequest) {
     fn try_from(message: pb::CreateRequest) -> Result<Self, WireError> {
         let request = CreateRequest {
             resource_type: non_empty("resource_type", message.resource_type)?,
-            properties: secret("properties", &message.properties)?,
-            target_config: secret("target_config", &message.target_config)?,
+            properties: decode_secret("properties", &message.properties)?,
+            target_config: decode_secret("target_config", &message.target_config)?,
             secret_paths: path::from_wire(message.secret_paths)?,
         };
         Ok((message.context.try_into()?, request))
@@ -40,9 +43,9 @@ impl From<(&CallContext, ReadRequest)> for pb::ReadRequest {
             context: Some(context.into()),
             resource_type: request.resource_type.to_string(),
             native_id: request.native_id.to_string(),
-            target_config: secret_text(&request.target_config),
+            target_config: encode_secret(&request.target_config),
             redact_sensitive: request.redact_sensitive,
-            prior_properties: request.prior_properties.as_ref().map(text),
+            prior_properties: request.prior_properties.as_ref().map(encode_json),
         }
     }
 }
@@ -54,9 +57,9 @@ impl TryFrom<pb::ReadRequest> for (CallContext, ReadRequest) {
         let request = ReadRequest {
             resource_type: non_empty("resource_type", message.resource_type)?,
             native_id: non_empty("native_id", message.native_id)?,
-            target_config: secret("target_config", &message.target_config)?,
+            target_config: decode_secret("target_config", &message.target_config)?,
             redact_sensitive: message.redact_sensitive,
-            prior_properties: optional("prior_properties", message.prior_properties.as_deref())?,
+            prior_properties: decode_optional("prior_properties", message.prior_properties.as_deref())?,
         };
         Ok((message.context.try_into()?, request))
     }
@@ -68,10 +71,10 @@ impl From<(&CallContext, UpdateRequest)> for pb::UpdateRequest {
             context: Some(context.into()),
             resource_type: request.resource_type.to_string(),
             native_id: request.native_id.to_string(),
-            prior_properties: text(&request.prior_properties),
-            desired_properties: secret_text(&request.desired_properties),
-            patch_document: secret_text(&request.patch_document),
-            target_config: secret_text(&request.target_config),
+            prior_properties: encode_json(&request.prior_properties),
+            desired_properties: encode_secret(&request.desired_properties),
+            patch_document: encode_secret(&request.patch_document),
+            target_config: encode_secret(&request.target_config),
             secret_paths: path::to_wire(&request.secret_paths),
             kept_paths: path::to_wire(&request.kept_paths),
         }
@@ -85,10 +88,10 @@ impl TryFrom<pb::UpdateRequest> for (CallContext, UpdateRequest) {
         let request = UpdateRequest {
             resource_type: non_empty("resource_type", message.resource_type)?,
             native_id: non_empty("native_id", message.native_id)?,
-            prior_properties: value("prior_properties", &message.prior_properties)?,
-            desired_properties: secret("desired_properties", &message.desired_properties)?,
-            patch_document: secret("patch_document", &message.patch_document)?,
-            target_config: secret("target_config", &message.target_config)?,
+            prior_properties: decode_json("prior_properties", &message.prior_properties)?,
+            desired_properties: decode_secret("desired_properties", &message.desired_properties)?,
+            patch_document: decode_secret("patch_document", &message.patch_document)?,
+            target_config: decode_secret("target_config", &message.target_config)?,
             secret_paths: path::from_wire(message.secret_paths)?,
             kept_paths: path::from_wire(message.kept_paths)?,
         };
@@ -102,7 +105,7 @@ impl From<(&CallContext, DeleteRequest)> for pb::DeleteRequest {
             context: Some(context.into()),
             resource_type: request.resource_type.to_string(),
             native_id: request.native_id.to_string(),
-            target_config: secret_text(&request.target_config),
+            target_config: encode_secret(&request.target_config),
         }
     }
 }
@@ -114,7 +117,7 @@ impl TryFrom<pb::DeleteRequest> for (CallContext, DeleteRequest) {
         let request = DeleteRequest {
             resource_type: non_empty("resource_type", message.resource_type)?,
             native_id: non_empty("native_id", message.native_id)?,
-            target_config: secret("target_config", &message.target_config)?,
+            target_config: decode_secret("target_config", &message.target_config)?,
         };
         Ok((message.context.try_into()?, request))
     }
@@ -127,7 +130,7 @@ impl From<(&CallContext, StatusRequest)> for pb::StatusRequest {
             resource_type: request.resource_type.to_string(),
             request_id: request.request_id,
             native_id: request.native_id.map(|id| id.to_string()),
-            target_config: secret_text(&request.target_config),
+            target_config: encode_secret(&request.target_config),
         }
     }
 }
@@ -140,7 +143,7 @@ impl TryFrom<pb::StatusRequest> for (CallContext, StatusRequest) {
             resource_type: non_empty("resource_type", message.resource_type)?,
             request_id: non_empty("request_id", message.request_id)?,
             native_id: optional_non_empty(message.native_id),
-            target_config: secret("target_config", &message.target_config)?,
+            target_config: decode_secret("target_config", &message.target_config)?,
         };
         Ok((message.context.try_into()?, request))
     }
@@ -152,10 +155,10 @@ impl From<(&CallContext, ListRequest)> for pb::ListRequest {
         Self {
             context: Some(context.into()),
             resource_type: request.resource_type.to_string(),
-            target_config: secret_text(&request.target_config),
+            target_config: encode_secret(&request.target_config),
             page_token: request.page_token,
             page_size: request.page_size,
-            list_parameters: parameters.map(|(name, value)| (name.clone(), text(value))).collect(),
+            list_parameters: parameters.map(|(name, value)| (name.clone(), encode_json(value))).collect(),
         }
     }
 }
@@ -164,11 +167,11 @@ impl TryFrom<pb::ListRequest> for (CallContext, ListRequest) {
     type Error = WireError;
 
     fn try_from(message: pb::ListRequest) -> Result<Self, WireError> {
-        let parameter = |(name, text): (String, Vec<u8>)| Ok((name, value("list_parameters", &text)?));
+        let parameter = |(name, text): (String, Vec<u8>)| Ok((name, decode_json("list_parameters", &text)?));
         let parameters: Result<_, WireError> = message.list_parameters.into_iter().map(parameter).collect();
         let request = ListRequest {
             resource_type: non_empty("resource_type", message.resource_type)?,
-            target_config: secret("target_config", &message.target_config)?,
+            target_config: decode_secret("target_config", &message.target_config)?,
             page_token: optional_non_empty(message.page_token),
             page_size: message.page_size,
             list_parameters: parameters?,
@@ -192,11 +195,12 @@ impl TryFrom<pb::DeleteBlockersRequest> for (CallContext, Vec<(TypeName, NativeI
     }
 }
 
+/// Encodes a reference to an object.
 fn object((resource_type, native_id): &(TypeName, NativeId)) -> pb::ObjectRef {
     pb::ObjectRef { resource_type: resource_type.to_string(), native_id: native_id.to_string() }
 }
 
-/// The object that a message names.
+/// Decodes a reference to an object.
 pub(super) fn named(object: pb::ObjectRef) -> Result<(TypeName, NativeId), WireError> {
     Ok((non_empty("resource_type", object.resource_type)?, non_empty("native_id", object.native_id)?))
 }
@@ -206,7 +210,7 @@ impl From<ValidateRequest> for pb::ValidateRequest {
         Self {
             resource_type: request.resource_type.to_string(),
             label: request.label.to_string(),
-            properties: secret_text(&request.properties),
+            properties: encode_secret(&request.properties),
             secret_paths: path::to_wire(&request.secret_paths),
         }
     }
@@ -219,7 +223,7 @@ impl TryFrom<pb::ValidateRequest> for ValidateRequest {
         Ok(Self {
             resource_type: non_empty("resource_type", message.resource_type)?,
             label: message.label.into(),
-            properties: secret("properties", &message.properties)?,
+            properties: decode_secret("properties", &message.properties)?,
             secret_paths: path::from_wire(message.secret_paths)?,
         })
     }

@@ -1,6 +1,8 @@
-//! The messages of `ReviewChange`.
+//! Protobuf conversions for `ReviewChange`, with which a plugin warns about or rejects a planned change.
 
-use super::value::{WireError, non_empty, optional, secret, secret_text, text, value};
+use super::value::{
+    WireError, decode_json, decode_optional, decode_secret, encode_json, encode_secret, non_empty,
+};
 use super::{path, pb};
 use crate::{CallContext, ChangeKind, Review, ReviewRequest};
 use formwork_model::Secret;
@@ -17,9 +19,9 @@ impl From<(&CallContext, ReviewRequest)> for pb::ReviewRequest {
             kind: kind.into(),
             resource_type: request.resource_type.to_string(),
             native_id: request.native_id.to_string(),
-            target_config: secret_text(&request.target_config),
-            prior_properties: text(&request.prior_properties),
-            desired_properties: request.desired_properties.as_ref().map(secret_text),
+            target_config: encode_secret(&request.target_config),
+            prior_properties: encode_json(&request.prior_properties),
+            desired_properties: request.desired_properties.as_ref().map(encode_secret),
             unknown_paths: path::to_wire(&request.unknown_paths),
             secret_paths: path::to_wire(&request.secret_paths),
         }
@@ -37,13 +39,13 @@ impl TryFrom<pb::ReviewRequest> for (CallContext, ReviewRequest) {
             Ok(pb::ChangeKind::Unspecified) => return Err(WireError::Missing { field: "kind" }),
             Err(_) => return Err(WireError::Unknown { field: "kind", value: message.kind }),
         };
-        let desired = optional("desired_properties", message.desired_properties.as_deref())?;
+        let desired = decode_optional("desired_properties", message.desired_properties.as_deref())?;
         let request = ReviewRequest {
             kind,
             resource_type: non_empty("resource_type", message.resource_type)?,
             native_id: non_empty("native_id", message.native_id)?,
-            target_config: secret("target_config", &message.target_config)?,
-            prior_properties: value("prior_properties", &message.prior_properties)?,
+            target_config: decode_secret("target_config", &message.target_config)?,
+            prior_properties: decode_json("prior_properties", &message.prior_properties)?,
             desired_properties: desired.map(Secret::new),
             unknown_paths: path::from_wire(message.unknown_paths)?,
             secret_paths: path::from_wire(message.secret_paths)?,

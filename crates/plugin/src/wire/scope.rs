@@ -1,12 +1,13 @@
-//! The messages of the `Scope` call.
+//! Protobuf conversions for `Scope`, which returns the id of the place behind a target, such as a cluster or an
+//! account.
 
 use super::pb;
-use super::value::{WireError, secret, secret_text};
+use super::value::{WireError, decode_secret, encode_secret};
 use crate::{CallContext, Scope, ScopeRequest};
 
 impl From<(&CallContext, ScopeRequest)> for pb::ScopeRequest {
     fn from((context, request): (&CallContext, ScopeRequest)) -> Self {
-        Self { context: Some(context.into()), target_config: secret_text(&request.target_config) }
+        Self { context: Some(context.into()), target_config: encode_secret(&request.target_config) }
     }
 }
 
@@ -14,7 +15,7 @@ impl TryFrom<pb::ScopeRequest> for (CallContext, ScopeRequest) {
     type Error = WireError;
 
     fn try_from(message: pb::ScopeRequest) -> Result<Self, WireError> {
-        let request = ScopeRequest::new(secret("target_config", &message.target_config)?);
+        let request = ScopeRequest::new(decode_secret("target_config", &message.target_config)?);
         Ok((message.context.try_into()?, request))
     }
 }

@@ -43,7 +43,7 @@ pub enum WireError {
 
 impl WireError {
     fn json(field: &'static str, error: &serde_json::Error) -> Self {
-        // Not the error's own text: it may quote.
+        // The error's own message is not used, because it may quote a secret.
         let kind = match error.classify() {
             serde_json::error::Category::Eof => "it ends too early",
             _ => "a mistake",
@@ -53,30 +53,30 @@ impl WireError {
 }
 
 /// Encodes a value as JSON text.
-pub(super) fn text(value: &Json) -> Vec<u8> {
-    // A value's keys are texts and its numbers are finite, so that it always has a text; and `null`, if it had none,
-    // would be refused on the other side.
+pub(super) fn encode_json(value: &Json) -> Vec<u8> {
+    // Serialising cannot fail, since keys are strings and numbers are finite. If it did, the other side would reject
+    // the `null`.
     serde_json::to_vec(value).unwrap_or_else(|_| b"null".to_vec())
 }
 
-/// The text of a secret value.
-pub(super) fn secret_text(value: &Secret<Json>) -> Vec<u8> {
-    text(value.expose())
+/// Encodes a secret value as JSON text.
+pub(super) fn encode_secret(value: &Secret<Json>) -> Vec<u8> {
+    encode_json(value.expose())
 }
 
 /// Decodes a field's JSON text.
-pub(super) fn value(field: &'static str, text: &[u8]) -> Result<Json, WireError> {
+pub(super) fn decode_json(field: &'static str, text: &[u8]) -> Result<Json, WireError> {
     serde_json::from_slice(text).map_err(|error| WireError::json(field, &error))
 }
 
-/// The value of a text that may be a secret.
-pub(super) fn secret(field: &'static str, text: &[u8]) -> Result<Secret<Json>, WireError> {
-    value(field, text).map(Secret::new)
+/// Decodes a field's JSON text as a secret.
+pub(super) fn decode_secret(field: &'static str, text: &[u8]) -> Result<Secret<Json>, WireError> {
+    decode_json(field, text).map(Secret::new)
 }
 
-/// The value of a text, if there is one.
-pub(super) fn optional(field: &'static str, text: Option<&[u8]>) -> Result<Option<Json>, WireError> {
-    text.map(|text| value(field, text)).transpose()
+/// Decodes a field's JSON text, if the field is set.
+pub(super) fn decode_optional(field: &'static str, text: Option<&[u8]>) -> Result<Option<Json>, WireError> {
+    text.map(|text| decode_json(field, text)).transpose()
 }
 
 /// A field that must be set.
