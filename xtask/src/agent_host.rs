@@ -1,4 +1,4 @@
-//! A Formwork agent on loopback with a project of its own, for the tasks that run deployed AI agents.
+//! A Formwork server on loopback with a project of its own, for the tasks that run deployed AI agents.
 
 use crate::TaskError;
 use crate::k8s_project::file_error;
@@ -29,7 +29,7 @@ pub(crate) fn start_server(command: &mut Command, address: SocketAddr) -> Result
     Ok(process)
 }
 
-/// A running agent, and an admin's token for it.
+/// A running Formwork server, and an admin's token for it.
 pub(crate) struct AgentHost {
     pub(crate) process: Process,
     pub(crate) address: SocketAddr,
@@ -39,7 +39,7 @@ pub(crate) struct AgentHost {
 }
 
 impl AgentHost {
-    /// Starts an agent whose tools and providers may reach loopback.
+    /// Starts a server whose tools and model providers may reach loopback, logs in and creates a project.
     pub(crate) fn start(binary: &Path, variables: &[(&str, String)]) -> Result<Self, TaskError> {
         let home = tempfile::tempdir().map_err(|source| file_error(&std::env::temp_dir(), source))?;
         let address = free_address();
@@ -60,7 +60,7 @@ impl AgentHost {
         request(self.address, &format!("POST /api/v1{path}"), &self.token, body)
     }
 
-    /// Deploys a formation that must become active, and returns it.
+    /// Deploys a template as a formation (a named deployment) that must become active, and returns the formation.
     pub(crate) fn deploy(
         &self,
         name: &str,
@@ -78,7 +78,8 @@ pub(crate) fn free_address() -> SocketAddr {
     (Ipv4Addr::LOCALHOST, formwork_test_server::free_port()).into()
 }
 
-/// One exchange in HTTP/1.0, whose answers end with the connection.
+/// Sends a request such as `GET /health`, and parses the JSON of a 2xx response. It uses HTTP/1.0, so that the response
+/// ends with the connection.
 fn request(address: SocketAddr, line: &str, token: &str, body: &Value) -> Result<Value, TaskError> {
     let body = if body.is_null() { String::new() } else { body.to_string() };
     let bearer = if token.is_empty() { String::new() } else { format!("authorization: Bearer {token}\r\n") };
@@ -102,6 +103,7 @@ fn request(address: SocketAddr, line: &str, token: &str, body: &Value) -> Result
     serde_json::from_str(body).map_err(|error| failed(line, &error))
 }
 
+/// A JSON string's content; empty for any other value.
 pub(crate) fn text(value: &Value) -> String {
     value.as_str().unwrap_or_default().to_owned()
 }

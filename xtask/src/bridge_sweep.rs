@@ -1,4 +1,4 @@
-//! SIGKILLs during applies through the provider bridge; see [`sweep_bridge`].
+//! Kills applies that use a Terraform provider, and checks that no object is duplicated or lost; see [`sweep_bridge`].
 
 use crate::{TaskError, cargo};
 use formwork_rig::{BridgeSweep, sweep_bridge};

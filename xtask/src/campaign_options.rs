@@ -1,4 +1,4 @@
-//! The options that all tasks with seeded campaigns have.
+//! The options of the tasks that run a campaign: many random test sequences, each generated from a seed.
 
 use crate::{TaskError, cargo};
 use formwork_rules::Law;
@@ -10,13 +10,15 @@ pub(crate) struct CampaignOptions<'a> {
     pub(crate) jobs: usize,
     bin: Option<&'a str>,
     pub(crate) keep_going: bool,
-    /// Whether the stories of seeds that pass are printed too.
+    /// Whether the logs of sequences that pass are printed too.
     pub(crate) show: bool,
+    /// A law (one of Formwork's safety checks) to switch off, to show that the campaign notices.
     pub(crate) without: Option<Law>,
 }
 
 impl<'a> CampaignOptions<'a> {
-    /// `laws` are those that `--without` may name. `own` takes any other flag with its value, or rejects it.
+    /// Parses the arguments; `None` if they are invalid. `laws` are those that `--without` may name. `own` takes any
+    /// other flag with its value, or rejects it.
     pub(crate) fn parse(
         arguments: &[&'a str],
         laws: &[Law],

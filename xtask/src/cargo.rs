@@ -26,6 +26,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     run_with(arguments, &[])
 }
 
+/// Like [`run`], with additional environment variables.
 fn run_with(arguments: &[&str], variables: &[(&str, &str)]) -> Result<(), TaskError> {
     let shown = format!("cargo {}", arguments.join(" "));
     eprintln!("xtask: {shown}");
@@ -36,7 +37,7 @@ fn run_with(arguments: &[&str], variables: &[(&str, &str)]) -> Result<(), TaskEr
     }
 }
 
-/// The directory that has `programs`: the one that the user gave, or else that of a build with `profile`.
+/// The directory that has `programs`: the `given` one, or else Cargo's, after building them with `profile`.
 pub(crate) fn programs(given: Option<&Path>, profile: &str, programs: &[&str]) -> Result<PathBuf, TaskError> {
     let directory = if let Some(given) = given {
         given.to_owned()
@@ -61,7 +62,7 @@ pub(crate) fn formwork(given: Option<&str>, profile: &str) -> Result<PathBuf, Ta
     path.canonicalize().map_err(|source| TaskError::File { path: path.display().to_string(), source })
 }
 
-/// Builds a `formwork` binary in which a safety law can be switched off.
+/// Builds a `formwork` binary in which a law (one of its safety checks) can be switched off.
 pub(crate) fn formwork_with_law_switches() -> Result<PathBuf, TaskError> {
     let build = ["build", "--quiet", "--locked", "--profile", FAST, "--bin", "formwork"];
     run_with(&build, &[("FORMWORK_TEST_LAW_SWITCHES", "1")])?;

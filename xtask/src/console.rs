@@ -3,6 +3,7 @@
 use crate::{TaskError, cargo};
 use formwork_rig::{Part, console_tests, output_of};
 
+/// Runs the tests. Without `--bin` it builds the binary, optimised for `--scale`.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let (directory, options) = match arguments {
         ["--bin", directory, options @ ..] => (Some(*directory), options),

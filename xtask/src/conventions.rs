@@ -50,6 +50,7 @@ pub(crate) fn check() -> Result<(), TaskError> {
         })?;
     let files: Vec<&str> = listed.split('\0').filter(|file| root.join(file).is_file()).collect();
     let tree = Tree::new(&files);
+    // The checks of the repository as a whole come first, then those of each file.
     let mut violations = tree.case_collisions();
     violations.extend(manual::violations(&files)?);
     for file in files.iter().filter(|file| **file != THIS_FILE && has_extension(file, &SEARCHED)) {
@@ -116,6 +117,7 @@ impl<'a> Tree<'a> {
         self.paths.iter().any(|path| Path::new(path).ends_with(suffix))
     }
 
+    /// A message for each path that differs from another only in case.
     fn case_collisions(&self) -> Vec<String> {
         let mut seen = BTreeMap::new();
         let collision = |path: &&'a str| {
@@ -148,6 +150,8 @@ fn citations(text: &str) -> Vec<Finding> {
     findings
 }
 
+/// Whether `word` and `next` form a citation, such as a numbered issue, or a section with no standard named `before`
+/// it.
 fn is_citation(before: &[&str], word: &str, next: &str) -> bool {
     let word = word.trim_start_matches(['(', '*', '"']);
     let number = next.trim_start_matches('#');
@@ -194,6 +198,7 @@ fn missing_paths(page: &str, text: &str, tree: &Tree<'_>) -> Vec<Finding> {
     };
     let mut findings = Vec::new();
     for (number, line) in (1..).zip(text.lines()) {
+        // Every second piece between backticks is a code span.
         let spans = line.split('`').skip(1).step_by(2).filter(is_path).map(str::to_owned);
         let links = line.split("](").skip(1).filter_map(|rest| rest.split([')', '#']).next());
         let links = links.filter(|link| !link.is_empty() && !link.contains("://"));

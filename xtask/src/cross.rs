@@ -43,6 +43,7 @@ printf '%s' ":arm:M::$header:$mask:$(command -v qemu-aarch64):F" > $table/regist
 exec "$@"
 "#;
 
+/// Runs the check for the platform that the arguments name.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     match arguments {
         ["macos"] => check_for_macos(),
@@ -75,7 +76,8 @@ fn check_for_macos() -> Result<(), TaskError> {
     Ok(())
 }
 
-/// `cargo_flags` can leave out features, which shortens the build.
+/// Builds a static binary for ARM, and tries it under the emulator. `cargo_flags` can leave out features, which
+/// shortens the build.
 fn try_on_arm(cargo_flags: &[&str]) -> Result<(), TaskError> {
     for program in [ARM_COMPILER, EMULATOR] {
         if output(program, &["--version"]).is_err() {
@@ -92,6 +94,7 @@ fn try_on_arm(cargo_flags: &[&str]) -> Result<(), TaskError> {
     build.env("CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_RUSTFLAGS", "-C target-feature=+crt-static");
     finish(build)?;
 
+    // Run this program again, in a user namespace in which the emulator is registered.
     let this_task = std::env::current_exe().map_err(failed(Path::new("xtask")))?;
     let mut trial = Command::new("unshare");
     trial.args(["--user", "--map-root-user", "--mount", "sh", "-c", WITH_EMULATOR, "sh"]);
@@ -113,7 +116,7 @@ fn cross_cargo(tools: &Path, verb: &str, target: &str) -> Command {
     command
 }
 
-/// Apart from other builds, which another version of the compiler would invalidate.
+/// The target directory. It is apart from that of other builds, which another version of the compiler would invalidate.
 fn build_directory() -> PathBuf {
     root().join("target/cross")
 }

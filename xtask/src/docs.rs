@@ -40,6 +40,7 @@ pub(crate) fn check() -> Result<(), TaskError> {
     if stale.is_empty() { Ok(()) } else { Err(TaskError::Stale(stale)) }
 }
 
+/// The path and the expected text of every generated file.
 fn generated() -> Result<Vec<(String, String)>, TaskError> {
     let catalog = Platform::catalog();
     let mut files = vec![
@@ -62,6 +63,7 @@ fn generated() -> Result<Vec<(String, String)>, TaskError> {
     Ok(files)
 }
 
+/// The reference section of one built-in type: its properties, immutability, permissions and route.
 fn type_section(rules: &dyn TypeRules) -> String {
     let schema = rules.schema();
     let name = &schema.type_name;
@@ -98,6 +100,7 @@ fn type_section(rules: &dyn TypeRules) -> String {
     page
 }
 
+/// The name of a property's type, such as "nullable string".
 fn kind(property: &PropertySchema) -> String {
     let kind = match property.kind {
         Kind::String => "string",
@@ -111,6 +114,7 @@ fn kind(property: &PropertySchema) -> String {
     if property.nullable { format!("nullable {kind}") } else { kind.to_owned() }
 }
 
+/// A property's description, followed by its constraints and its default.
 fn notes(property: &PropertySchema) -> String {
     let mut notes = vec![property.doc.replace('\n', " ")];
     if !property.allowed.is_empty() {
@@ -134,6 +138,7 @@ fn notes(property: &PropertySchema) -> String {
     notes.join(" ")
 }
 
+/// A value as JSON, but a string without its quotes.
 fn plain(value: &Json) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }

@@ -1,4 +1,6 @@
-//! Random everyday edits against real back ends; see [`formwork_edits`].
+//! Runs random sequences of everyday edits against real back ends; see [`formwork_edits`].
+//!
+//! A *law* is one of Formwork's safety checks. `--without` switches one off, and some sequence must then fail.
 
 use crate::TaskError;
 use crate::campaign_options::CampaignOptions;
@@ -37,6 +39,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         }
     }
     let reproductions: Vec<String> = failures.iter().map(Report::reproduction).collect();
+    // With a law switched off, a failure is the expected result.
     match (options.common.without.map(Law::name), failures.len()) {
         (None, 0) => println!("all {} sequences pass", options.sequences),
         (None, count) => {
@@ -72,9 +75,10 @@ impl<'a> Options<'a> {
         Some(Self { sequences, backends, plugin_dir, only_restores, common })
     }
 
-    /// The seeds of each back end that has any.
+    /// Divides the sequences evenly among the back ends, and returns the seeds of each that gets any.
     fn shares(&self) -> Vec<(Backend, Vec<u64>)> {
         let share = |(position, backend): (u64, &Backend)| {
+            // `own` only determines the count: every back end starts at the first seed.
             let own = (position..self.sequences).step_by(self.backends.len());
             (*backend, own.zip(self.common.first_seed..=u64::MAX).map(|(_, seed)| seed).collect::<Vec<_>>())
         };
@@ -112,6 +116,7 @@ impl<'a> Options<'a> {
         }
     }
 
+    /// Runs a campaign, prints a line for each sequence, and returns the reports with faults.
     fn failures(&self, campaign: Campaign<'_>, seeds: &[u64]) -> Result<Vec<Report>, TaskError> {
         let started = Instant::now();
         let failures = Mutex::new(Vec::new());

@@ -51,6 +51,7 @@ fn render(pages: &[(String, String)]) -> String {
         let heading = text.lines().next().unwrap_or_default().trim_start_matches("# ");
         let (code, title) = heading.split_once(": ").unwrap_or((heading, ""));
         let link = format!("[`{code}`](../../{PAGES}/{file})");
+        // A precise code is one that is sent as another, broader code.
         let _ = match ErrorCode::parse(code).map(ErrorCode::sent_as).filter(|sent| *sent != code) {
             Some(sent) => writeln!(precise, "- {link} (`{sent}`): {title}"),
             None => writeln!(broad, "- {link}: {title}"),

@@ -15,6 +15,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     Ok(())
 }
 
+/// Parses the arguments into the run's settings and the directory of the programs.
 fn options(arguments: &[&str]) -> Option<(Fleet, Option<PathBuf>)> {
     let mut fleet = Fleet { clients: 20, duration: Duration::from_secs(120) };
     let mut bin = None;
@@ -29,6 +30,7 @@ fn options(arguments: &[&str]) -> Option<(Fleet, Option<PathBuf>)> {
     Some((fleet, bin))
 }
 
+/// Runs the servers with the fake cloud's plugin and a new PostgreSQL database.
 fn play(fleet: Fleet, bin: &Path) -> io::Result<FleetReport> {
     let plugin = format!("{} '{}'", Fleet::PLUGIN_PREFIX, bin.join("fake-cloud").canonicalize()?.display());
     let stage = Stage::set(&bin.join("formwork"), &plugin).map_err(io::Error::other)?;

@@ -1,4 +1,4 @@
-//! The reference page of the `@formae` package, made from its modules and their doc comments.
+//! Generates the reference page of `@formae`, the Pkl package that users' files import, from its modules' doc comments.
 
 use crate::{TaskError, root};
 use pkl_parser::ast::{
@@ -25,20 +25,21 @@ pub(crate) fn page() -> Result<(String, String), TaskError> {
         let read = fs::read_to_string(root().join(&path));
         let source = read.map_err(|source| TaskError::File { path, source })?;
         let parsed = parse_module(&source, &Interner::new());
-        let mut text = Text { source: &source, ast: &parsed.ast, page: &mut page };
+        let mut text = PageWriter { source: &source, ast: &parsed.ast, page: &mut page };
         text.module(module, &parsed.root);
     }
     Ok(("docs/reference/formae-modules.md".to_owned(), page))
 }
 
-/// A module on its way to the page.
-struct Text<'a> {
+/// Appends the documentation of one parsed module to the page.
+struct PageWriter<'a> {
     source: &'a str,
     ast: &'a Ast,
     page: &'a mut String,
 }
 
-impl Text<'_> {
+impl PageWriter<'_> {
+    /// Writes a module's section: its classes and type aliases, then its own members.
     fn module(&mut self, file: &str, module: &pkl_parser::ast::Module) {
         let doc = self.doc(module.decl.and_then(|declared| declared.doc));
         let _ = write!(self.page, "\n## `{file}`\n\n{doc}\n");
@@ -60,6 +61,7 @@ impl Text<'_> {
         }
     }
 
+    /// Writes a class's section.
     fn class(&mut self, id: pkl_parser::ast::ClassId) {
         let class = &self.ast[id];
         if !self.is_shown(class.modifiers) {
@@ -80,6 +82,7 @@ impl Text<'_> {
         self.members(&properties, &methods);
     }
 
+    /// Writes a type alias's section.
     fn alias(&mut self, id: pkl_parser::ast::TypeAliasId) {
         let alias = &self.ast[id];
         if !self.is_shown(alias.modifiers) {
@@ -118,25 +121,29 @@ impl Text<'_> {
         }
     }
 
+    /// A type annotation with its colon; empty if there is none.
     fn annotation(&self, ty: Option<TypeId>) -> String {
         ty.map(|ty| format!(": {}", self.text(self.ast[ty].span))).unwrap_or_default()
     }
 
+    /// A default value with its `=`, elided if it is long.
     fn default(&self, value: Span) -> String {
         let text = self.text(value);
         if text.chars().count() <= LONGEST_DEFAULT { format!(" = {text}") } else { " = …".to_owned() }
     }
 
-    /// Whether something is there for those who write formae and schemas: `fixed` is what is put out.
+    /// Whether a member is documented. `local` ones are private, and `fixed` ones are output that a user cannot set.
     fn is_shown(&self, modifiers: pkl_parser::ast::List<Modifier>) -> bool {
         let modifiers = self.ast.modifier_set(modifiers);
         !modifiers.contains(ModifierKind::Local) && !modifiers.contains(ModifierKind::Fixed)
     }
 
+    /// The source of a span, on one line.
     fn text(&self, span: Span) -> String {
         span.text(self.source).split_whitespace().collect::<Vec<_>>().join(" ")
     }
 
+    /// The text of a doc comment; empty if there is none.
     fn doc(&self, doc: Option<DocComment>) -> String {
         doc.map_or_else(String::new, |doc| doc.text(self.source).trim().to_owned())
     }

@@ -20,6 +20,7 @@ const FOR_BUCKETS: [&str; 4] =
 const EXAMPLES: [(&str, &str); 4] =
     [("iam", "iam-group"), ("vpc", "simple"), ("s3-bucket", "object"), ("security-group", "http")];
 
+/// Applies, imports and checks each example.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let (checkouts, bin) = match arguments {
         [checkouts] => (*checkouts, None),
@@ -33,6 +34,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     variables.push(("FORMWORK_TERRAFORM", terraform.program().display().to_string()));
     let project = Project::new(&formwork, &PROVIDERS, &variables)?;
     let home = project.home();
+    // Make `tofu` take its providers from a local mirror.
     let mirror = home.join("mirror");
     let settings = home.join("tofurc");
     link_providers(&terraform, &PROVIDERS, &mirror)?;
@@ -40,6 +42,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         format!("provider_installation {{\nfilesystem_mirror {{ path = \"{}\" }}\n}}\n", mirror.display());
     fs::write(&settings, installation).map_err(file_error(&settings))?;
     for (repository, example) in EXAMPLES {
+        // Work on a copy, since `tofu` writes its state beside the source.
         let checkout = Path::new(checkouts).join(format!("terraform-aws-{repository}"));
         expect(0, Command::new("cp").arg("-RL").arg(checkout).arg(home.join(repository)))?;
         let source = home.join(repository).join("examples").join(example);
@@ -52,6 +55,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
             )?;
         }
         let out = home.join(format!("imported-{repository}"));
+        // Neither the import nor the plan after it may send a request that writes.
         without_writes(&moto, 0, || {
             let mut import = project.command(&format!("import terraform --stack {repository} --yes"));
             let imported =

@@ -24,7 +24,7 @@ impl Project {
         Ok(project)
     }
 
-    /// Writes `main.pkl` with the stack `s`, a target and these resources.
+    /// Writes `main.pkl` with the stack `s`, a target and these resources. `modules` are schema modules to import.
     pub(crate) fn declare(&self, modules: &[&str], resources: &str) -> Result<(), TaskError> {
         let imports: Vec<String> =
             modules.iter().map(|module| format!("@k8s/v1.{MINOR}/{module}.pkl")).collect();

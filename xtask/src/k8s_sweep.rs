@@ -40,6 +40,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         }
     }
     let project = Project::new(bin, crate::cargo::FAST)?;
+    // Record the contents of the cluster after each version, in a run without kills.
     let mut expected = Vec::new();
     for version in VERSIONS {
         declare(&project, "reference", version)?;
@@ -55,6 +56,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         let name = format!("round{round}x");
         for (version, expected) in VERSIONS.iter().zip(&expected) {
             declare(&project, &name, version)?;
+            // The moment of the kill depends only on the seed, the round and the version.
             let mut dice = DefaultHasher::new();
             (seed, round, version).hash(&mut dice);
             let lines = 1 + dice.finish() % MOST_LINES;
@@ -62,6 +64,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
             killed += u64::from(
                 was_running.map_err(|source| TaskError::Run { command: APPLY.to_owned(), source })?,
             );
+            // Recover by running the same command again.
             let began = Instant::now();
             project.run(APPLY)?;
             let took = began.elapsed();
@@ -81,6 +84,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     Ok(())
 }
 
+/// Writes a version of the Pkl file, with its objects in the namespace `name`.
 fn declare(project: &Project, name: &str, version: &str) -> Result<(), TaskError> {
     project.declare(&MODULES, &FORMA.replace("NAME", name).replace("VERSION", version))
 }
@@ -112,6 +116,7 @@ fn contents(project: &Project, name: &str) -> Result<String, TaskError> {
     if lines.is_empty() { Err(failed(format!("`{name}` is empty"))) } else { Ok(lines.join("\n")) }
 }
 
+/// Destroys the stack, and checks that its namespace and its custom resource definition are gone.
 fn destroy(project: &Project, name: &str) -> Result<(), TaskError> {
     project.run("destroy --yes")?;
     let left = project.cluster.kubectl(&["get", "namespaces,customresourcedefinitions", "--output=name"])?;

@@ -28,6 +28,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         |stderr: String| TaskError::Failed { command: format!("kubernetes-table {version}"), stderr };
     let mut api = OpenApi::default();
     api.add(serde_json::from_str(&document).map_err(|error| invalid(error.to_string()))?);
+    // The result is dropped: this only checks that a table can be built from the document.
     schema::added_table(minor.into(), &api).map_err(invalid)?;
     let failed = |source| TaskError::File { path: PATH.into(), source };
     let before = fs::read_to_string(root().join(PATH)).map_err(failed)?;

@@ -208,7 +208,8 @@ fn expand_alias<'a>(arguments: &[&'a str]) -> Vec<&'a str> {
     arguments.to_vec()
 }
 
-/// Builds the generator with the deliberate bugs, which nothing else turns on, and lets it look for them.
+/// Builds the Pkl program generator with deliberate bugs in the evaluator, which nothing else turns on, and checks that
+/// it finds them.
 fn mutants(arguments: &[&str]) -> Result<(), TaskError> {
     let mut command =
         vec!["run", "--quiet", "--profile", cargo::FAST, "-p", "pkl-gen", "--features", "mutants", "mutants"];

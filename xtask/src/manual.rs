@@ -34,6 +34,7 @@ pub(crate) fn violations(files: &[&str]) -> Result<Vec<String>, TaskError> {
     Ok(found)
 }
 
+/// A message if the manual has too many pages or words.
 fn excess(pages: &Pages<'_>) -> Option<String> {
     let manual = || pages.iter().filter(|(path, _)| path.starts_with("docs/"));
     let count = manual().count();
@@ -45,15 +46,17 @@ fn excess(pages: &Pages<'_>) -> Option<String> {
     })
 }
 
-/// Markdown's own signs, such as the `|` between the cells of a table, are not words.
+/// Counts the words of a line. Markdown's own signs, such as the `|` between the cells of a table, are not words.
 fn count_words(line: &str) -> usize {
     line.split_whitespace().filter(|word| word.chars().any(char::is_alphanumeric)).count()
 }
 
+/// A message for each relative link whose file or heading is missing. `exists` checks targets that are not pages.
 fn broken_links(pages: &Pages<'_>, exists: impl Fn(&str) -> bool) -> Vec<String> {
     let mut found = Vec::new();
     for (&page, text) in pages {
         for (number, line) in prose(text) {
+            // Drop the code spans, which are every second piece between backticks.
             let outside_code: String = line.split('`').step_by(2).collect();
             let links = outside_code.split("](").skip(1).filter_map(|rest| Some(rest.split_once(')')?.0));
             for link in links.filter(|link| !link.contains(':')) {

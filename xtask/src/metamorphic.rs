@@ -1,4 +1,5 @@
-//! Random formae against the laws that hold whatever they declare, as many as one has patience for.
+//! Metamorphic tests: checks randomly generated formae (Pkl files of resources) against properties that must hold for
+//! any.
 
 use crate::{TaskError, cargo};
 use std::process::Stdio;

@@ -64,6 +64,7 @@ impl Sweep {
         let server = TestPostgres::start().map_err(io::Error::other)?;
         let sweep =
             Self { server, home: tempfile::tempdir()?, formwork: bin.join("formwork").canonicalize()? };
+        // Install the plugin in the home, and make its schema a dependency of the project.
         let source = root().join("plugins/postgres");
         let plugin = sweep.home.path().join(PLUGIN);
         fs::create_dir_all(&plugin)?;
@@ -79,7 +80,9 @@ impl Sweep {
         Ok(sweep)
     }
 
+    /// Repeats rounds of the three phases until `kills` commands have been killed while running.
     fn run(&self, kills: u64, seed: u64) -> io::Result<()> {
+        // Record the catalog after each phase, in a run without kills.
         self.declare("reference")?;
         let mut expected = Vec::new();
         for phase in PHASES {
@@ -94,6 +97,7 @@ impl Sweep {
             let name = format!("round{round}x");
             self.declare(&name)?;
             for (phase, expected) in PHASES.iter().zip(&expected) {
+                // The moment of the kill depends only on the seed, the round and the phase.
                 let mut dice = DefaultHasher::new();
                 (seed, round, phase).hash(&mut dice);
                 let lines = 1 + dice.finish() % MOST_LINES;
@@ -117,6 +121,7 @@ impl Sweep {
             let why = format!("`{phase}` took {took:.1?} and left\n{found}\nin place of\n{expected}\n{said}");
             return Err(io::Error::other(why));
         }
+        // After an apply, a new plan must be empty.
         if phase.starts_with("apply") {
             self.finish(&phase.replace("--yes", "--simulate --detailed-exitcode"))?;
         }
@@ -132,6 +137,7 @@ impl Sweep {
         })
     }
 
+    /// A `formwork` command with the arguments in `line`, confined to the sweep's home.
     fn command(&self, line: &str) -> Command {
         let mut command = Command::new(&self.formwork);
         let home = self.home.path();
@@ -141,7 +147,7 @@ impl Sweep {
         command
     }
 
-    /// Runs a command that must succeed. Returns what it printed.
+    /// Runs a command that must succeed, and returns its standard error.
     fn finish(&self, line: &str) -> io::Result<String> {
         let ran = self.command(line).output()?;
         let said = String::from_utf8_lossy(&ran.stderr).into_owned();
@@ -157,7 +163,8 @@ impl Sweep {
         kill_after_progress(&mut self.command(line), lines)
     }
 
-    /// What the server has for a database of this name, and any database besides, with the name left out.
+    /// Dumps the roles and tables of the round `name`, and all databases. The name is masked, so that rounds compare
+    /// equal.
     fn catalog(&self, name: &str) -> String {
         let rows = |database, query: &str| {
             let all = format!(

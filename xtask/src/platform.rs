@@ -1,4 +1,4 @@
-//! `@formae/platform.pkl`: the agent platform's types as classes, made from the definitions that serve templates.
+//! Generates `@formae/platform.pkl`, which has a Pkl class for each built-in type of the AI agent platform.
 
 use formwork_core_model::{Catalog as _, Json, Kind, PropertySchema, Schema};
 use formwork_forma::platform::PREFIX;
@@ -49,6 +49,7 @@ pub(crate) fn module() -> (String, String) {
     ("crates/languages/forma/pkl/platform.pkl".to_owned(), text)
 }
 
+/// Appends the class of one type.
 fn class(text: &mut String, Schema { type_name, doc, properties }: &Schema) {
     let _ = writeln!(
         text,
@@ -57,6 +58,7 @@ fn class(text: &mut String, Schema { type_name, doc, properties }: &Schema) {
         camel_case(&format!("_{type_name}"))
     );
     for (key, property) in properties {
+        // A property whose name every resource already has is prefixed with the type's name.
         let name =
             if TAKEN.contains(&&**key) { camel_case(&format!("{type_name}_{key}")) } else { camel_case(key) };
         let hint = &property.hint;
@@ -68,6 +70,7 @@ fn class(text: &mut String, Schema { type_name, doc, properties }: &Schema) {
         ];
         let mut hints: Vec<String> =
             flags.iter().filter(|(_, is)| *is).map(|(flag, _)| format!("{flag} = true")).collect();
+        // Map a renamed property back to its key.
         if name != **key {
             hints.push(format!("outputField = \"{key}\""));
         }
@@ -83,6 +86,7 @@ fn class(text: &mut String, Schema { type_name, doc, properties }: &Schema) {
     text.push_str("}\n");
 }
 
+/// The Pkl type of a property, nullable unless the property is required.
 fn pkl_type(property: &PropertySchema) -> String {
     let allowed: Vec<String> =
         property.allowed.iter().filter(|value| value.is_string()).map(Json::to_string).collect();
@@ -100,6 +104,7 @@ fn pkl_type(property: &PropertySchema) -> String {
     format!("{written}{}", if is_required { "" } else { "?" })
 }
 
+/// Converts snake case to camel case. A leading underscore capitalises the first word too.
 fn camel_case(snake: &str) -> String {
     let mut words = snake.split('_');
     let mut name = words.next().unwrap_or_default().to_owned();

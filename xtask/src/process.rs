@@ -38,7 +38,9 @@ pub(crate) fn kill_after_progress(command: &mut Command, lines: u64) -> io::Resu
     let stderr = process.0.stderr.take();
     let printed = stderr.into_iter().flat_map(|stderr| BufReader::new(stderr).lines());
     let mut progress = printed.map_while(Result::ok).filter(|line| line.starts_with(['…', '✓']));
+    // This blocks until that line arrives or the output ends.
     progress.nth(usize::try_from(lines - 1).unwrap_or_default());
     process.0.kill()?;
+    // A process that a signal killed has no exit code.
     Ok(process.0.wait()?.code().is_none())
 }

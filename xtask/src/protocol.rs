@@ -15,38 +15,42 @@ pub(crate) fn page() -> Result<(String, String), TaskError> {
 /// The one declaration that the page has besides the service. The messages are read best in the file itself.
 const ERROR_CODES: &str = "OperationErrorCode";
 
-/// The part of the page that the lines so far have made.
+/// The page that is being written, line by line of the protocol's file.
 #[derive(Default)]
-struct Reading {
+struct PageWriter {
     page: String,
+    /// The comment lines above the next declaration or member.
     comment: Vec<String>,
     /// Whether the page shows the members of the open declaration.
     is_shown: bool,
 }
 
+/// Renders the file's opening comment, its service and its error codes as Markdown.
 fn render(proto: &str) -> String {
-    let mut reading = Reading::default();
+    let mut writer = PageWriter::default();
     let (preface, rest) = proto.split_once("syntax = ").unwrap_or_default();
-    reading.page.push_str(
+    writer.page.push_str(
         "# The plugin protocol\n\nGenerated from [`plugin.proto`](../../crates/plugin/proto/plugin.proto) (`cargo xtask docs`), \
          which also describes each message. The SDKs for [Rust](../../crates/plugin/README.md) and [Go](../../sdk/go/README.md) implement it.\n\n",
     );
+    // The comment above the `syntax` line is the page's introduction.
     for line in preface.lines() {
         let text = line.trim_start_matches("//");
         let text = text.strip_prefix(' ').unwrap_or(text);
         // Indented lines are a list of variables.
         let shown =
             text.strip_prefix("  ").map_or_else(|| text.to_owned(), |item| format!("    {}", item.trim()));
-        reading.page.push_str(&shown);
-        reading.page.push('\n');
+        writer.page.push_str(&shown);
+        writer.page.push('\n');
     }
     for line in rest.lines().skip_while(|line| !line.is_empty()) {
-        reading.line(line.trim());
+        writer.line(line.trim());
     }
-    reading.page
+    writer.page
 }
 
-impl Reading {
+impl PageWriter {
+    /// Processes one trimmed line.
     fn line(&mut self, line: &str) {
         if let Some(comment) = line.strip_prefix("//") {
             self.comment.push(comment.trim().to_owned());
@@ -60,6 +64,7 @@ impl Reading {
         }
     }
 
+    /// Starts a service, message or enum, with a heading if the page shows it.
     fn declaration(&mut self, kind: &str, name: &str) {
         let comment = std::mem::take(&mut self.comment).join("\n");
         self.is_shown = kind == "service" || name == ERROR_CODES;
@@ -68,7 +73,7 @@ impl Reading {
         }
     }
 
-    /// A value or a call: `NAME = number;`, `rpc Name(A) returns (B);`.
+    /// Lists a commented value or call: `NAME = number;` or `rpc Name(A) returns (B);`.
     fn member(&mut self, line: &str) {
         let comment = std::mem::take(&mut self.comment).join(" ");
         let name = line.trim_start_matches("rpc ").split(['(', ' ']).next().unwrap_or_default();

@@ -12,6 +12,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         [revision] if !revision.starts_with('-') => revision,
         _ => return Err(TaskError::Usage),
     };
+    // Untracked files count as changed too.
     let changed = output("git", &["diff", "--name-only", "-z", revision, "--"])?
         + &output("git", &["ls-files", "--others", "--exclude-standard", "-z"])?;
     let members = workspace::members()?;

@@ -83,6 +83,7 @@ pub(crate) fn run(mut arguments: &[&str]) -> Result<(), TaskError> {
 }
 
 impl Sweep {
+    /// Starts PostgreSQL, and writes a project in which a Secret, or else a file, holds the role's password.
     fn new(formwork: PathBuf, cluster: Option<Cluster>) -> io::Result<Self> {
         let server = TestPostgres::start().map_err(io::Error::other)?;
         server.require_password("app");
@@ -99,6 +100,7 @@ impl Sweep {
         Ok(sweep)
     }
 
+    /// Kills each rotation, recovers with an apply, and checks the password and the stored files.
     fn run(&self, rotations: usize, seed: u64) -> io::Result<()> {
         self.finish(APPLY)?;
         let mut passwords = vec![self.working_password()?];
@@ -107,6 +109,7 @@ impl Sweep {
         let mut halfway = 0;
         while passwords.len() <= rotations {
             round += 1;
+            // A pseudo-random number that depends only on the seed, the round and its purpose.
             let roll = |purpose: &str| {
                 let mut dice = DefaultHasher::new();
                 (seed, round, purpose).hash(&mut dice);
@@ -114,16 +117,19 @@ impl Sweep {
             };
             let delay = Duration::from_micros(roll("delay") % MOST_DELAY_MICROS);
             kills += u64::from(self.kill(ROTATE, 1 + roll("lines") % MOST_LINES, delay)?);
-            // A recovery could remove a value from the files again.
+            // Read the files before the recovery too, since it could remove a leaked value again.
             let mut stored = Vec::new();
             read_files(self.home.path(), &mut stored)?;
+            // If the published password does not log in, the kill fell between the two updates.
             let interim = self.published_password()?;
             halfway += u64::from(!self.server.logs_in("app", &interim));
+            // Sometimes the recovery is killed too.
             if roll("again") % 4 == 0 {
                 kills += u64::from(self.kill(APPLY, 1, delay)?);
             }
             self.finish(APPLY)?;
 
+            // The rotation must be complete, with the password that the killed run had already published, if any.
             let password = self.working_password()?;
             let earlier = passwords.last().cloned().unwrap_or_default();
             if password == earlier || self.server.logs_in("app", &earlier) {
@@ -138,6 +144,7 @@ impl Sweep {
             passwords.push(password);
             println!("rotation {round}: {kills} kills so far");
         }
+        // Finally, no command that shows or saves the state may reveal any of the passwords.
         for view in VIEWS {
             self.finish(view)?;
         }
@@ -167,12 +174,14 @@ impl Sweep {
             fs::read_to_string(self.files.path().join("url"))?
         };
         let password = url.strip_prefix("postgres://app:").and_then(|rest| rest.strip_suffix("@db/shop"));
+        // A Secret has the password twice, and the two must agree.
         let password = password.filter(|password| whole.as_deref().is_none_or(|whole| whole == *password));
         password
             .map(str::to_owned)
             .ok_or_else(|| self.failure("the connection string does not have the password"))
     }
 
+    /// The published password, which must log in.
     fn working_password(&self) -> io::Result<String> {
         let password = self.published_password()?;
         if self.server.logs_in("app", &password) {
@@ -193,6 +202,7 @@ impl Sweep {
         io::Error::other(format!("{why}:\n{}", lines[lines.len().saturating_sub(60)..].join("\n")))
     }
 
+    /// A `formwork` command whose output is appended to the log.
     fn command(&self, line: &str) -> io::Result<Command> {
         let log = fs::File::options().create(true).append(true).open(self.log())?;
         let mut command = Command::new(&self.formwork);
@@ -227,6 +237,7 @@ impl Sweep {
             std::thread::sleep(Duration::from_millis(3));
         }
         std::thread::sleep(delay);
+        // Dropping the process on return kills it.
         process.is_running()
     }
 }
@@ -249,6 +260,7 @@ fn read_files(directory: &Path, files: &mut Vec<(PathBuf, String)>) -> io::Resul
 fn check_absent(files: &[(PathBuf, String)], passwords: &[String]) -> io::Result<()> {
     for password in passwords {
         let mut spellings = vec![password.clone()];
+        // Base64 encodes groups of three bytes, so one of these three alignments matches wherever the password starts.
         spellings.extend((0..3).map(|offset| STANDARD.encode(&password[offset..offset + 24])));
         for (path, text) in files {
             if spellings.iter().any(|spelling| text.contains(spelling)) {

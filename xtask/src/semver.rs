@@ -24,6 +24,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     RELEASES.iter().try_for_each(|release| compare(release, arguments))
 }
 
+/// Checks the stable crates against the commit `release`.
 fn compare(release: &str, arguments: &[&str]) -> Result<(), TaskError> {
     let mut command = cargo::command(&[]);
     // Below 1.0 the version numbers would allow any change, so the kind of release is given.

@@ -18,6 +18,7 @@ const BINDINGS: &str =
 const TEMPERATURE: &str = "      temperature: 0\n";
 const FORCED_CALL: &str = "      tool_bindings: [{ tool_id: { ref: FindTicket } }]\n      step_rules: [{ step: 1, tool_choice: { type: tool, tool_name: find-ticket } }]\n";
 
+/// Starts the model and a Formwork server, and checks the agent's answers to two questions.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let mut model = None;
     let mut embedder = None;
@@ -54,6 +55,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         "TicketsUrl": tickets.url(), "TicketsToken": "demo-token",
     });
     let example = read("formation.yaml")?;
+    // Each question deploys its own copy of the example, with `settings` in place of the tool bindings.
     let ask = |name: &str, settings: &str, question: &str| {
         let template = example.replace(BINDINGS, &format!("{TEMPERATURE}{settings}"));
         let formation =
@@ -66,6 +68,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         return Err(failed("smoke-model", "the answer does not use the handbook's 30 days"));
     }
     ask("tool", FORCED_CALL, "What is the status of ticket number 42?")?;
+    // The second answer is judged by the request that the tool sent, and not by its text.
     let requests: Vec<String> = tickets.requests().into_iter().map(|request| request.head).collect();
     if !requests
         .iter()
@@ -80,11 +83,13 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     Ok(())
 }
 
+/// Reads a file of the example.
 fn read(name: &str) -> Result<String, TaskError> {
     let path = root().join("examples/support-bot").join(name);
     std::fs::read_to_string(&path).map_err(|source| file_error(&path, source))
 }
 
+/// Starts `llama-server` with a model on a free loopback port.
 fn llama(program: &str, model: &str, options: &[&str]) -> Result<(Process, SocketAddr), TaskError> {
     let address = free_address();
     let mut command = Command::new(program);
@@ -93,6 +98,7 @@ fn llama(program: &str, model: &str, options: &[&str]) -> Result<(Process, Socke
     Ok((start_server(&mut command, address)?, address))
 }
 
+/// A server that answers every request with the example's ticket.
 fn ticket_system() -> Result<Server, TaskError> {
     let ticket = read("tickets/api/tickets/42")?;
     let ticket: Value = serde_json::from_str(&ticket).map_err(|error| failed("ticket 42", &error))?;

@@ -1,4 +1,5 @@
-//! The non-interference test; see [`formwork_tenants`].
+//! The non-interference test, which checks with random requests that a server's tenants are isolated from each other;
+//! see [`formwork_tenants`].
 
 use crate::TaskError;
 use crate::campaign_options::CampaignOptions;
@@ -33,6 +34,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         (options.common.first_seed..=u64::MAX).zip(0..options.seeds).map(|(seed, _)| seed).collect();
     let (failures, tally) = options.play(campaign, &seeds)?;
     let reproductions: Vec<String> = failures.iter().map(Report::reproduction).collect();
+    // A law is one of Formwork's safety checks. With one switched off, a failure is the expected result.
     match (campaign.without_law, failures.len()) {
         (None, 0)
             if options.seeds >= FULL_RUN && !(tally.is_balanced() && tally.unused_routes().is_empty()) =>
@@ -72,7 +74,7 @@ impl<'a> Options<'a> {
         Some(Self { seeds, common })
     }
 
-    /// Returns the reports with faults, and the counts of all.
+    /// Runs the seeds, and returns the reports with faults and the request counts of all.
     fn play(&self, campaign: Campaign<'_>, seeds: &[u64]) -> Result<(Vec<Report>, Tally), TaskError> {
         let started = Instant::now();
         let results = Mutex::new((Vec::new(), Tally::default()));

@@ -28,6 +28,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
 
     let started = Instant::now();
     let reproductions = Mutex::new(Vec::new());
+    // The workers call this after each sequence. A failure stops the run, unless `--keep-going` is set.
     let each = |report: Report| {
         let Report { seed, compared, refusals, .. } = report;
         let passed = report.faults.is_empty();

@@ -39,6 +39,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let options = Options::parse(arguments).ok_or(TaskError::Usage)?;
     let Options { edits, failures, seed, .. } = options;
     let formwork = cargo::formwork(options.bin, cargo::FAST)?;
+    // Each tool has a cluster of its own, which all charts share.
     let helms = Cluster::start(MINOR)?;
     let formworks = Cluster::start(MINOR)?;
     let started = Instant::now();

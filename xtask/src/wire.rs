@@ -4,9 +4,9 @@
 use crate::{TaskError, root};
 use std::fs;
 
-/// The file that says what the messages are.
+/// The file that defines the protocol.
 pub(crate) const PROTO: &str = "plugin.proto";
-/// Where it is.
+/// The directory of that file.
 pub(crate) const DIRECTORY: &str = "crates/plugin/proto";
 const FILE: &str = "formwork.plugin.v1.rs";
 
@@ -61,6 +61,7 @@ pub(crate) fn generated() -> Result<(String, String), TaskError> {
     Ok((format!("crates/plugin/src/wire/generated/{FILE}"), text))
 }
 
+/// An I/O error with its path.
 fn file(path: &str, source: std::io::Error) -> TaskError {
     TaskError::File { path: path.to_owned(), source }
 }

@@ -56,6 +56,7 @@ pub(crate) fn branches(file: &str, text: &str) -> Vec<(usize, String)> {
     if !is_product(file) || EXEMPT.iter().any(|(path, _)| file == *path) {
         return Vec::new();
     }
+    // An inline test module may test wording.
     let code = text.split("\nmod tests {").next().unwrap_or_default();
     let mut findings = Vec::new();
     for name in TEXTS {
@@ -84,6 +85,7 @@ fn is_product(file: &str) -> bool {
 
 /// Whether the code after the name of a text compares it with literal words.
 fn tests_words(mut code: &str) -> bool {
+    // Skip conversions, then expect a test, then a string literal, which may be wrapped.
     while let Some(rest) = CONVERSIONS.iter().find_map(|call| code.trim_start().strip_prefix(call)) {
         code = rest;
     }

@@ -1,4 +1,4 @@
-//! SIGKILLs of two agent processes on one PostgreSQL store, during orchestration runs and webhook deliveries. Each run
+//! SIGKILLs of two Formwork servers on one PostgreSQL store, during orchestration runs and webhook deliveries. Each run
 //! must succeed, no finished node may be repeated, no delivery may be lost, and whatever is sent twice must have the
 //! same idempotency key.
 
@@ -61,26 +61,30 @@ fn options(arguments: &[&str]) -> Option<Options> {
     Some(options)
 }
 
+/// Polls a condition until it holds, and fails after [`PATIENCE`].
 fn wait_for(what: &str, pause: Duration, mut holds: impl FnMut() -> io::Result<bool>) -> io::Result<()> {
     let began = Instant::now();
     while !holds()? {
-        demand(began.elapsed() < PATIENCE, || format!("waited {PATIENCE:?} for {what}"))?;
+        ensure(began.elapsed() < PATIENCE, || format!("waited {PATIENCE:?} for {what}"))?;
         thread::sleep(pause);
     }
     Ok(())
 }
 
-fn demand(holds: bool, problem: impl FnOnce() -> String) -> io::Result<()> {
+/// Fails with `problem` unless the condition holds.
+fn ensure(holds: bool, problem: impl FnOnce() -> String) -> io::Result<()> {
     if holds { Ok(()) } else { Err(io::Error::other(problem())) }
 }
 
 impl Sweep {
+    /// Starts PostgreSQL, and one scripted server that acts as the model, the tool and the webhook.
     fn new(bin: &Path) -> io::Result<Self> {
         let server = TestPostgres::start().map_err(io::Error::other)?;
         let provider = Provider::start();
         for path in ["/tool", "/hook"] {
             provider.serve(path, |_| Reply::json(200, &json!({})).after(SLOW));
         }
+        // The model calls the tool once with the run's number, and then finishes.
         provider.respond(|seen| {
             if !seen.tool_results().is_empty() {
                 return Reply::text("done");
@@ -93,6 +97,7 @@ impl Sweep {
         Ok(Self { provider, homes, formwork, database: server.fresh_url(), _server: server })
     }
 
+    /// Starts runs and kills their server `kills` times, waits for all work to end, and checks the requests sent.
     fn run(&self, kills: u64, seed: u64) -> io::Result<()> {
         fs::write(self.homes[0].path().join("t.yaml"), TEMPLATE.replace("ORIGIN", &self.provider.origin()))?;
         let mut processes = [Some(self.start(0)?), Some(self.start(1)?)];
@@ -110,6 +115,7 @@ impl Sweep {
                 runs.push(self.json(victim, &line)?["id"].as_str().unwrap_or_default().to_owned());
             }
             thread::sleep(pause);
+            // Dropping the process kills it.
             processes[victim] = None;
             println!("{}: killed process {victim} {pause:?} after starting runs on it", kill + 1);
             processes[victim] = Some(self.start(victim)?);
@@ -120,15 +126,16 @@ impl Sweep {
         let started = kills * RUNS_PER_KILL;
         wait_for("all runs to succeed", second, || {
             let failed = self.json(0, "list-runs --status failed --limit 1")?;
-            demand(failed["total"] == 0, || format!("a run failed: {failed}"))?;
+            ensure(failed["total"] == 0, || format!("a run failed: {failed}"))?;
             Ok(total("list-runs --status succeeded --limit 1")? >= 2 * started)
         })?;
         wait_for("all deliveries", second, || {
             Ok(total("list-webhook-deliveries --status pending --limit 1")? == 0)
         })?;
+        // Each start makes two runs, and three deliveries.
         let stored =
             [total("list-runs --limit 1")?, total("list-webhook-deliveries --status success --limit 1")?];
-        demand(stored == [2 * started, 3 * started], || {
+        ensure(stored == [2 * started, 3 * started], || {
             format!("{stored:?} runs and deliveries of {started} starts")
         })?;
         let calls = check_calls(&self.provider.requests_to("/tool"), &runs)?;
@@ -141,6 +148,7 @@ impl Sweep {
         Ok(())
     }
 
+    /// A `formwork` command in the home of server 0 or 1. Both share the database and the instance key.
     fn command(&self, process: usize, line: &str) -> Command {
         let mut command = Command::new(&self.formwork);
         let home = self.homes[process].path();
@@ -152,22 +160,23 @@ impl Sweep {
         command
     }
 
+    /// Runs a command that must succeed, and parses its output.
     fn json(&self, process: usize, line: &str) -> io::Result<Value> {
         let ran = self.command(process, line).output()?;
-        demand(ran.status.success(), || {
+        ensure(ran.status.success(), || {
             format!("`{line}` failed:\n{}", String::from_utf8_lossy(&ran.stderr))
         })?;
         Ok(serde_json::from_slice(&ran.stdout)?)
     }
 
-    /// Starts an agent process and waits until it listens.
+    /// Starts a server and waits until it listens.
     fn start(&self, process: usize) -> io::Result<Process> {
         let log = self.homes[process].path().join("agent.log");
         let mut command = self.command(process, "agent start");
         let mut started = Process::start(command.stdout(Stdio::null()).stderr(fs::File::create(&log)?))?;
         wait_for("an agent process to listen", Duration::from_millis(10), || {
             let said = fs::read_to_string(&log)?;
-            demand(started.is_running()?, || format!("an agent process ended:\n{said}"))?;
+            ensure(started.is_running()?, || format!("an agent process ended:\n{said}"))?;
             Ok(said.contains("listening"))
         })?;
         Ok(started)
@@ -181,14 +190,16 @@ fn check_calls(requests: &[Seen], runs: &[String]) -> io::Result<usize> {
         let calls: Vec<&Seen> = requests.iter().filter(|seen| seen.body["n"] == number).collect();
         let stage =
             |seen: &Seen| STAGES.iter().position(|stage| stage.iter().any(|(by, _)| seen.body["by"] == *by));
-        demand(calls.is_sorted_by_key(|seen| stage(seen)), || {
+        // A call of an earlier stage after one of a later stage means that a finished node ran again.
+        ensure(calls.is_sorted_by_key(|seen| stage(seen)), || {
             format!("{run} repeated a finished node: {calls:?}")
         })?;
+        // A node's call may be repeated, but only under one idempotency key.
         for (by, part) in STAGES.concat() {
             let own = calls.iter().filter(|seen| seen.body["by"] == by);
             let keys: BTreeSet<&str> = own.clone().map(|seen| seen.header("idempotency-key")).collect();
             let is_one = keys.len() == 1 && keys.iter().all(|key| key.contains(part));
-            demand(is_one, || format!("`{by}` of {run} was sent under the keys {keys:?}"))?;
+            ensure(is_one, || format!("`{by}` of {run} was sent under the keys {keys:?}"))?;
             repeated += own.count() - 1;
         }
     }
@@ -203,10 +214,10 @@ fn check_deliveries(requests: &[Seen], runs: &[String]) -> io::Result<usize> {
         ids.entry(event).or_default().insert(seen.header("idempotency-key"));
     }
     for (run, event) in runs.iter().flat_map(|run| EVENTS.map(|event| (run.as_str(), event))) {
-        demand(ids.contains_key(&(run, event)), || format!("`{event}` of {run} was lost"))?;
+        ensure(ids.contains_key(&(run, event)), || format!("`{event}` of {run} was lost"))?;
     }
     for (event, keys) in &ids {
-        demand(keys.len() == 1, || format!("{event:?} was sent under the keys {keys:?}"))?;
+        ensure(keys.len() == 1, || format!("{event:?} was sent under the keys {keys:?}"))?;
     }
     Ok(requests.len() - ids.len())
 }

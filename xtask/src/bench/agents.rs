@@ -1,4 +1,5 @@
-//! Many generations at once against a provider that takes one second, and a deploy beside them.
+//! Benchmarks many concurrent generations (runs of an AI agent) against a model provider that takes one second, and a
+//! deploy under that load.
 //!
 //! Goals: a ratio of 1.5 and 200 MB for the generations, and 1.1 for the deploy.
 
@@ -34,6 +35,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         bench.peak_megabytes().map_or_else(|| "not measured".to_owned(), |size| format!("{size} MB"));
     let alone = median(|| bench.deploy())?;
     let waiting = median(|| bench.deploy_beside(GENERATIONS))?;
+    // With 0, the deploy does not wait for any generation to reach the provider.
     let starting = median(|| bench.deploy_beside(0))?;
     let row = |title: &str, time: Duration, base: Duration| {
         format!("| {title} | {} | {:.2} |\n", seconds(time), time.div_duration_f64(base))
@@ -58,6 +60,7 @@ fn median(measure: impl Fn() -> Result<Duration, TaskError>) -> Result<Duration,
 }
 
 impl Bench {
+    /// Starts the slow model provider and a server, and deploys an agent that uses the provider.
     fn start(bin: Option<&str>) -> Result<Self, TaskError> {
         let provider = Server::answering(|_| {
             std::thread::sleep(LATENCY);
@@ -100,6 +103,7 @@ impl Bench {
         Ok(began.elapsed())
     }
 
+    /// Times the deploy of a new formation with [`RESOURCES`] resources.
     fn deploy(&self) -> Result<Duration, TaskError> {
         let memory = |index: usize| {
             (format!("M{index}"), json!({ "type": "memory", "properties": { "name": format!("m{index}") } }))
@@ -123,7 +127,7 @@ impl Bench {
         })
     }
 
-    /// The most memory that the agent has held so far. Only Linux reports it.
+    /// The server's peak resident memory so far. Only Linux reports it.
     fn peak_megabytes(&self) -> Option<u64> {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.host.process.id())).ok()?;
         let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;

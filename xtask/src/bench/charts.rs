@@ -43,7 +43,8 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     options.publish("chart", &report)
 }
 
-/// The times of a row. `programs` is the directory with `helm`.
+/// Installs a chart, and returns the wall and processor times of the plan, then those of `helm template`. `programs` is
+/// the directory with `helm`.
 fn measure(project: &Project, chart: &Path, programs: &Path) -> Result<[Duration; 4], TaskError> {
     let quoted = serde_json::Value::from(chart.to_string_lossy()).to_string();
     project.declare_with(&["@k8s/helm.pkl".to_owned()], &FORMA.replace("CHART", &quoted))?;
@@ -61,6 +62,7 @@ struct Times {
     processor: Duration,
 }
 
+/// Runs a command several times, and returns its median times.
 fn medians(command: &mut Command) -> Result<Times, TaskError> {
     let mut wall = Vec::new();
     let mut processor = Vec::new();
@@ -76,7 +78,8 @@ fn medians(command: &mut Command) -> Result<Times, TaskError> {
     Ok(Times { wall: wall[RUNS / 2], processor: processor[RUNS / 2] })
 }
 
-/// The processor time of the children that have ended, with that of their own. The cluster's servers have not.
+/// The processor time of this process's ended children and their descendants. The cluster's servers are still running,
+/// so they are not counted.
 fn time_of_children() -> Result<Duration, TaskError> {
     let path = Path::new("/proc/self/stat");
     let stat = std::fs::read_to_string(path).map_err(|source| file_error(path, source))?;

@@ -4,7 +4,7 @@ use super::Options;
 use crate::TaskError;
 use formwork_rig::{Part, console_tests, output_of};
 
-/// `[--operations N]`. Fails if a screen takes over a second.
+/// Runs the browser tests at scale, with `[--operations N]`. Fails if a screen takes over a second.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let options = Options::parse(arguments, &["--operations"])?;
     let operations: usize = options.number("--operations", 1000)?;

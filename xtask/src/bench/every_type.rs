@@ -1,5 +1,5 @@
-//! A formation of 500 resources in which every type occurs: deployed, changed and torn down by the
-//! binary with the embedded engine.
+//! Benchmarks creating, updating and deleting a formation (a deployed template) of 500 resources, in which every
+//! built-in type occurs. The binary runs without a server.
 
 use super::{RUNS_OF_DEPLOYS, run_in, seconds};
 use crate::{TaskError, root};
@@ -31,6 +31,7 @@ pub(super) fn measure(report: &mut String, binary: &str) -> Result<(), TaskError
     Ok(())
 }
 
+/// Times one create, update and delete in an empty home.
 fn once(binary: &str, home: &Path) -> Result<[Duration; 3], TaskError> {
     let first = home.join("first.json");
     let second = home.join("second.json");
@@ -43,6 +44,7 @@ fn once(binary: &str, home: &Path) -> Result<[Duration; 3], TaskError> {
     let quiet = ["--progress", "none"];
     let create = ["create-formation", "--name", "all", "--template-file", &first];
     let (made, created) = run_in(Path::new(binary), &[&create[..], &quiet].concat(), &root(), home)?;
+    // The update and the delete need the formation's id.
     let made: Value = serde_json::from_slice(&made).unwrap_or_default();
     let id = made["id"].as_str().unwrap_or_default();
     let update = ["update-formation", "--formation-id", id, "--template-file", &second];
@@ -52,7 +54,8 @@ fn once(binary: &str, home: &Path) -> Result<[Duration; 3], TaskError> {
     Ok([created, updated, deleted])
 }
 
-/// As many groups of every type as make the number; `release` is told to each that can be told.
+/// A template of [`RESOURCES`] resources, made of repeated groups. `release` goes into their free-text properties, so
+/// that another release causes updates.
 fn template(release: &str) -> Value {
     let groups = (0..).flat_map(|number| {
         let named = move |(name, declared): (&str, Value)| (format!("{name}{number}"), declared);
@@ -62,9 +65,9 @@ fn template(release: &str) -> Value {
     json!({ "resources": resources })
 }
 
-/// Every type once, wired to each other.
+/// One resource of every type, with references among them.
 fn group(number: usize, release: &str) -> Vec<(&'static str, Value)> {
-    let it = |name: &str| json!({ "ref": format!("{name}{number}") });
+    let reference = |name: &str| json!({ "ref": format!("{name}{number}") });
     let text = |what: &str| json!(format!("{what} of release {release}"));
     let name = format!("n{number}");
     let declared =
@@ -77,7 +80,7 @@ fn group(number: usize, release: &str) -> Vec<(&'static str, Value)> {
                 "ai_provider",
                 json!({
                     "name": text("provider"), "provider": "openai", "default_model": "m",
-                    "secret_id": it("Secret"),
+                    "secret_id": reference("Secret"),
                 }),
             ),
         ),
@@ -85,11 +88,14 @@ fn group(number: usize, release: &str) -> Vec<(&'static str, Value)> {
             "Route",
             declared(
                 "model_route",
-                json!({ "name": name, "targets": [{ "ai_provider_id": it("Prov"), "model": "m" }] }),
+                json!({ "name": name, "targets": [{ "ai_provider_id": reference("Prov"), "model": "m" }] }),
             ),
         ),
         ("Memory", declared("memory", json!({ "name": text("memory") }))),
-        ("Entry", declared("memory_entry", json!({ "memory_id": it("Memory"), "content": text("fact") }))),
+        (
+            "Entry",
+            declared("memory_entry", json!({ "memory_id": reference("Memory"), "content": text("fact") })),
+        ),
         ("Doc", declared("document", json!({ "content": text("page"), "path": format!("/{name}") }))),
         (
             "Tool",
@@ -108,23 +114,23 @@ fn group(number: usize, release: &str) -> Vec<(&'static str, Value)> {
             declared(
                 "agent",
                 json!({
-                    "ai_provider_id": it("Prov"), "instructions": text("instructions"),
-                    "tool_bindings": [{ "tool_id": it("Tool") }], "guardrail_ids": [it("Guard")],
-                    "knowledge_config": { "memory_ids": [it("Memory")], "document_ids": [it("Doc")] },
+                    "ai_provider_id": reference("Prov"), "instructions": text("instructions"),
+                    "tool_bindings": [{ "tool_id": reference("Tool") }], "guardrail_ids": [reference("Guard")],
+                    "knowledge_config": { "memory_ids": [reference("Memory")], "document_ids": [reference("Doc")] },
                 }),
             ),
         ),
-        ("Chat", declared("chat", json!({ "ai_provider_id": it("Prov"), "name": text("chat") }))),
-        ("Actor", declared("actor", json!({ "name": name, "agent_id": it("Agent") }))),
-        ("Talk", declared("conversation", json!({ "name": text("talk"), "actor_id": it("Actor") }))),
-        ("Session", declared("session", json!({ "agent_id": it("Agent"), "name": text("session") }))),
+        ("Chat", declared("chat", json!({ "ai_provider_id": reference("Prov"), "name": text("chat") }))),
+        ("Actor", declared("actor", json!({ "name": name, "agent_id": reference("Agent") }))),
+        ("Talk", declared("conversation", json!({ "name": text("talk"), "actor_id": reference("Actor") }))),
+        ("Session", declared("session", json!({ "agent_id": reference("Agent"), "name": text("session") }))),
         ("Cases", declared("dataset", json!({ "name": name, "description": text("cases") }))),
         (
             "Case",
             declared(
                 "dataset_item",
                 json!({
-                    "dataset_id": it("Cases"), "input": [{ "role": "user", "content": text("question") }],
+                    "dataset_id": reference("Cases"), "input": [{ "role": "user", "content": text("question") }],
                 }),
             ),
         ),
@@ -133,7 +139,7 @@ fn group(number: usize, release: &str) -> Vec<(&'static str, Value)> {
             declared(
                 "eval",
                 json!({
-                    "name": name, "agent_id": it("Agent"), "dataset_id": it("Cases"),
+                    "name": name, "agent_id": reference("Agent"), "dataset_id": reference("Cases"),
                     "scorers": [{ "type": "contains", "value": text("answer") }],
                 }),
             ),
@@ -143,7 +149,7 @@ fn group(number: usize, release: &str) -> Vec<(&'static str, Value)> {
             "Rule",
             declared(
                 "ingestion_rule",
-                json!({ "content_type_glob": format!("x-{name}/*"), "agent_id": it("Agent") }),
+                json!({ "content_type_glob": format!("x-{name}/*"), "agent_id": reference("Agent") }),
             ),
         ),
         (
@@ -152,7 +158,7 @@ fn group(number: usize, release: &str) -> Vec<(&'static str, Value)> {
                 "orchestration",
                 json!({
                     "name": text("flow"), "edges": [],
-                    "nodes": [{ "id": "think", "type": "agent", "agent_id": it("Agent") }],
+                    "nodes": [{ "id": "think", "type": "agent", "agent_id": reference("Agent") }],
                 }),
             ),
         ),
@@ -176,14 +182,14 @@ fn group(number: usize, release: &str) -> Vec<(&'static str, Value)> {
                 }),
             ),
         ),
-        ("Key", declared("api_key", json!({ "name": text("key"), "policy_ids": [it("Policy")] }))),
+        ("Key", declared("api_key", json!({ "name": text("key"), "policy_ids": [reference("Policy")] }))),
         (
             "Trigger",
             declared(
                 "trigger",
                 json!({
                     "name": name, "description": text("trigger"), "type": "schedule", "cron": "0 3 29 2 *",
-                    "target_type": "agent", "target_id": it("Agent"),
+                    "target_type": "agent", "target_id": reference("Agent"),
                 }),
             ),
         ),
@@ -199,7 +205,7 @@ fn group(number: usize, release: &str) -> Vec<(&'static str, Value)> {
             declared(
                 "quota",
                 json!({
-                    "scope": "agent", "scope_ref": it("Agent"), "metric": "tokens", "window": "rolling_1h",
+                    "scope": "agent", "scope_ref": reference("Agent"), "metric": "tokens", "window": "rolling_1h",
                     "limit": 10,
                 }),
             ),

@@ -1,4 +1,5 @@
-//! The same files with LOCAL and with OpenTofu's `local` provider. The two take turns, so both see the same load.
+//! Benchmarks the same files with Formwork's LOCAL plugin and with OpenTofu's `local` provider. The two take turns, so
+//! both see the same load.
 //!
 //! Goals: the four ratios at least 12, 25, 25 and 25, and a growth of at most 12.
 
@@ -58,6 +59,7 @@ const WORK: [(&str, &str, &str, bool); 4] = [
 struct Site(tempfile::TempDir);
 
 impl Site {
+    /// Writes `source`, with its placeholders filled in, to `file` in a new home.
     fn new(file: &str, source: &str, count: usize) -> Result<Self, TaskError> {
         let site = Self(tempfile::tempdir().map_err(file_error(&std::env::temp_dir()))?);
         let root = site.0.path().join("root");
@@ -73,18 +75,21 @@ impl Site {
         Ok(site)
     }
 
+    /// A `formwork` command with the arguments in `line`.
     fn formwork(&self, binary: &Path, line: &str) -> Command {
         let mut command = Command::new(binary);
         close_environment(&mut command, self.0.path()).current_dir(self.0.path()).args(line.split(' '));
         command
     }
 
+    /// A `tofu` command with the arguments in `line`.
     fn tofu(&self, terraform: &Terraform, line: &str) -> Result<Command, TaskError> {
         let mut command = terraform.tofu(self.0.path())?;
         command.args(line.split(' '));
         Ok(command)
     }
 
+    /// Checks the number of files that the command `after` has left.
     fn expect_files(&self, after: &str, expected: usize) -> Result<(), TaskError> {
         let root = self.0.path().join("root");
         let entries = std::fs::read_dir(&root).map_err(file_error(&root))?.flatten();
@@ -120,6 +125,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
                 .into_iter()
                 .try_for_each(|tool| tool.expect_files(title, count * usize::from(exist)))?;
         }
+        // Formwork alone then runs with more files, to show how its time grows.
         let large = Site::of_formwork(&binary, count * GROWTH)?;
         for (times, (title, line, _, exist)) in larger.iter_mut().zip(WORK) {
             times.push(expect(0, &mut large.formwork(&binary, line))?.took);

@@ -1,4 +1,4 @@
-//! A large forma of LOCAL files through each command, with the embedded engine.
+//! Times each command on a large forma (a Pkl file of resources) that declares local files, without a server.
 
 use super::growth::Project;
 use super::seconds;

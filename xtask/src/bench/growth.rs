@@ -1,4 +1,5 @@
-//! How the ledger grows with small changes to a large stack, and what large values cost in memory and on disk.
+//! How the state database (the ledger) grows with small changes to a large stack, and what large values cost in memory
+//! and on disk.
 //!
 //! Goals: a growth of under 5 MB.
 
@@ -27,6 +28,7 @@ impl<'a> Project<'a> {
         Ok(project)
     }
 
+    /// Runs a `formwork` command that must succeed.
     pub(super) fn run(&self, arguments: &[&str]) -> Result<(), TaskError> {
         run_in(self.binary, arguments, self.home.path(), self.home.path()).map(drop)
     }
@@ -78,11 +80,13 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     options.publish("growth", &report)
 }
 
-/// Each apply changes one more file, and the changed files are spread over the stack.
+/// Reports how much the database grows over many applies. Each changes one more file, and the changed files are spread
+/// over the stack.
 fn small_changes(report: &mut String, binary: &Path, files: usize, changes: usize) -> Result<(), TaskError> {
     eprintln!("xtask: {changes} changes of one of {files} files");
     let project = Project::new(binary)?;
     let apart = (files / changes).max(1);
+    // Applies the stack with `changed` files in their new state, and returns the database's size.
     let apply = |changed: usize| {
         let last = changed * apart;
         project
@@ -100,10 +104,12 @@ fn small_changes(report: &mut String, binary: &Path, files: usize, changes: usiz
     Ok(())
 }
 
+/// Reports the peak memory and the database size for creating large files.
 fn large_values(report: &mut String, binary: &Path, kilobytes: usize) -> Result<(), TaskError> {
     eprintln!("xtask: {LARGE_FILES} files of {kilobytes} kB");
     let project = Project::new(binary)?;
     for file in 1..=LARGE_FILES {
+        // Each line has 100 bytes, and no two are the same.
         let line = |at| format!("{:099}\n", file * 1_000_000_007 + at);
         project.write(&format!("source{file}.txt"), &(0..kilobytes * 10).map(line).collect::<String>())?;
     }
@@ -111,7 +117,7 @@ fn large_values(report: &mut String, binary: &Path, kilobytes: usize) -> Result<
     let mut command = Command::new(binary);
     command.args(APPLY).current_dir(project.home.path()).env_clear().env("HOME", project.home.path());
     let [own, plugin] = peak_memory(command)?;
-    // A failed apply would need little memory.
+    // Check that the files exist, since a failed apply would also need little memory.
     for file in 1..=LARGE_FILES {
         let path = project.home.path().join(format!("f{file}"));
         fs::metadata(&path).map_err(file_error(&path))?;

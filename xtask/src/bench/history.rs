@@ -30,6 +30,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     project.run(&["apply", "main.pkl", "--yes"])?;
     let mut rows = COMMANDS.map(|command| format!("| `{command}` |"));
     let mut done = 1;
+    // The same history grows to each total in turn, and each adds a column.
     for total in [operations, 10 * operations] {
         while done < total {
             count(&project, done)?;
@@ -44,7 +45,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     options.publish("history", &format!("{heading}\n{}\n", rows.join("\n")))
 }
 
-/// Applies a stack of one file with this number in it.
+/// Adds one operation to the history, by applying a stack of one file with this number in it.
 fn count(project: &Project<'_>, number: usize) -> Result<(), TaskError> {
     let forma = format!(
         r#"amends "@formae/forma.pkl"
@@ -62,6 +63,7 @@ forma {{
     project.run(&["apply", "counter.pkl", "--yes"])
 }
 
+/// The median time of a command.
 fn median(project: &Project<'_>, command: &str) -> Result<Duration, TaskError> {
     let arguments: Vec<&str> = command.split(' ').collect();
     let once = |_| {

@@ -62,6 +62,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     };
     output_of(&mut tofu("init")?)?;
 
+    // Each tool has a namespace of its own in the same cluster.
     let ours = measure(
         &project,
         "formwork",
@@ -99,6 +100,7 @@ fn measure(
     };
     project.cluster.kubectl(&["create", "namespace", namespace])?;
     let applied = timed(&mut apply)?;
+    // A time counts only if the apply created every object.
     let listed =
         project.cluster.kubectl(&["get", "configmaps", "--namespace", namespace, "--output=name"])?;
     let made = listed.lines().filter(|line| line.starts_with("configmap/config-")).count();

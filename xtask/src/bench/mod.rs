@@ -78,7 +78,7 @@ pub(crate) fn parts() -> Result<(), TaskError> {
     Ok(())
 }
 
-/// Times whole commands.
+/// Times the CLI's start-up, and the deploys of a formation with every type.
 fn processes(report: &mut String, binary: &str) -> Result<(), TaskError> {
     eprintln!("xtask: whole processes");
     let home = home()?;
@@ -103,16 +103,17 @@ fn processes(report: &mut String, binary: &str) -> Result<(), TaskError> {
     every_type::measure(report, binary)
 }
 
-/// A home directory in which nothing was ever done.
+/// Creates an empty temporary home directory.
 fn home() -> Result<tempfile::TempDir, TaskError> {
     tempfile::tempdir().map_err(|source| TaskError::File { path: "temporary directory".to_owned(), source })
 }
 
+/// Times one command in the workspace's root.
 fn once(binary: &str, arguments: &[&str], home: &Path) -> Result<Duration, TaskError> {
     run_in(Path::new(binary), arguments, &root(), home).map(|(_, took)| took)
 }
 
-/// Runs a command that must succeed; answers with what it wrote and how long it took.
+/// Runs a command that must succeed, with only `HOME` set. Returns its standard output and its duration.
 fn run_in(
     binary: &Path,
     arguments: &[&str],

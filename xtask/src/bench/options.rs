@@ -13,11 +13,12 @@ pub(crate) struct Options<'a> {
     write: bool,
     /// The arguments that belong to no flag.
     pub(crate) operands: Vec<&'a str>,
+    /// The benchmark's own flags, with their values.
     own: Vec<(&'a str, &'a str)>,
 }
 
 impl<'a> Options<'a> {
-    /// `own_flags` each take a value.
+    /// Parses the arguments, and rejects operands. `own_flags` each take a value.
     pub(crate) fn parse(arguments: &[&'a str], own_flags: &[&str]) -> Result<Self, TaskError> {
         let options = Self::parse_with_operands(arguments, own_flags)?;
         if options.operands.is_empty() { Ok(options) } else { Err(TaskError::Usage) }
@@ -45,6 +46,7 @@ impl<'a> Options<'a> {
         self.own.iter().filter(|(name, _)| *name == flag).map(|(_, value)| *value).collect()
     }
 
+    /// The last value of a flag as a number, or else `default`.
     pub(crate) fn number<T: FromStr>(&self, flag: &str, default: T) -> Result<T, TaskError> {
         self.values(flag).last().map_or(Ok(default), |text| text.parse().map_err(|_| TaskError::Usage))
     }
@@ -75,6 +77,7 @@ impl<'a> Options<'a> {
     }
 }
 
+/// The page with `text` between the markers of `name`; `None` if they are missing.
 fn with_figures(page: &str, name: &str, text: &str) -> Option<String> {
     let begin = format!("<!-- {name} figures: begin -->");
     let end = format!("<!-- {name} figures: end -->");

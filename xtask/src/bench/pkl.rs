@@ -1,6 +1,7 @@
-//! Pkl programs, evaluated by the release binary and by the official one in the same run: whole processes.
+//! Benchmarks Formwork's Pkl evaluator against the official one, timing whole processes in the same run.
 //!
-//! The programs are made here, the same in every run, and both must put out the same bytes.
+//! The programs are generated here, and both evaluators must print the same bytes. A *forma* is a Pkl file that
+//! declares resources.
 
 use super::options::PERFORMANCE;
 use super::{Options, millis, run_in};
@@ -23,104 +24,107 @@ const PROPERTIES: usize = 19;
 /// Resources of the forma, each of another module.
 const RESOURCES: usize = 10;
 
-/// A program, and what it is.
+/// A row of the report: a program, and the performance goal for it.
 struct Row {
     title: &'static str,
     program: Program,
-    bar: &'static str,
+    goal: &'static str,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Program {
-    /// One that needs nothing else.
+    /// A program with this text.
     Alone(&'static str),
-    /// A forma of resources of the package that is made for the benchmark.
+    /// Objects of the schema package that is generated for the benchmark.
     Against,
-    /// A forma of our own package, of so many resources.
+    /// A forma that uses `@formae`, with this many resources.
     Resources(usize),
 }
 
 const ROWS: &[Row] = &[
-    Row { title: "trivial module", program: Program::Alone("name = \"Dodo\"\n"), bar: "≤ 6 ms, ≤ 20 MB" },
+    Row {
+        title: "trivial module", program: Program::Alone("name = \"Dodo\"\n"), goal: "≤ 6 ms, ≤ 20 MB"
+    },
     Row {
         title: "100,000 typed objects",
         program: Program::Alone(
             "class Bird {\n  name: String\n  age: Int(isPositive)\n  tags: List<String> = List(\"bird\")\n}\nbirds = IntSeq(1, 100000).map((i) -> new Bird { name = \"bird \\(i)\"; age = i }).toList()\n",
         ),
-        bar: "≥ 4×",
+        goal: "≥ 4×",
     },
     Row {
         title: "`Mapping` of 100,000 entries",
         program: Program::Alone(
             "birds = new Mapping<String, Int> { for (i in IntSeq(1, 100000)) { [\"bird \\(i)\"] = i } }\n",
         ),
-        bar: "≥ 4×",
+        goal: "≥ 4×",
     },
     Row {
         title: "1,000 objects nested 20 deep",
         program: Program::Alone(
             "function nest(depth: Int, i: Int): Dynamic =\n  if (depth == 0) new Dynamic { value = i } else new Dynamic { inside = nest(depth - 1, i) }\nnests { for (i in IntSeq(1, 1000)) { nest(20, i) } }\n",
         ),
-        bar: "≥ 4×",
+        goal: "≥ 4×",
     },
     Row {
         title: "100,000 amendments of an object",
         program: Program::Alone(
             "class Bird { name: String = \"Dodo\"; age: Int = 1; twice: Int = age * 2 }\nbase: Bird = new {}\nbirds { for (i in IntSeq(1, 100000)) { (base) { age = i } } }\n",
         ),
-        bar: "≥ 4×",
+        goal: "≥ 4×",
     },
     Row {
         title: "200,000 string operations",
         program: Program::Alone(
             "lengths = IntSeq(1, 100000).fold(0, (sum, i) -> sum + \"bird \\(i)\".toUpperCase().replaceAll(\"BIRD\", \"egg\").length)\n",
         ),
-        bar: "≥ 4×",
+        goal: "≥ 4×",
     },
     Row {
         title: "fib(25)",
         program: Program::Alone(
             "function fib(n: Int): Int = if (n < 2) n else fib(n - 1) + fib(n - 2)\nresult = fib(25)\n",
         ),
-        bar: "≥ 4×",
+        goal: "≥ 4×",
     },
     Row {
         title: "fib(30)",
         program: Program::Alone(
             "function fib(n: Int): Int = if (n < 2) n else fib(n - 1) + fib(n - 2)\nresult = fib(30)\n",
         ),
-        bar: "≥ 0.5×",
+        goal: "≥ 0.5×",
     },
     Row {
         title: "100,000 appends to a string",
         program: Program::Alone("result = IntSeq(1, 100000).fold(\"\", (text, i) -> text + \"x\").length\n"),
-        bar: "≤ 50 ms",
+        goal: "≤ 50 ms",
     },
     Row {
         title: "4,750 annotated properties of 250 modules, reflected",
         program: Program::Alone(REFLECTED),
-        bar: "≤ 75 ms",
+        goal: "≤ 75 ms",
     },
     Row {
         title: "10 objects of those modules and their hints, without `@formae`",
         program: Program::Against,
-        bar: "≥ 10×",
+        goal: "≥ 10×",
     },
     Row {
         title: "forma of 1,000 resources, each with a reference",
         program: Program::Resources(1000),
-        bar: "to 10,000 no worse than N log N",
+        goal: "to 10,000 no worse than N log N",
     },
     Row {
         title: "forma of 10,000 resources, each with a reference",
         program: Program::Resources(10_000),
-        bar: "≤ 1 s, ≤ 400 MB; official ≤ 5 s",
+        goal: "≤ 1 s, ≤ 400 MB; official ≤ 5 s",
     },
 ];
 
+/// A program that reflects on every property of the generated package.
 const REFLECTED: &str = "import \"pkl:reflect\"\nimport \"hints.pkl\"\nlocal modules = import*(\".formwork-schemas/*.pkl\")\ntypes = modules.toMap().mapValues((_, it) ->\n  reflect.Module(it).classes.mapValues((_, type) ->\n    type.properties.mapValues((name, property) ->\n      \"\\(property.docComment ?? \"\") \\(property.annotations.filter((a) -> a is hints.FieldHint).map((a) -> a.required).join(\",\"))\")))\n";
 
-/// The beginning and the end of a forma of our own package. What it amends and imports is written before it.
+/// The text of a forma before and after its number of subnets. Its `amends` and imports are prepended.
 const NETWORK: [&str; 2] = [
     r#"local network = new net.Network { label = "network"; range = "10.0.0.0/8" }
 forma {
@@ -135,7 +139,7 @@ forma {
 "#,
 ];
 
-/// Its types. What they import is written before them.
+/// The types of that forma. Their import is prepended.
 const NET: &str = r#"class Config {
   hidden region: String
   fixed Type: String = "NET"
@@ -199,10 +203,11 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         write_file(&directory.path().join(&name), &program(row))?;
         let measure = |flags| compare(&ours, oracle.binary(), directory.path(), &name, flags);
         let (mine, official) = measure(&["--no-cache"])?;
+        // These files are run again below, to measure growth.
         if let Program::Resources(count) = row.program {
             formae.push((count, name.clone()));
         }
-        line(&mut report, row.title, &mine, &official, row.bar);
+        line(&mut report, row.title, &mine, &official, row.goal);
         if row.program == Program::Alone(REFLECTED) {
             let (mine, official) = measure(&[])?;
             line(&mut report, "the same, with cached syntax trees", &mine, &official, "≤ 25 ms");
@@ -230,12 +235,13 @@ pub(super) fn without_goals(report: &str) -> String {
     rows.map(|(cells, _)| cells).fold(String::new(), |table, cells| table + cells + "|\n")
 }
 
-/// Measures every row with two builds of `formwork`, in turns. Fails if the second is over 15 % slower in one.
+/// Measures every row with two builds of `formwork`, in turns. Fails if the second is over 15 % slower in any.
 pub(crate) fn against(before: &Path, after: &Path) -> Result<(), TaskError> {
     let directory = super::home()?;
     write_package(directory.path())?;
     let cloud = super::schemas::cloud::package();
     write_file(&cloud.directory.path().join("more.pkl"), MORE_THINGS)?;
+    // Each row is a title, a directory, a file, and whether the cache of syntax trees is off.
     let mut rows = vec![(
         "forma of 10 resources with a generated schema",
         cloud.directory.path(),
@@ -250,7 +256,7 @@ pub(crate) fn against(before: &Path, after: &Path) -> Result<(), TaskError> {
             rows.push(("the same, with cached syntax trees", directory.path(), name, false));
         }
     }
-    // Each keeps its own syntax trees.
+    // Each build has its own home, and so its own cache of syntax trees.
     let homes = [super::home()?, super::home()?];
     let mut slower = Vec::new();
     for (title, place, name, is_uncached) in rows {
@@ -274,17 +280,18 @@ pub(crate) fn against(before: &Path, after: &Path) -> Result<(), TaskError> {
     })
 }
 
-/// A row of the table.
-pub(super) fn line(report: &mut String, title: &str, mine: &Cost, official: &Cost, bar: &str) {
+/// Appends a row to the report's table.
+pub(super) fn line(report: &mut String, title: &str, mine: &Cost, official: &Cost, goal: &str) {
     let ratio = official.time.as_secs_f64() / mine.time.as_secs_f64();
     let time = millis(mine.time);
     let other = millis(official.time);
     let memory = megabytes(mine.memory);
     let others = megabytes(official.memory);
-    let _ = writeln!(report, "| {title} | {time} | {other} | {ratio:.1}× | {memory}, {others} | {bar} |");
+    let _ = writeln!(report, "| {title} | {time} | {other} | {ratio:.1}× | {memory}, {others} | {goal} |");
 }
 
-/// How time grows with resources, from the first to the last of the formae.
+/// A sentence on how time grows with the number of resources, from the first of `formae` (counts and files) to the
+/// last.
 fn slope(
     ours: &Path,
     official: &Path,
@@ -292,6 +299,7 @@ fn slope(
     formae: &[(usize, String)],
 ) -> Result<String, TaskError> {
     let [(few, small), .., (many, large)] = formae else { return Ok(String::new()) };
+    // The first row is the trivial module, whose time is the cost of starting.
     let programs = ["row0.pkl", small, large];
     let mine = growth(ours, &["pkl", "eval", "--no-cache"], directory, programs)?;
     let theirs = growth(official, &["eval"], directory, programs)?;
@@ -325,15 +333,16 @@ fn growth(
     Ok(ratios[ROUNDS / 2])
 }
 
-/// What an evaluation takes.
+/// The time and memory of an evaluation.
 pub(super) struct Cost {
     /// The median.
     pub(super) time: Duration,
-    /// The most that the process had at once, in bytes.
+    /// The peak resident memory, in bytes.
     pub(super) memory: u64,
 }
 
-/// The costs of both, run in turns; ours with further flags.
+/// Evaluates a file with both binaries in turns, and returns Formwork's cost and the official one's. `flags` go to
+/// Formwork only.
 pub(super) fn compare(
     ours: &Path,
     official: &Path,
@@ -343,6 +352,7 @@ pub(super) fn compare(
 ) -> Result<(Cost, Cost), TaskError> {
     let arguments = ["eval", "-f", "json", name];
     let mine = [&["pkl"][..], &arguments, flags].concat();
+    // The first runs compare the outputs, and decide how many runs are timed.
     let (expected, first) = run_in(official, &arguments, directory, directory)?;
     let (given, _) = run_in(ours, &mine, directory, directory)?;
     if given != expected {
@@ -364,7 +374,7 @@ pub(super) fn compare(
     Ok((cost(ours, &mine, &left)?, cost(official, &arguments, &right)?))
 }
 
-/// The most memory that a process has, looked at while it runs: what the system says of it grows only.
+/// Runs a process, and polls the kernel's high-water mark of its memory until it exits.
 fn peak_memory(binary: &Path, arguments: &[&str], directory: &Path) -> Result<u64, TaskError> {
     let failed =
         |source| TaskError::Run { command: format!("{} {}", binary.display(), arguments.join(" ")), source };
@@ -393,6 +403,7 @@ fn megabytes(bytes: u64) -> String {
     format!("{} MB", bytes.div_ceil(1_000_000))
 }
 
+/// The source of a row's program.
 fn program(row: &Row) -> String {
     match row.program {
         Program::Alone(text) => text.to_owned(),
@@ -407,6 +418,7 @@ fn program(row: &Row) -> String {
     }
 }
 
+/// A program that instantiates classes from across the generated package, and reflects on their hints.
 fn forma_against_modules() -> String {
     let chosen = (0..MODULES).step_by(MODULES / RESOURCES);
     let mut text = String::from("import \"pkl:reflect\"\nimport \"hints.pkl\"\n");
@@ -423,7 +435,7 @@ fn forma_against_modules() -> String {
     text + "}\n" + FORMA
 }
 
-/// Where the package is that formae amend.
+/// The URI of the `@formae` package's sources.
 fn package() -> String {
     format!("file://{}", root().join("crates/languages/forma/pkl").display())
 }
@@ -442,6 +454,7 @@ fn write_package(directory: &Path) -> Result<(), TaskError> {
     Ok(())
 }
 
+/// The source of one generated module, whose properties cycle through four types.
 fn schema_module(module: usize) -> String {
     let mut text = format!(
         "module schema.r{module:03}\nimport \"../hints.pkl\"\n@hints.ResourceHint {{ type = \"Example::R{module:03}\" }}\nclass R extends hints.Resource {{\n  fixed kind = \"Example::R{module:03}\"\n"

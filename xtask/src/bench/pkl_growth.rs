@@ -48,7 +48,9 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         let (mine, official) =
             compare(&ours, oracle.binary(), directory.path(), "loop.pkl", &["--no-cache"])?;
         line(&mut report, title, &mine, &official, "≥ 0.5×, at most twice the memory");
-        missed.extend((mine.time > official.time * 2 || mine.memory > official.memory * 2).then_some(title));
+        if mine.time > official.time * 2 || mine.memory > official.memory * 2 {
+            missed.push(title);
+        }
     }
     print!("{report}");
     options.fill(PERFORMANCE, "loop", &format!("\n{}", without_goals(&report)))?;

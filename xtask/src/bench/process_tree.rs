@@ -44,6 +44,7 @@ pub(super) fn cost_of(mut command: Command) -> Result<Cost, TaskError> {
     std::thread::scope(|scope| {
         let running = scope.spawn(|| expect(0, &mut command));
         while !running.is_finished() {
+            // One sample: walk the command's process tree and add up its memory.
             let mut waiting = children(&own_id);
             waiting.retain(|id| !servers.contains(id));
             let mut resident = 0;
@@ -77,6 +78,7 @@ pub(super) fn cost_of(mut command: Command) -> Result<Cost, TaskError> {
     Ok(cost)
 }
 
+/// The ids of a process's direct children.
 fn children(id: &str) -> Vec<String> {
     let threads = fs::read_dir(format!("/proc/{id}/task")).into_iter().flatten().flatten();
     let listed: String =
@@ -84,6 +86,7 @@ fn children(id: &str) -> Vec<String> {
     listed.split_whitespace().map(str::to_owned).collect()
 }
 
+/// Reads a process's name and times; `None` if it is gone.
 fn status(id: &str) -> Option<Status> {
     let text = fs::read_to_string(format!("/proc/{id}/stat")).ok()?;
     let (name, rest) = text.split_once('(')?.1.rsplit_once(')')?;
@@ -94,6 +97,7 @@ fn status(id: &str) -> Option<Status> {
     Some(Status { name: name.to_owned(), own_ticks, reaped_ticks })
 }
 
+/// A field of `smaps_rollup`, converted from kB to bytes; 0 if it is missing.
 fn bytes(rollup: &str, field: &str) -> u64 {
     let value = rollup.lines().find_map(|line| line.strip_prefix(field));
     value.and_then(|value| value.trim_end_matches("kB").trim().parse::<u64>().ok()).unwrap_or_default() * 1024

@@ -1,4 +1,5 @@
-//! Providers through the bridge, beside OpenTofu with the same providers. The two take turns, so both see the same load.
+//! Benchmarks Terraform providers through Formwork's bridge (the plugin that runs them), against OpenTofu with the same
+//! providers. The two take turns, so both see the same load.
 //!
 //! Goals: 3.3 for the web application, 4.5 and 3.5 for the files, 200 MB, and 10 % for an unused provider.
 
@@ -48,6 +49,7 @@ resource "local_file" "f" {
 pub(super) struct Pair([Vec<Duration>; 2]);
 
 impl Pair {
+    /// Runs each of the two commands once, and records their times.
     pub(super) fn run(&mut self, commands: [Command; 2]) -> Result<(), TaskError> {
         for (times, mut command) in self.0.iter_mut().zip(commands) {
             times.push(expect(0, &mut command)?.took);
@@ -62,6 +64,7 @@ impl Pair {
         })
     }
 
+    /// A table row with both medians and their ratio.
     fn row(self, title: &str) -> String {
         let [ours, theirs] = self.medians();
         format!(
@@ -102,6 +105,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let mut report = "| work | `formwork` | `tofu` | times as fast |\n|---|---|---|---|\n".to_owned();
     report += &plans.row("unchanged plan of the web application");
     let [own, bridges] = peak_memory(ours.formwork("shop", "plan"))?;
+    // Only the first home has the AWS provider installed for Formwork.
     let unused = unused_provider(&ours, &theirs)?;
     report += &files(&theirs, count)?;
     let _ = write!(
@@ -126,8 +130,10 @@ fn files(world: &World, count: usize) -> Result<String, TaskError> {
     let mut plans = Pair::default();
     for _ in 0..RUNS {
         applies.run(both("apply --yes", "apply -auto-approve")?)?;
+        // This fails unless the apply wrote the last file.
         world.read(&format!("files/pkl/{}.txt", count - 1))?;
         plans.run(both("plan --detailed-exitcode", "plan -detailed-exitcode")?)?;
+        // The destroy only resets the run, so its times are dropped.
         Pair::default().run(both("destroy --yes", "destroy -auto-approve")?)?;
     }
     Ok(plans.row(&format!("unchanged plan of {count} `local_file`s"))
@@ -161,6 +167,7 @@ pub(super) fn peak_memory(mut command: Command) -> Result<[u64; 2], TaskError> {
     let pid = child.id().to_string();
     let mut peaks = std::collections::BTreeMap::new();
     while child.is_running().map_err(failed)? {
+        // `VmHWM` is a high-water mark, so the last sample of each process counts.
         let threads = std::fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
         let children: String = threads
             .filter_map(|thread| std::fs::read_to_string(thread.path().join("children")).ok())

@@ -1,4 +1,4 @@
-//! The share of the safety check in an unchanged plan.
+//! Measures how much time the safety check, which every plan must pass, adds to an unchanged plan.
 
 use super::growth::Project;
 use super::{Options, millis};
@@ -40,6 +40,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     options.publish("safety", &report)
 }
 
+/// Runs a plan with debug logging, and adds up the times that the log gives for the check.
 fn time_of_check(binary: &Path, home: &Path) -> Result<Duration, TaskError> {
     let shown = || format!("{} {}", binary.display(), PLAN.join(" "));
     let mut command = Command::new(binary);

@@ -6,7 +6,7 @@ use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-/// Each argument is an archive, a Debian package, or `git` for this checkout's last commit.
+/// Installs and tries each source: an archive, a Debian package, or `git` for this checkout's last commit.
 pub(crate) fn run(sources: &[&str]) -> Result<(), TaskError> {
     if sources.is_empty() {
         return Err(TaskError::Usage);
@@ -60,6 +60,7 @@ pub(crate) fn try_out(binary: &Path, home: &Path) -> Result<(), TaskError> {
             return Err(failure(line, String::from_utf8_lossy(&ended.stderr).into_owned()));
         }
     }
+    // The console prints its link once it listens. Fetch that page, and stop the console whatever the result.
     let line = "console --no-open --listen 127.0.0.1:0";
     let mut console = formwork(line).stdout(Stdio::piped()).spawn().map_err(failed(binary))?;
     let lines = console

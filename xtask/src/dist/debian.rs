@@ -28,6 +28,7 @@ pub(super) fn pack(
          Description: infrastructure as code in typed Pkl and YAML\n \
          Plans and applies changes, detects drift, and writes code from existing resources.\n"
     );
+    // Lay out the package's tree with its control file, and compress the manual page and the changelog.
     let placed = files.iter().map(|(path, mode, content)| (place(path), *mode, content.as_slice()));
     for (path, mode, content) in placed.chain([("DEBIAN/control".to_owned(), 0o644, control.as_bytes())]) {
         write(tree.path(), &path, mode, modified, content).map_err(failed(Path::new(&path)))?;

@@ -54,6 +54,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     fs::create_dir_all(&directory).map_err(failed(&directory))?;
     let version = output(&binary.to_string_lossy(), &["--version"])?.trim().to_owned();
     let files = contents(&binary, &version, notices)?;
+    // Every packed file gets the binary's modification time.
     let modified = fs::metadata(&binary).and_then(|found| found.modified()).map_err(failed(&binary))?;
     let seconds = modified.duration_since(std::time::UNIX_EPOCH).unwrap_or_default().as_secs();
     let name = format!("{}-{target}", version.replace(' ', "-"));
@@ -99,7 +100,7 @@ fn require_static(binary: &Path) -> Result<(), TaskError> {
     Ok(())
 }
 
-/// The files that every package has.
+/// The files that every package has. The man page and the completions come from running the binary.
 fn contents(binary: &Path, version: &str, notices: String) -> Result<Vec<File>, TaskError> {
     let formwork = |arguments: &[&str]| output(&binary.to_string_lossy(), arguments);
     let help = formwork(&["--help"])?;
@@ -152,7 +153,7 @@ fn write_tar(path: &Path, top: &str, modified: u64, files: &[File]) -> io::Resul
     archive.finish()
 }
 
-/// The commands that a help text lists, in its order. `all` has one command on each line.
+/// The commands that a help text lists, in its order. `all` has every valid command, one on each line.
 fn listed<'h>(help: &'h str, all: &str) -> Vec<&'h str> {
     let first_words = help.lines().filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
     let mut commands = Vec::new();
@@ -206,6 +207,7 @@ fn read(path: &Path) -> Result<Vec<u8>, TaskError> {
     fs::read(path).map_err(failed(path))
 }
 
+/// Returns a converter for `map_err`, which adds a path to an I/O error.
 pub(crate) fn failed(path: &Path) -> impl FnOnce(io::Error) -> TaskError {
     move |source| TaskError::File { path: path.display().to_string(), source }
 }

@@ -62,11 +62,13 @@ pub(super) fn of_target(target: &str) -> Result<String, TaskError> {
     render(&tree, &packages, &others)
 }
 
-/// `tree` has a line such as `serde v1.0.0` for each crate that is built. `others` has further works, with their files.
+/// Writes the text of the notices. `tree` has a line such as `serde v1.0.0` for each crate that is built. `others` has
+/// further works, with their files.
 fn render(tree: &str, packages: &[Package], others: &[(&str, PathBuf)]) -> Result<String, TaskError> {
     let built: BTreeSet<&str> = tree.lines().filter_map(|line| line.split(" (").next()).collect();
     let mut notices = INTRODUCTION.to_owned();
     let mut files: Vec<(&str, PathBuf)> = others.to_vec();
+    // List each third-party crate that is built, and collect its licence files.
     for package in packages.iter().filter(|package| package.source.is_some()) {
         let name = format!("{} v{}", package.name, package.version);
         if !built.contains(name.as_str()) {
@@ -83,6 +85,7 @@ fn render(tree: &str, packages: &[Package], others: &[(&str, PathBuf)]) -> Resul
         let stderr = "it lists no crate with a licence file".to_owned();
         return Err(TaskError::Failed { command: "cargo tree".to_owned(), stderr });
     }
+    // Print each distinct text once, with the names of the works that have it.
     let mut texts: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
     for (name, path) in files {
         texts.entry(String::from_utf8_lossy(&read(&path)?).trim().to_owned()).or_default().insert(name);
@@ -103,6 +106,7 @@ fn notice_files(directory: &Path, all: bool) -> io::Result<Vec<PathBuf>> {
         let is_notice = all || NOTICES.iter().any(|start| name.starts_with(start));
         if entry.file_type()?.is_dir() {
             if !NOT_BUILT.contains(&name.as_str()) {
+                // Every file in a directory such as `LICENSES` is a notice.
                 found.extend(notice_files(&path, is_notice)?);
             }
         } else if is_notice && path.extension().is_none_or(|extension| extension != "rs") {

@@ -1,5 +1,6 @@
 //! Each rule of `examples/rules` must reject a plan that breaks it, and pass one that does not. The plans are made with the
-//! real plugins and providers under their default names, directly and in a module.
+//! real plugins and providers under their default names, directly and in a module. A *forma* is a Pkl file of
+//! resources.
 
 use crate::k8s_project::file_error;
 use crate::{TaskError, cargo, root};
@@ -74,7 +75,7 @@ const EXAMPLES: [Example; 6] = [
     },
 ];
 
-/// A project, and the texts that stand for the other words in capitals of its formae.
+/// A project, and the values of the placeholders in its Pkl files, such as `PORT`.
 struct Trial {
     project: Project,
     words: Vec<(&'static str, String)>,
@@ -97,6 +98,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let postgres = start_postgres()?;
     let servers = if is_quick { None } else { Some((Moto::start()?, Cluster::start(34)?)) };
 
+    // Only the slow trials need the AWS emulator and the cluster.
     let mut providers = vec!["local", "postgresql"];
     let mut variables = vec![("FORMWORK_TERRAFORM", Terraform::locate()?.program().display().to_string())];
     let mut words = vec![("PORT", postgres.port().to_string())];
@@ -127,6 +129,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     Ok(())
 }
 
+/// Starts a PostgreSQL server that trusts connections from loopback.
 fn start_postgres() -> Result<NetworkPostgres, TaskError> {
     let mut server =
         NetworkPostgres::create().ok_or_else(|| failed("PostgreSQL cannot be started".to_owned()))?;
@@ -137,9 +140,11 @@ fn start_postgres() -> Result<NetworkPostgres, TaskError> {
 }
 
 impl Trial {
+    /// Installs one rule, checks that it rejects each violation and passes the good variant, and removes it.
     fn check(&self, example: &Example) -> Result<(), TaskError> {
         let Example { rule, module, .. } = example;
         let directory = self.project.directory().join("modules").join(module);
+        // Several examples may share a module.
         if !directory.exists() {
             fs::create_dir_all(&directory).map_err(|source| file_error(&directory, source))?;
             copy(&format!("xtask/src/example_rules/modules/{module}/main.tf"), &directory.join("main.tf"))?;
@@ -161,6 +166,7 @@ impl Trial {
         }
         self.declare(example, "good")?;
         let output = self.project.run("plan")?;
+        // The rule must have run, on at least one change, without a warning.
         if !output.contains("1 rule checked")
             || output.contains("checked 0 changes")
             || output.contains("The rule")
@@ -170,6 +176,7 @@ impl Trial {
         fs::remove_file(&installed).map_err(|source| file_error(&installed, source))
     }
 
+    /// Makes a variant of the example's forma the project's source.
     fn declare(&self, example: &Example, variant: &str) -> Result<(), TaskError> {
         let path = root().join(format!("xtask/src/example_rules/{}.pkl", example.forma));
         let mut forma = fs::read_to_string(&path).map_err(|source| file_error(&path, source))?;

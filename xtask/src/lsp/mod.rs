@@ -17,21 +17,25 @@ fn binary<'a>(arguments: &[&'a str], profile: &str) -> Result<(PathBuf, Vec<&'a 
     Ok((cargo::formwork(directory, profile)?, rest))
 }
 
+/// The path of a Python program in this directory.
 fn script(name: &str) -> PathBuf {
     root().join("xtask/src/lsp").join(name)
 }
 
+/// A command for the Python interpreter `program`, whose scripts test `binary`.
 fn python(program: impl AsRef<Path>, binary: &Path) -> Command {
     let mut command = Command::new(program.as_ref());
     command.env("LSP_BINARY", binary).env("PYTHONDONTWRITEBYTECODE", "1");
     command
 }
 
+/// Installs the Terraform providers, and tells the script where they are.
 fn with_providers(command: &mut Command) -> Result<&mut Command, TaskError> {
     Part::Terraform.install()?;
     Ok(command.env("LSP_MIRROR", Terraform::locate()?.mirror()))
 }
 
+/// Runs a command that must succeed, with this process's stdout and stderr.
 fn finish(command: &mut Command) -> Result<(), TaskError> {
     let name = || "the checks of the language server".to_owned();
     let status = command.status().map_err(|source| TaskError::Run { command: name(), source })?;
@@ -46,6 +50,7 @@ fn finish(command: &mut Command) -> Result<(), TaskError> {
 pub(crate) fn test(arguments: &[&str]) -> Result<(), TaskError> {
     let (binary, rest) = binary(arguments, "dev")?;
     let tools = root().join("target/lsp");
+    // The first run installs the test client.
     if !tools.join("python/bin/pytest").exists() {
         output("python3", &["-m", "venv", "target/lsp/python"])?;
         output(
@@ -71,6 +76,7 @@ pub(crate) fn test(arguments: &[&str]) -> Result<(), TaskError> {
         [] => {}
         _ => return Err(TaskError::Usage),
     }
+    // The full suite also needs Neovim and the AWS emulator.
     if !tools.join("neovim/bin/nvim").exists() {
         let prefix = tools.join("neovim").display().to_string();
         output(

@@ -4,7 +4,7 @@ use crate::{TaskError, cargo, root};
 use formwork_rig::{Moto, Part, Terraform, close_environment, output_of};
 use std::process::Command;
 
-/// The options after `--bin` are those of `scenarios.py`.
+/// Runs `scenarios.py`, which gets the options after `--bin`.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let (directory, options) = match arguments {
         ["--bin", directory, options @ ..] => (Some(*directory), options),
@@ -20,6 +20,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         .arg(binary)
         .arg("--clients")
         .arg(&clients);
+    // Declared here so that the emulator runs until the script has ended.
     let mut emulator = None;
     if options.contains(&"--aws") {
         Part::Terraform.install()?;

@@ -6,6 +6,7 @@ use crate::{TaskError, root};
 use std::path::PathBuf;
 use std::process::Command;
 
+/// Starts a Formwork server, and runs `check_models.py` against it.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let mut bin = None;
     let mut python = None;
@@ -37,6 +38,7 @@ fn install_sdks() -> Result<PathBuf, TaskError> {
     Ok(python)
 }
 
+/// Runs a command that must succeed, with this process's stdout and stderr.
 fn succeed(command: &mut Command) -> Result<(), TaskError> {
     let shown = command.get_program().to_string_lossy().into_owned();
     match command.status() {

@@ -27,6 +27,7 @@ const UPDATED: [&str; 4] = [
     "aws_iam_role.this[0]",
 ];
 
+/// The AWS emulator, and a project that uses it.
 struct World {
     moto: Moto,
     project: Project,
@@ -42,10 +43,11 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     };
     let unreadable = |source| TaskError::File { path: checkouts.to_owned(), source };
     let checkouts = Path::new(checkouts).canonicalize().map_err(unreadable)?;
-    Ok(World::new(&cargo::formwork(bin, cargo::FAST)?, &checkouts)?.live()?)
+    Ok(World::new(&cargo::formwork(bin, cargo::FAST)?, &checkouts)?.run_life_cycle()?)
 }
 
 impl World {
+    /// Starts the emulator, and installs the modules in a new project.
     fn new(formwork: &Path, checkouts: &Path) -> Result<Self, RigError> {
         let moto = Moto::start()?;
         let terraform = Terraform::locate()?;
@@ -61,7 +63,8 @@ impl World {
         Ok(Self { moto, project, started })
     }
 
-    fn live(&self) -> Result<(), RigError> {
+    /// Takes the modules through a create, an update, drift, a kill with recovery, and a destroy.
+    fn run_life_cycle(&self) -> Result<(), RigError> {
         self.passed("module add");
         self.declare("shop", 1)?;
         self.expect("apply", &listing("shop", 1), &self.project.run(APPLY)?)?;
@@ -73,6 +76,7 @@ impl World {
         mentions(&said, &UPDATED)?;
         self.expect("a changed input", &listing("web", 1), &said)?;
 
+        // After changes outside Formwork, an apply must stop with exit code 3 and name the drifted resources.
         self.account("drift()")?;
         let said = self.project.run_to(3, APPLY)?;
         mentions(&said, &[UPDATED[0], "aws_s3_bucket_versioning.this[0]", UPDATED[2], UPDATED[3]])?;
@@ -83,6 +87,7 @@ impl World {
             &self.project.run("apply --yes --force")?,
         )?;
 
+        // The second round renames resources and adds a subnet. That apply is killed and run again.
         self.declare("web", 2)?;
         self.kill_an_apply()?;
         self.expect("a kill and recovery", &listing("web", 2), &self.project.run(APPLY)?)?;
@@ -93,10 +98,12 @@ impl World {
         self.project.expect_no_process()
     }
 
+    /// Writes the project's Pkl file with these values for its placeholders.
     fn declare(&self, team: &str, round: u32) -> Result<(), RigError> {
         self.project.declare(&FORMA.replace("TEAM", team).replace("ROUND", &round.to_string()))
     }
 
+    /// Calls a function of `account.py` against the emulator, and returns its output.
     fn account(&self, call: &str) -> Result<String, RigError> {
         self.moto.python(&format!("{ACCOUNT}\n{call}"))
     }
@@ -105,6 +112,7 @@ impl World {
     fn kill_an_apply(&self) -> Result<(), RigError> {
         let mut apply = Process::start_quietly(&mut self.project.command(APPLY))?;
         self.account("wait_for_subnet('10.0.2.0/24')")?;
+        // Dropping the process on return kills it.
         if apply.is_running()? {
             Ok(())
         } else {
@@ -112,6 +120,7 @@ impl World {
         }
     }
 
+    /// Checks the emulator's listing after a step. `said` is the command's output, for the error.
     fn expect(&self, step: &str, expected: &str, said: &str) -> Result<(), RigError> {
         let listed = self.account("listing()")?;
         if listed.trim() != expected {
@@ -123,12 +132,13 @@ impl World {
         Ok(())
     }
 
+    /// Prints a step with the time since the start.
     fn passed(&self, step: &str) {
         println!("{:>5} s  {step}", self.started.elapsed().as_secs());
     }
 }
 
-/// What the emulator must list.
+/// The objects that the emulator must list, one on each line.
 fn listing(team: &str, round: u32) -> String {
     let mut lines = vec![
         format!("bucket assets{round} {team} Enabled"),
@@ -145,6 +155,7 @@ fn listing(team: &str, round: u32) -> String {
     lines.join("\n")
 }
 
+/// Checks that a command's output names each of these resources.
 fn mentions(said: &str, addresses: &[&str]) -> Result<(), RigError> {
     match addresses.iter().find(|address| !said.contains(**address)) {
         Some(missing) => Err(failed(format!("it does not mention `{missing}`:\n{said}"))),

@@ -1,6 +1,7 @@
-//! `cargo xtask sweep edits --sources DIR`: random edits and upgrades of the sets' sources.
+//! `cargo xtask sweep edits --sources DIR`: random edits and upgrades of real Kubernetes operators.
 //!
-//! The prediction is the objects that Helm or kubectl installs for the release, with the edits made to them.
+//! A *set* is one operator in two releases, and its *source* is the Pkl declaration of its chart or manifests. The
+//! expected objects are those that Helm or kubectl installs for the release (the *references*), with the edits applied.
 
 use super::project::{APPLY, Project};
 use super::sets::{Choice, Set};
@@ -40,6 +41,7 @@ pub(crate) fn run(checkouts: &str, arguments: &[&str]) -> Result<(), TaskError> 
     let mut failures = Vec::new();
     for (position, set) in (0..sequences).zip(&sets) {
         let references = choice.references(set).map_err(|error| failed(set, &error))?;
+        // The stepped range only determines this set's share of the sequences. Every set starts at the first seed.
         for (_, seed) in (position..sequences).step_by(sets.len()).zip(options.first_seed..=u64::MAX) {
             let mut player =
                 Player { set, references: &references, dice: Dice::new(seed), story: Vec::new() };
@@ -76,7 +78,7 @@ enum Rule {
     Note(usize),
 }
 
-/// What the user has made of a set's forma.
+/// The state of a set's source after the edits so far.
 struct Source {
     /// The index of the release.
     release: usize,
@@ -85,6 +87,7 @@ struct Source {
 }
 
 impl Source {
+    /// Writes the project's Pkl file for this state, and returns its number of lines.
     fn declare(&self, set: &Set, project: &Project<'_>) -> Result<usize, Error> {
         let line = |(Key { kind, namespace, name }, rule): (&Key, &Rule)| {
             let namespace =
@@ -104,6 +107,7 @@ impl Source {
         )
     }
 
+    /// The objects that the cluster should have: the release's references, with the rules applied.
     fn expected(&self, references: &[Objects; 2]) -> Objects {
         let mut objects = references[self.release].clone();
         for (key, rule) in &self.rules {
@@ -118,6 +122,7 @@ impl Source {
     }
 }
 
+/// Runs one random sequence. `story` is its log, which is printed on failure.
 struct Player<'a> {
     set: &'a Set,
     references: &'a [Objects; 2],
@@ -126,7 +131,7 @@ struct Player<'a> {
 }
 
 impl Player<'_> {
-    /// A first apply, rounds of edits of which at least one changes the release, and a destroy.
+    /// Runs a first apply, rounds of edits of which at least one changes the release, and a destroy.
     fn play(&mut self, choice: &Choice<'_>, formwork: &Path) -> Result<(), Error> {
         let project = Project::new(self.set, choice, formwork)?;
         let mut source = Source { release: 0, label: self.set.name.to_owned(), rules: BTreeMap::new() };
@@ -144,6 +149,7 @@ impl Player<'_> {
             }
             source.declare(self.set, &project)?;
             let mut apply = APPLY;
+            // Sometimes add drift, which a plain apply must refuse with exit code 3 and `--force` must revert.
             let deployments = live.keys().filter(|key| key.kind == "Deployment");
             if let Some(key) = self.dice.pick(deployments)
                 && self.dice.one_in(3)
@@ -164,6 +170,7 @@ impl Player<'_> {
         project.expect(&self.set.staying(&source.expected(self.references))).map(drop)
     }
 
+    /// Makes one random edit: a new label, or a rule that is dropped, omits an object or annotates one.
     fn edit(&mut self, source: &mut Source) {
         let [earlier, later] = self.references;
         // A source's own namespace is not among its manifests.

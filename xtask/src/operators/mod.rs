@@ -36,12 +36,13 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     }
     let formwork = cargo::formwork(bin, cargo::FAST)?;
     for set in choice.sets() {
-        live(set, &choice, &formwork).map_err(|error| failed(set, &error))?;
+        run_life_cycle(set, &choice, &formwork).map_err(|error| failed(set, &error))?;
     }
     Ok(())
 }
 
-fn live(set: &Set, choice: &Choice<'_>, formwork: &Path) -> Result<(), Error> {
+/// Takes one operator through an install, an upgrade, drift and a destroy, comparing its objects at each step.
+fn run_life_cycle(set: &Set, choice: &Choice<'_>, formwork: &Path) -> Result<(), Error> {
     let started = Instant::now();
     let passed = |step: &str| println!("{:>5} s  {}: {step}", started.elapsed().as_secs(), set.name);
     let references = choice.references(set)?;
@@ -49,6 +50,7 @@ fn live(set: &Set, choice: &Choice<'_>, formwork: &Path) -> Result<(), Error> {
     let tool = set.tool.name();
     let project = Project::new(set, choice, formwork)?;
 
+    // Install the earlier release.
     let lines = project.declare(earlier, set.name, "")?;
     project.run(0, APPLY)?;
     let installed = project.expect(&references[0])?;
@@ -59,6 +61,7 @@ fn live(set: &Set, choice: &Choice<'_>, formwork: &Path) -> Result<(), Error> {
     project.run(0, "plan --detailed-exitcode")?;
     passed("an empty plan");
 
+    // Upgrade. The plan must stay short enough to read, and exit code 10 says that it has changes.
     project.declare(later, set.name, "")?;
     let plan = project.run(10, "plan --detailed-exitcode")?;
     let lines = plan.lines().count();
@@ -75,6 +78,7 @@ fn live(set: &Set, choice: &Choice<'_>, formwork: &Path) -> Result<(), Error> {
     project.run(0, "plan --detailed-exitcode")?;
     passed("an empty plan");
 
+    // An edit by hand must show as drift, stop a plain apply (exit code 3), and be reverted by `--force`.
     let deployment = upgraded.keys().find(|key| key.kind == "Deployment").ok_or("there is no Deployment")?;
     project.edit_by_hand(deployment)?;
     let drift = project.run(10, "drift --detailed-exitcode")?;

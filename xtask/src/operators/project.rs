@@ -1,4 +1,5 @@
-//! A Formwork project with both releases of a set, and an empty cluster.
+//! A Formwork project with two releases of a Kubernetes operator (a *set*), and an empty cluster. The set's *forma* is
+//! the Pkl file that declares it.
 
 use super::Error;
 use super::sets::{Choice, Set};
@@ -20,8 +21,9 @@ pub(super) struct Project<'a> {
 }
 
 impl<'a> Project<'a> {
+    /// Starts a cluster, initialises a project, and copies both releases into it.
     pub(super) fn new(set: &Set, choice: &Choice<'_>, formwork: &'a Path) -> Result<Self, Error> {
-        // It is read now, so that a change to it needs no build.
+        // The forma is read at run time, so that a change to it needs no build.
         let xtask =
             std::env::var_os("CARGO_MANIFEST_DIR").map_or_else(|| crate::root().join("xtask"), PathBuf::from);
         let forma = std::fs::read_to_string(xtask.join(format!("src/operators/{}.pkl", set.name)))?;

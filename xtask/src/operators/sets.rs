@@ -1,4 +1,5 @@
-//! The sets of manifests, and what their own tools make of them.
+//! The Kubernetes operators that are tested (*sets*), and the objects that Helm or kubectl installs for each
+//! (*references*).
 
 use super::Error;
 use super::site::Site;
@@ -94,6 +95,7 @@ impl<'a> Choice<'a> {
         Some(())
     }
 
+    /// The chosen sets: all, unless `--set` names one.
     pub(super) fn sets(&self) -> Vec<&'static Set> {
         SETS.iter().filter(|set| self.only.is_none_or(|name| name == set.name)).collect()
     }
@@ -119,6 +121,7 @@ impl<'a> Choice<'a> {
             let file = self
                 .references
                 .map(|directory| Path::new(directory).join(format!("{}-{release}.json", set.name)));
+            // Reuse the objects of an earlier run, if they were saved.
             if let Some(kept) = file.as_ref().and_then(|file| fs::read(file).ok()) {
                 return Ok(objects::keyed(serde_json::from_slice(&kept)?));
             }
@@ -148,6 +151,7 @@ impl Set {
         staying
     }
 
+    /// Installs the release in `folder` with the set's own tool.
     fn install(&self, site: &Site, folder: &Path) -> Result<(), Error> {
         let kubectl =
             |line: &str, path: &Path| output_of(site.command("kubectl").args(line.split(' ')).arg(path));
@@ -167,7 +171,7 @@ impl Set {
                 kubectl(&apply, &folder.join(subfolder))?;
             }
             Tool::Files => {
-                // It would send the API server to a pod.
+                // This manifest would make the API server forward requests to a pod, and none runs.
                 fs::remove_file(folder.join("prometheusAdapter-apiService.yaml"))?;
                 kubectl("apply --server-side --filename", &folder.join("setup"))?;
                 site.kubectl(

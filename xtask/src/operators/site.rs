@@ -14,7 +14,7 @@ use std::process::{Command, Stdio};
 const MINOR: u8 = 34;
 
 pub(super) struct Site {
-    /// It ends before the cluster.
+    /// Simulates the nodes. It is declared first, so that it is dropped before the cluster.
     _kubelet: Kubelet,
     cluster: Cluster,
     webhook: Server,
@@ -28,6 +28,7 @@ pub(super) struct Site {
 }
 
 impl Site {
+    /// Starts a cluster, the simulated kubelet and a webhook server, and records the cluster's initial objects.
     pub(super) fn start() -> Result<Self, Error> {
         let cluster = Cluster::start(MINOR)?;
         let file = |name: &str| std::fs::read_to_string(cluster.directory().join(name));
@@ -75,6 +76,7 @@ impl Site {
         let mut list: Value = serde_json::from_str(&self.kubectl(&all)?)?;
         let mut found = objects::keyed(serde_json::from_value(list["items"].take())?);
         found.retain(|key, object| !self.initial.contains_key(key) && objects::is_installed(object));
+        // No pod runs, so no object may make the API server call anything but the test's own webhook server.
         let (url, _) = self.webhook();
         for (key, object) in &found {
             let mut webhooks = object["webhooks"].as_array().into_iter().flatten();
@@ -86,6 +88,7 @@ impl Site {
     }
 }
 
+/// Answers an admission review by allowing the request.
 fn allow(received: &Request) -> Response {
     let review: Value = serde_json::from_slice(&received.body).unwrap_or_default();
     let response = json!({"uid": review["request"]["uid"], "allowed": true});

@@ -1,4 +1,5 @@
 //! `cargo xtask test --suite soat-tutorials`: runs the commands of SOAT's tutorials, with any options of `run.py`.
+//! SOAT is a platform for AI agents with whose API Formwork is compatible.
 
 use crate::{TaskError, cargo, root};
 use std::process::Command;

@@ -9,10 +9,12 @@ use formwork_rig::{Moto, Part, Program, Terraform, close_environment};
 use std::path::Path;
 use std::process::Command;
 
+/// Runs the suite `translate`.
 pub(crate) fn translate(arguments: &[&str]) -> Result<(), TaskError> {
     run("translate.py", arguments, &[])
 }
 
+/// Runs the suite `round-trip` against the AWS emulator.
 pub(crate) fn round_trip(arguments: &[&str]) -> Result<(), TaskError> {
     let moto = Moto::with_managed_policies()?;
     run("round_trip.py", arguments, &moto.variables())

@@ -33,6 +33,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let arguments = [&["--show-output"], arguments].concat();
     let programs = programs::build(&arguments, processors)?;
     println!("running {} test programs, {} at a time", programs.len(), programs::SIDE_BY_SIDE);
+    // A few worker threads take the programs from one queue, and report each as it ends.
     let queue = Mutex::new(programs.into_iter());
     let next = || queue.lock().unwrap_or_else(PoisonError::into_inner).next();
     let work = || std::iter::from_fn(next).map(execute).inspect(report).collect::<Vec<_>>();
@@ -60,6 +61,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     Err(TaskError::Tests(failures.iter().map(|failure| failure.name.clone()).collect()))
 }
 
+/// Runs a test program, and counts its results.
 fn execute(mut program: Program) -> Outcome {
     let started = Instant::now();
     let (succeeded, output) =
@@ -68,9 +70,9 @@ fn execute(mut program: Program) -> Outcome {
     Outcome { name: program.name, succeeded, counts, duration: started.elapsed(), output }
 }
 
-/// Whether the program succeeded, and its output.
+/// Runs a program, and returns whether it succeeded, and its output.
 fn capture(program: &mut Program) -> io::Result<(bool, String)> {
-    // A pipe would stay open, and block us, for as long as a server that a test left running.
+    // The output goes to a file, because a server that a test left running would keep a pipe open.
     let mut log = tempfile::tempfile()?;
     let status =
         program.command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log.try_clone()?).status()?;

@@ -16,6 +16,7 @@ impl Counts {
     /// The sum of the `test result:` lines, with the skipped tests taken out of those that passed.
     pub(super) fn of_output(output: &str) -> Self {
         let of_line = |line: &str| {
+            // The number that precedes a word.
             let before = |word: &str| line.split_once(word)?.0.rsplit(' ').next()?.parse().ok();
             Some(Self { passed: before(" passed;")?, failed: before(" failed;")?, skipped: 0 })
         };
@@ -77,6 +78,7 @@ pub(super) fn skip_notices(output: &str) -> impl Iterator<Item = &str> {
 pub(super) fn without_successes(output: &str) -> String {
     let mut in_successes = false;
     let is_kept = |line: &&str| {
+        // The section starts at `successes:`, and ends at `failures:` or at the result line.
         in_successes = *line == "successes:" || in_successes && *line != "failures:" && !is_result(line);
         !in_successes && !line.ends_with(" ... ok")
     };

@@ -18,6 +18,7 @@ const START_RECORDING: &str = "import os, urllib.request\n\
     urllib.request.urlopen(os.environ['AWS_ENDPOINT_URL'] + f'/moto-api/recorder/{step}-recording', b'')";
 const QUEUE: &str = "sqs = aws('sqs')\nurl = sqs.get_queue_url(QueueName='shop-jobs')['QueueUrl']\n";
 
+/// Runs the life cycle, or with `--migrate` the migration, and checks that a destroy leaves nothing.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let (migrates, bin) = match arguments {
         [] => (false, None),
@@ -28,7 +29,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     };
     let world = World::new(&crate::cargo::formwork(bin, crate::cargo::FAST)?)?;
     let empty = objects(&world)?;
-    let project = if migrates { migrate(&world)? } else { live(&world)? };
+    let project = if migrates { migrate(&world)? } else { run_life_cycle(&world)? };
     passed("destroy", &expect(0, &mut world.formwork(project, "destroy --yes"))?);
     let left: Vec<String> = objects(&world)?.difference(&empty).cloned().collect();
     check(left.is_empty(), &format!("the emulator lists nothing after the destroy, but it lists {left:?}"))?;
@@ -36,8 +37,8 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     Ok(())
 }
 
-/// Applies and changes the forma. Returns the project's directory.
-fn live(world: &World) -> Result<&'static str, TaskError> {
+/// Applies the example, and checks an update, a replacement and absorbed drift. Returns the project's directory.
+fn run_life_cycle(world: &World) -> Result<&'static str, TaskError> {
     passed("apply", &world.apply_forma()?);
     plans_nothing(world, "shop")?;
 
@@ -59,6 +60,7 @@ fn live(world: &World) -> Result<&'static str, TaskError> {
         &format!("only the topic is replaced: {changed:?}"),
     )?;
 
+    // Change four things outside Formwork. `drift --absorb` must write them into the Pkl, leaving nothing to apply.
     world.moto.python(&format!(
         "{QUEUE}sqs.set_queue_attributes(QueueUrl=url, Attributes={{'VisibilityTimeout': '90'}})\n\
          sqs.tag_queue(QueueUrl=url, Tags={{'team': 'ops'}})\n\
@@ -94,6 +96,7 @@ fn migrate(world: &World) -> Result<&'static str, TaskError> {
     without_writes(&world.moto, RESOURCES, || {
         passed("import terraform", &expect(0, &mut world.formwork("", &arguments))?);
         plans_nothing(world, "imported")?;
+        // Repeating the import must succeed too.
         expect(0, &mut world.formwork("", &arguments))
     })?;
     let listed = expect(0, &mut world.formwork("imported", "state list --output-consumer machine"))?;
@@ -101,6 +104,7 @@ fn migrate(world: &World) -> Result<&'static str, TaskError> {
     check(adopted == RESOURCES, &format!("{RESOURCES} resources are adopted, not {adopted}"))?;
     println!("{adopted} of {RESOURCES} resources are adopted");
     check(world.read(STATE)? == state, "the state file is unchanged")?;
+    // The generated code must hold neither the password nor literal ids.
     let code = world.read("imported/main.pkl")?;
     let password = world
         .moto
@@ -135,10 +139,12 @@ pub(crate) fn without_writes(
     Ok(())
 }
 
+/// The objects that the emulator lists.
 fn objects(world: &World) -> Result<BTreeSet<String>, TaskError> {
     Ok(world.moto.python(include_str!("objects.py"))?.lines().map(str::to_owned).collect())
 }
 
+/// Replaces text that a file must contain.
 fn edit(world: &World, file: &str, old: &str, new: &str) -> Result<(), TaskError> {
     let text = world.read(file)?;
     check(text.contains(old), &format!("{file} has `{old}`"))?;
@@ -159,6 +165,7 @@ fn applies(world: &World, expected: &[&str]) -> Result<(), TaskError> {
     plans_nothing(world, "shop")
 }
 
+/// Checks that a project's plan has neither changes nor drift.
 fn plans_nothing(world: &World, project: &str) -> Result<(), TaskError> {
     let ran = expect(0, &mut world.formwork(project, "plan --detailed-exitcode"))?;
     check(!ran.stderr.contains("drift"), &format!("the plan finds no drift:\n{}", ran.stderr))?;
@@ -166,14 +173,17 @@ fn plans_nothing(world: &World, project: &str) -> Result<(), TaskError> {
     Ok(())
 }
 
+/// A command's standard output as JSON; null if it is invalid.
 fn parsed(ran: &Ran) -> Value {
     serde_json::from_str(&ran.stdout).unwrap_or_default()
 }
 
+/// Prints a step with its duration.
 fn passed(step: &str, ran: &Ran) {
     println!("{step}: {:.1} s", ran.took.as_secs_f64());
 }
 
+/// Fails with `claim` unless it holds.
 pub(crate) fn check(holds: bool, claim: &str) -> Result<(), TaskError> {
     if holds {
         Ok(())

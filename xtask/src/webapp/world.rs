@@ -9,12 +9,13 @@ use std::time::{Duration, Instant};
 /// The end of a failed command's output that is shown, in lines.
 const SHOWN_LINES: usize = 60;
 
+/// Returns a converter for `map_err`, which adds a path to an I/O error.
 pub(crate) fn file_error(path: &Path) -> impl FnOnce(std::io::Error) -> TaskError + use<> {
     let path = path.display().to_string();
     move |source| TaskError::File { path, source }
 }
 
-/// What a command printed, and how long it took.
+/// A command's output, and how long it took.
 pub(crate) struct Ran {
     pub(crate) stdout: String,
     pub(crate) stderr: String,
@@ -72,6 +73,7 @@ impl World {
             let text = std::fs::read_to_string(&source).map_err(file_error(&source))?;
             world.write(&format!("shop/{name}"), &text)?;
         }
+        // Both the Pkl and the HCL version need the function's code as an archive.
         for archive in ["worker.zip", "terraform/worker.zip"] {
             let arguments = ["-m", "zipfile", "-c", archive, "index.py"];
             expect(0, Command::new("python3").args(arguments).current_dir(world.path("shop")))?;

@@ -78,10 +78,12 @@ fn tree(selection: &[&str]) -> Result<String, TaskError> {
     output("cargo", &[&["tree", "--locked", "--prefix", "none", "--format", "{p}|{f}"], selection].concat())
 }
 
+/// Parses that output into pairs of a package and its features.
 fn builds(tree: &str) -> BTreeSet<(&str, &str)> {
     tree.lines().filter_map(|line| line.trim_end_matches(" (*)").split_once('|')).collect()
 }
 
+/// A message for each package whose features differ between the trees of a member `alone` and of the `whole` workspace.
 fn differences(member: &str, alone: &str, whole: &str) -> Vec<String> {
     let whole = builds(whole);
     let describe = |(package, features): &(&str, &str)| {

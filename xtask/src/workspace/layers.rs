@@ -74,6 +74,7 @@ const ALLOWED: &[(&str, &str)] = &[
     ("pkl-regex", ""),
 ];
 
+/// The crates of shared types, which need no entry as a dependency.
 const VOCABULARY: [&str; 4] = ["core-model", "model", "secret", "rules"];
 
 /// Crates, and what must not be among their dependencies at any depth. A name that ends in `-` is a prefix.
@@ -98,6 +99,7 @@ pub(super) fn problems(members: &[Member]) -> Vec<String> {
     problems
 }
 
+/// Compares each product crate's dependencies with its entry in the table.
 fn against(table: &[(&str, &str)], members: &[Member]) -> Vec<String> {
     let mut problems = Vec::new();
     for member in members.iter().filter(|member| is_product(member)) {
@@ -108,6 +110,7 @@ fn against(table: &[(&str, &str)], members: &[Member]) -> Vec<String> {
         };
         let allowed: BTreeSet<&str> = table[position].1.split_whitespace().collect();
         let in_pkl = folder(member) == Some("pkl");
+        // The workspace crates that it depends on and that need an entry.
         let used: BTreeSet<&str> = (member.dependencies.iter())
             .filter(|dependency| dependency.path.is_some() && dependency.kind.as_deref() != Some("dev"))
             .map(|dependency| short(&dependency.name))
@@ -120,6 +123,7 @@ fn against(table: &[(&str, &str)], members: &[Member]) -> Vec<String> {
             problems
                 .push(format!("`{name}` no longer depends on `{dependency}`: remove it from {}", file!()));
         }
+        // The table itself must be ordered, which rules out cycles, and keep the Pkl crates independent.
         for dependency in allowed {
             if !table[position + 1..].iter().any(|(listed, _)| *listed == dependency) {
                 problems.push(format!("`{name}` names `{dependency}`, which is not below it in {}", file!()));
@@ -132,6 +136,7 @@ fn against(table: &[(&str, &str)], members: &[Member]) -> Vec<String> {
     problems
 }
 
+/// The crates that `from` may depend on, directly or indirectly.
 fn reachable<'t>(table: &[(&'t str, &'t str)], from: &str) -> BTreeSet<&'t str> {
     let mut reached = BTreeSet::new();
     // Dependencies come later in the table, so one pass finds them all.
@@ -148,10 +153,12 @@ fn is_product(member: &Member) -> bool {
         && !folder(member).is_some_and(|name| NOT_PRODUCT.contains(&name))
 }
 
+/// The name of the directory above a member's own.
 fn folder(member: &Member) -> Option<&str> {
     member.directory().parent()?.file_name()?.to_str()
 }
 
+/// A package's name in the table.
 fn short(name: &str) -> &str {
     if name == "formwork" { "cli" } else { name.strip_prefix("formwork-").unwrap_or(name) }
 }

@@ -56,6 +56,7 @@ pub(super) fn problems(root: &Path) -> Vec<String> {
     problems
 }
 
+/// The paths and texts of the Rust files below a directory, sorted.
 fn sources(directory: &Path) -> io::Result<Vec<(PathBuf, String)>> {
     let mut found = Vec::new();
     for entry in directory.read_dir()? {
@@ -71,9 +72,11 @@ fn sources(directory: &Path) -> io::Result<Vec<(PathBuf, String)>> {
     Ok(found)
 }
 
+/// One line for each name of a plugin in a crate's files, outside its tests.
 fn in_sources(root: &Path, sources: &[(PathBuf, String)]) -> Vec<String> {
     let files: Vec<(&PathBuf, Product<'_>)> =
         sources.iter().map(|(path, text)| (path, Product::of(text))).collect();
+    // First find the paths of the test modules, whose files are skipped below.
     let mut test_modules = Vec::new();
     for (path, product) in &files {
         let is_directory_owner = ["lib.rs", "main.rs", "mod.rs"].iter().any(|name| path.ends_with(name));
@@ -108,6 +111,7 @@ enum Token<'t> {
 }
 
 impl Token<'_> {
+    /// The name of a plugin that this token contains, if any.
     fn plugin_name(self) -> Option<String> {
         match self {
             Self::Word(word) => RELEASED_NAMES.contains(&word).then(|| word.to_owned()),
@@ -117,6 +121,7 @@ impl Token<'_> {
     }
 }
 
+/// The first word of a string literal that names a provider, a namespace or one of their types.
 fn plugin_name_in(literal: &str) -> Option<String> {
     if PROVIDERS.contains(&literal) {
         return Some(literal.to_owned());
@@ -126,6 +131,7 @@ fn plugin_name_in(literal: &str) -> Option<String> {
     let is_namespace = |part: &str| NAMESPACES.contains(&part.strip_prefix("TF").unwrap_or(part));
     let mut words = text.split(|letter: char| !is_in_word(letter) && letter != ':');
     let found = words.find(|word| {
+        // A type looks like `AWS::S3::Bucket`, or like `aws_s3_bucket` for a Terraform provider.
         let is_type = word.split_once("::").is_some_and(|(namespace, _)| {
             !namespace.is_empty()
                 && namespace.chars().all(|letter| letter.is_ascii_uppercase() || letter.is_ascii_digit())
@@ -150,6 +156,7 @@ struct Product<'t> {
 }
 
 impl<'t> Product<'t> {
+    /// Tokenises a file, and drops each item that is marked `#[cfg(test)]`.
     fn of(text: &'t str) -> Self {
         let marker: Vec<Token<'_>> = tokens("#[cfg(test)]").into_iter().map(|(_, token)| token).collect();
         let all = tokens(text);
@@ -231,6 +238,7 @@ fn first_token(text: &str) -> (Option<Token<'_>>, usize) {
         let end = closing.map_or(text.len(), |at| at + 1);
         return (Some(Token::Literal(&text[1..end])), end + 1);
     }
+    // A character literal with an escape.
     if text.starts_with("'\\") {
         return (None, end_of(3, "'") + 1);
     }
@@ -242,6 +250,7 @@ fn first_token(text: &str) -> (Option<Token<'_>>, usize) {
         return ((!first.is_whitespace()).then_some(Token::Punctuation(first)), first.len_utf8());
     }
     let (word, after) = text.split_at(text.find(|letter| !is_in_word(letter)).unwrap_or(text.len()));
+    // The word may be the prefix of a raw string, which ends with as many `#` as it begins with.
     let hashes = after.len() - after.trim_start_matches('#').len();
     if ["r", "br"].contains(&word) && after[hashes..].starts_with('"') {
         let start = word.len() + hashes + 1;

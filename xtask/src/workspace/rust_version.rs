@@ -15,6 +15,7 @@ pub(super) fn problems() -> Result<Vec<String>, TaskError> {
     Ok(newer_than(env!("CARGO_PKG_RUST_VERSION"), &super::packages(&["--locked", "--all-features"])?))
 }
 
+/// One line for each package that needs a newer Rust than `minimum`.
 fn newer_than(minimum: &str, packages: &[Package]) -> Vec<String> {
     let describe = |Package { name, version, rust_version }: &Package| {
         let needed = rust_version.as_deref().filter(|needed| numbers(needed) > numbers(minimum))?;

@@ -1,4 +1,4 @@
-//! Formwork beside OpenTofu where the time goes into waiting: the real AWS provider against a slow service.
+//! Compares Formwork with OpenTofu when latency dominates: the real AWS provider against a slow local service.
 //!
 //! Each command runs once. Goals, as times as fast as OpenTofu's defaults: 4 for the plan, 3 for the create, and 15 for
 //! one change with `--refresh changed`, whose requests do not grow with the stack. Against a limit: at least 0.91 for
@@ -34,7 +34,7 @@ struct Bench<'a> {
     speed: Speed,
 }
 
-/// `[--part NAME]… [--resources N] [--latency MILLISECONDS] [--rate REQUESTS_PER_SECOND]`.
+/// Runs the chosen parts: `[--part NAME]… [--resources N] [--latency MILLISECONDS] [--rate REQUESTS_PER_SECOND]`.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let options = Options::parse(arguments, &["--part", "--resources", "--latency", "--rate"])?;
     let mut parts = options.values("--part");
@@ -58,12 +58,14 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
 }
 
 impl Bench<'_> {
+    /// Whether a part was chosen.
     fn has(&self, part: &str) -> bool {
         self.parts.contains(&part)
     }
 
     /// Measures the parts without a limit. A command that several of them need runs once.
     fn unlimited(&self) -> Result<(), TaskError> {
+        // Collect the commands that the chosen parts need from Formwork (ours) and from OpenTofu (theirs).
         let mut our_work = Vec::new();
         let mut their_work = Vec::new();
         if self.has("defaults") || self.has("parallelism") {
@@ -90,6 +92,7 @@ impl Bench<'_> {
             let wide =
                 Series::measure(|| Site::of_tofu(Some(PARALLELISM), self.count), &LIFE_CYCLE, self.speed)?;
             self.options.publish("parallelism", &self.comparison(&ours, &wide, self.speed))?;
+            // The README's table needs the figures of all three parts.
             if self.has("defaults") && self.has("refresh") {
                 self.fill_readme(&ours, &theirs, &wide)?;
             }
@@ -109,7 +112,7 @@ impl Bench<'_> {
         Ok(())
     }
 
-    /// Both tools mostly wait for their service's limit, so they run at the same time.
+    /// Measures both tools against a rate limit. Each mostly waits for its own service, so they run at the same time.
     fn limited(&self, rate: u32) -> Result<(), TaskError> {
         let speed = Speed { requests_per_second: Some(rate), ..self.speed };
         let our_site = Site::of_formwork(self.binary, self.count)?;
@@ -129,6 +132,7 @@ impl Bench<'_> {
         format!("{} parameters, {} ms{}", self.count, speed.latency.as_millis(), limit.unwrap_or_default())
     }
 
+    /// A table that compares the two tools' times and requests over the life cycle.
     fn comparison(&self, our_series: &Series, their_series: &Series, speed: Speed) -> String {
         let mut table = format!(
             "| {} | `formwork` | `tofu` | times as fast | requests | throttled | most at once |\n|---|---|---|---|---|---|---|\n",
@@ -155,6 +159,7 @@ impl Bench<'_> {
         table
     }
 
+    /// A table for an apply of one change, with and without reading the other resources.
     fn refresh_table(&self, our_series: &Series, their_series: &Series) -> String {
         let ours = our_series.of(Work::ChangeAlone);
         let mut table = format!(
@@ -179,6 +184,7 @@ impl Bench<'_> {
         table
     }
 
+    /// With `--write`, updates the README's headline and table. `wide` is OpenTofu with high parallelism.
     fn fill_readme(&self, ours: &Series, theirs: &Series, wide: &Series) -> Result<(), TaskError> {
         let plan = ratio(ours.of(Work::Plan), theirs.of(Work::Plan));
         let create = ratio(ours.of(Work::Create), theirs.of(Work::Create));
@@ -218,6 +224,7 @@ impl Series {
             return Ok(series);
         }
         let mut site = set_up()?;
+        // The other commands need the parameters to exist.
         if !wanted.contains(&Work::Create) {
             eprintln!("xtask: setting up without latency");
             site.run(Work::Create, Speed::default())?;
@@ -230,6 +237,7 @@ impl Series {
         Ok(series)
     }
 
+    /// The measurement of a piece of work, which must have been run.
     fn of(&self, work: Work) -> Measurement {
         self.0.iter().find(|(done, _)| *done == work).expect("each part measures the work that it reports").1
     }

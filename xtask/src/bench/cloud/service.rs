@@ -111,6 +111,7 @@ fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
     state.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+/// Answers the requests of one connection, each after the latency, until the client closes it.
 fn serve(mut socket: &TcpStream, state: &Mutex<State>) -> io::Result<()> {
     socket.set_nodelay(true)?;
     let mut reader = BufReader::new(socket);
@@ -133,6 +134,7 @@ fn serve(mut socket: &TcpStream, state: &Mutex<State>) -> io::Result<()> {
 }
 
 impl Request {
+    /// Reads one HTTP request, of whose headers only the length and the operation matter.
     fn read(reader: &mut impl BufRead) -> io::Result<Self> {
         let mut request = Self { action: None, body: Vec::new() };
         let mut line = String::new();
@@ -165,6 +167,7 @@ impl State {
         }
     }
 
+    /// Sets the speed, resets the traffic and fills the token bucket.
     fn begin(&mut self, speed: Speed) {
         self.speed = speed;
         self.traffic = Traffic::default();
@@ -180,6 +183,7 @@ impl State {
         self.speed.latency
     }
 
+    /// Refills the token bucket and takes a token. Returns false if the request is to be throttled.
     fn admit(&mut self, now: Instant) -> bool {
         let Some(rate) = self.speed.requests_per_second.map(f64::from) else { return true };
         self.tokens = rate.min(self.tokens + now.duration_since(self.filled_at).as_secs_f64() * rate);
@@ -212,6 +216,7 @@ impl State {
         }
     }
 
+    /// Handles `PutParameter`.
     fn put(&mut self, name: &str, body: &Value) -> (u16, Value) {
         let old_version = self.parameters.get(name).and_then(|parameter| parameter["Version"].as_u64());
         if old_version.is_some() && body["Overwrite"] != true {
@@ -226,6 +231,7 @@ impl State {
         (200, json!({ "Version": version }))
     }
 
+    /// The parameters that the filters of a `DescribeParameters` request name.
     fn describe(&self, body: &Value) -> Vec<&Value> {
         let filters = body["ParameterFilters"].as_array().into_iter().flatten();
         let names = filters.filter_map(|filter| filter["Values"].as_array()).flatten();

@@ -1,4 +1,4 @@
-//! One tool's project of SSM parameters, with a service of its own.
+//! A benchmark project of AWS SSM parameters for Formwork or for OpenTofu, with its own stand-in for the service.
 
 use super::service::{Service, Speed, Traffic};
 use crate::TaskError;
@@ -51,6 +51,7 @@ resource "aws_ssm_parameter" "p" {
 }
 "#;
 
+/// A command that is measured.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Work {
     Create,
@@ -93,6 +94,7 @@ pub(super) struct Site {
 }
 
 impl Site {
+    /// Sets up a Formwork project that declares `count` parameters.
     pub(super) fn of_formwork(binary: &Path, count: usize) -> Result<Self, TaskError> {
         let service = start_service()?;
         let project = Project::new(binary, &["aws"], &service.variables())?;
@@ -100,6 +102,7 @@ impl Site {
         Ok(Self { tool: Tool::Formwork(project), service, count, revision: 0 })
     }
 
+    /// Sets up an OpenTofu project that declares `count` parameters. Without `parallelism`, its default applies.
     pub(super) fn of_tofu(parallelism: Option<usize>, count: usize) -> Result<Self, TaskError> {
         let terraform = Terraform::locate()?;
         let directory = home()?;
@@ -128,6 +131,7 @@ impl Site {
             traffic.throttled,
             traffic.most_in_flight
         );
+        // A time counts only if the command did its work.
         let expected = if work == Work::Destroy { HashMap::new() } else { self.declared_values() };
         let found = self.service.values();
         if found != expected {
@@ -146,6 +150,7 @@ impl Site {
         }
     }
 
+    /// The value that each parameter should have, by name.
     fn declared_values(&self) -> HashMap<String, String> {
         let mut values: HashMap<String, String> =
             (1..self.count).map(|number| (format!("/p{number}"), format!("value {number}"))).collect();
@@ -153,6 +158,7 @@ impl Site {
         values
     }
 
+    /// The tool's command for a piece of work, at the current revision.
     fn command(&self, work: Work) -> Result<Command, TaskError> {
         let (ours, theirs) = match work {
             Work::Create | Work::Change => ("apply --yes", "apply -auto-approve"),

@@ -59,6 +59,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         plans.run([our_plan(), their_plan()?])?;
     }
     let [our_time, their_time] = plans.medians();
+    // Sampling processes takes processor time, so it has runs of its own, apart from those for the wall time.
     let ours = cost_of(our_plan())?;
     let theirs = cost_of(their_plan()?)?;
     let report = [
@@ -76,6 +77,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     options.fill("README.md", "module", &summary)
 }
 
+/// Installs the modules in the Formwork project, and applies the Pkl file that calls them.
 fn apply_forma(project: &Project, terraform: &Terraform, checkouts: &Path) -> Result<(), TaskError> {
     for source in SOURCES {
         expect(
@@ -88,6 +90,7 @@ fn apply_forma(project: &Project, terraform: &Terraform, checkouts: &Path) -> Re
 }
 
 impl Root<'_> {
+    /// Writes the root module, links the checkouts and the provider, and applies it.
     fn apply(&self, checkouts: &Path) -> Result<(), TaskError> {
         let file = self.directory.path().join("main.tf");
         std::fs::write(&file, CONFIGURATION).map_err(file_error(&file))?;
@@ -99,6 +102,7 @@ impl Root<'_> {
         expect(0, &mut self.tofu("apply -auto-approve")?).map(drop)
     }
 
+    /// A `tofu` command that uses this root's emulator.
     fn tofu(&self, line: &str) -> Result<Command, TaskError> {
         let mut command = self.terraform.tofu(self.directory.path())?;
         command.envs(self.moto.variables()).args(line.split(' ')).arg("-no-color");
