@@ -1,4 +1,6 @@
-//! Describes the name under the cursor, and finds its declaration.
+//! Describes the name under the cursor, and finds its declaration: an editor's "hover" and "go to definition".
+//!
+//! A *chain* is a declaration followed by the declarations that it overrides, the most specific first.
 
 use crate::module::{Occurrence, Role};
 use crate::resolve::{Declaration, DeclarationKind, Resolver, Type};
@@ -61,10 +63,12 @@ pub fn describe(sources: &dyn Sources, module: &Rc<Module>, offset: u32) -> Opti
     Some((span, resolver.description(&chain)))
 }
 
-/// The declaration of the name or the address at an offset. That of a property which is being set is the one with its type.
+/// Finds the declaration of the name or the import address at an offset. For a property that is being set, this is the
+/// inherited declaration that gives its type.
 pub fn definition(sources: &dyn Sources, module: &Rc<Module>, offset: u32) -> Option<Definition> {
     let resolver = Resolver::new(sources);
     let (span, mut declaration) = declaration_at(&resolver, module, offset)?;
+    // The cursor is on the declaration itself, so go to the one that it overrides, if there is one.
     if Rc::ptr_eq(&declaration.module, module) && declaration.span() == span {
         let mut overridden = resolver.overridden(&declaration);
         if !overridden.is_empty() {
@@ -75,8 +79,10 @@ pub fn definition(sources: &dyn Sources, module: &Rc<Module>, offset: u32) -> Op
     Some(Definition { span: declaration.span(), module: declaration.module })
 }
 
+/// Resolves the name or the import address at an offset. Returns its span, and the declaration that it refers to.
 fn declaration_at(resolver: &Resolver<'_>, module: &Rc<Module>, offset: u32) -> Option<(Span, Declaration)> {
     let ast = module.ast();
+    // Addresses and the aliases of imports are not nodes of the tree, so `name_at` does not find them.
     if let Some((address, span)) = module.addresses().find(|(_, span)| span.contains(offset)) {
         return Some((
             span,
@@ -122,6 +128,7 @@ impl Resolver<'_> {
                 )
         };
         let typed = chain.iter().find(|declaration| declaration.is_typed());
+        // A default comes from a class or a typed declaration, never from a body that sets the property.
         let default = typed.and_then(|_| declared.iter().filter(is_in_class).find_map(default_of));
         let annotations: Vec<Annotation> = declared.iter().flat_map(annotations_of).collect();
         // A schema's annotation may require a property even though its type allows null.
@@ -133,9 +140,10 @@ impl Resolver<'_> {
                     || !property.has(ModifierKind::External)
                         && !self.has_default(&property.module, &self.value_of(property))
             });
+        // A property of a view (see `owner_of_view`) falls back on the documentation of the property that it mirrors.
         let owner =
             default.as_ref().filter(|source| source.contains("this")).and_then(|_| owner_of_view(first));
-        let mirrored = owner.map(|class| Self::offered_by(&first.module, class, Some(first.name())));
+        let mirrored = owner.map(|class| Self::public_declarations(&first.module, class, Some(first.name())));
         let documentation = chain
             .iter()
             .chain(mirrored.iter().flatten())
@@ -158,6 +166,7 @@ impl Resolver<'_> {
                 default.and_then(|at| members.get(at)).is_some_and(|member| self.has_default(from, member))
             }
             Type::Function(..) => false,
+            // Abstract and external classes cannot be instantiated, but collections, maps and `Null` have defaults.
             Type::Class(module, Some(id), _) => {
                 let modifiers = module.modifiers(Node::Class(*id));
                 !modifiers.contains(ModifierKind::Abstract) && !modifiers.contains(ModifierKind::External)
@@ -167,6 +176,7 @@ impl Resolver<'_> {
         }
     }
 
+    /// The text of a declaration's doc comment. For an import, that of the imported module.
     fn documentation(&self, declaration: &Declaration) -> Option<String> {
         let module = &declaration.module;
         let ast = declaration.module.ast();
@@ -187,6 +197,7 @@ impl Resolver<'_> {
         Some(comment?.text(module.text().as_str()).into_owned())
     }
 
+    /// Formats the head of a declaration as one line of Pkl. A type that is not written is inferred.
     pub(crate) fn signature(&self, declaration: &Declaration) -> String {
         let module = &declaration.module;
         let ast = declaration.module.ast();
@@ -242,6 +253,7 @@ fn owner_of_view(property: &Declaration) -> Option<Node> {
     classes.find(|class| *class != view && module.members(*class).into_iter().any(is_view))
 }
 
+/// The name in a module's header, or else the name that an import would give it.
 fn module_name(module: &Module) -> String {
     let parts = module.root().decl.map_or(&[][..], |header| &module.ast()[header.name]);
     match (parts.first(), parts.last()) {
@@ -252,6 +264,7 @@ fn module_name(module: &Module) -> String {
 
 /// Formats a type as Pkl, with `…` for everything below a depth.
 fn format_type(of: &Type, depth: u8) -> String {
+    // Arms that pass on `depth + 1` undo this step: objects and `?` do not count as a level.
     let Some(depth) = depth.checked_sub(1) else { return "…".to_owned() };
     let all = |types: &[Type], separator| {
         let rest = (types.len() > MAX_LISTED).then(|| "…".to_owned());
@@ -304,6 +317,7 @@ fn default_of(declaration: &Declaration) -> Option<String> {
     })
 }
 
+/// A declaration's own annotations, each with the source text of its properties.
 fn annotations_of(declaration: &Declaration) -> Vec<Annotation> {
     let module = &declaration.module;
     let ast = declaration.module.ast();

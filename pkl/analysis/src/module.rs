@@ -116,6 +116,7 @@ impl Module {
         &self.parsed.root
     }
 
+    /// The source text of a span.
     pub(crate) fn source(&self, span: Span) -> &str {
         span.text(self.text.as_str())
     }
@@ -125,6 +126,7 @@ impl Module {
         self.source(span).trim_matches('`')
     }
 
+    /// The members of a module, a class or a body.
     pub(crate) fn members(&self, holder: Node) -> Vec<Node> {
         holder.members(self.ast(), self.root())
     }
@@ -133,6 +135,7 @@ impl Module {
         node.children(self.ast(), self.root())
     }
 
+    /// The parent of each node but the module itself. The map is built on first use.
     fn parents(&self) -> &HashMap<Node, Node> {
         self.parents.get_or_init(|| {
             let mut parents = HashMap::new();
@@ -157,8 +160,8 @@ impl Module {
         std::iter::successors(step(node), move |(_, parent)| step(*parent))
     }
 
-    /// The body around a body of `for` or `when`.
-    pub(crate) fn generating(&self, body: BodyId) -> Option<BodyId> {
+    /// If a body belongs to a `for` or `when` generator, returns the body that contains the generator.
+    pub(crate) fn body_around_generator(&self, body: BodyId) -> Option<BodyId> {
         let parent = self.parent(Node::Body(body))?;
         match (parent, parent.member(self.ast())?) {
             (Node::Member(outer, _), ObjectMemberKind::For { .. } | ObjectMemberKind::When { .. }) => {
@@ -168,9 +171,9 @@ impl Module {
         }
     }
 
-    /// The body of the object that a body's members belong to.
+    /// Climbs out of `for` and `when` generators to the body of the object that receives a body's members.
     pub(crate) fn object_body(&self, body: BodyId) -> BodyId {
-        std::iter::successors(Some(body), |inner| self.generating(*inner)).last().unwrap_or(body)
+        std::iter::successors(Some(body), |inner| self.body_around_generator(*inner)).last().unwrap_or(body)
     }
 
     /// The name that a node declares, reads or calls.
@@ -207,6 +210,7 @@ impl Module {
     /// The name at an offset, or directly before it.
     pub(crate) fn name_at(&self, offset: u32) -> Option<Occurrence> {
         let ast = self.ast();
+        // A node has up to three sorts of names: its own, those of its parameters, and the parts of a dotted type name.
         let within = |&node: &Node| {
             let parts = match node {
                 Node::Type(id) => match ast[id].kind {
@@ -224,6 +228,7 @@ impl Module {
                 })
                 .map(|(name, role)| Occurrence { node, span: name.span, role })
         };
+        // The keys of the map are all nodes. Where two names touch at the offset, the later one wins.
         self.parents().keys().filter_map(within).max_by_key(|occurrence| occurrence.span.start)
     }
 

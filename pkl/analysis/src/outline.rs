@@ -43,6 +43,7 @@ pub fn outline(module: &Module) -> Vec<Symbol> {
     symbols_below(module, Node::Module, 0)
 }
 
+/// Collects the outline entries under a node. A child without an entry of its own is replaced by the entries below it.
 fn symbols_below(module: &Module, node: Node, depth: usize) -> Vec<Symbol> {
     let is_searched =
         |child: &Node| depth < MAX_DEPTH && !matches!(child, Node::Annotation(..) | Node::Type(_));
@@ -58,6 +59,7 @@ fn symbols_below(module: &Module, node: Node, depth: usize) -> Vec<Symbol> {
     symbols
 }
 
+/// The outline entry for a node, without its children. Returns `None` for a node that the outline does not show.
 fn symbol(module: &Module, node: Node) -> Option<Symbol> {
     let ast = module.ast();
     let first_string = |member: Node| match member {
@@ -85,6 +87,7 @@ fn symbol(module: &Module, node: Node) -> Option<Symbol> {
                 ObjectMemberKind::Entry { key, .. } => (SymbolKind::Object, member.span, ast[key].span, None),
                 ObjectMemberKind::Element(value) => {
                     let ExprKind::New { ty, body } = ast[value].kind else { return None };
+                    // An element without a class is named by the keyword `new`.
                     let keyword = Span::new(member.span.start, member.span.start + 3);
                     let detail = module.members(Node::Body(body)).into_iter().find_map(first_string);
                     (SymbolKind::Object, member.span, ty.map_or(keyword, |written| ast[written].span), detail)

@@ -1,4 +1,4 @@
-//! Where the modules that a text imports come from.
+//! The trait by which the host, such as a language server, supplies imported modules, and a cache of parsed modules.
 
 use crate::Module;
 use std::collections::HashMap;
@@ -9,13 +9,14 @@ pub trait Sources {
     /// The module that the one at `base` imports as `address`.
     fn import(&self, base: &str, address: &str) -> Option<Rc<Module>>;
 
-    /// The entries of a directory, given as an address that is empty or ends with `/` or `:`. So do the names of directories.
+    /// Lists a directory, given as an address that is empty or ends with `/` or `:`. The names of subdirectories in the
+    /// result end with `/` or `:` too.
     fn list(&self, base: &str, directory: &str) -> Vec<String>;
 
     /// For each package that the module at `base` depends on, the addresses of its modules. None of them is read.
     fn packages(&self, base: &str) -> Rc<Vec<Vec<String>>>;
 
-    /// Those of the addresses that the host knows by a word, the likeliest first. It may know other names than theirs.
+    /// Selects the addresses that match a typed word, the likeliest first. The host may know synonyms of their names.
     fn search<'a>(&self, _word: &str, _addresses: &[&'a str]) -> Vec<&'a str> {
         Vec::new()
     }
@@ -24,10 +25,12 @@ pub trait Sources {
 /// The most source text whose trees are kept.
 const MAX_BYTES: usize = 8 << 20;
 
-/// Parsed modules by URI. Each is kept until its stamp changes, or others that were used more recently need its room.
+/// A cache of parsed modules by URI, which evicts the least recently used. A *stamp* identifies a version of a text,
+/// as a modification time does: a module is read again when its stamp changes.
 pub struct Cache<Stamp> {
     /// Each module with its stamp and the time of its last use.
     modules: HashMap<String, (Rc<Module>, Stamp, u64)>,
+    /// The number of lookups so far, which serves as the clock.
     uses: u64,
 }
 
@@ -54,6 +57,7 @@ impl<Stamp: PartialEq> Cache<Stamp> {
         let module = Module::parse(uri, read()?);
         let size = |module: &Module| module.text().as_str().len();
         let mut total = size(&module) + self.modules.values().map(|(module, ..)| size(module)).sum::<usize>();
+        // Make room before inserting, so that the new module is kept even if it alone exceeds the limit.
         while total > MAX_BYTES
             && let Some(oldest) =
                 self.modules.iter().min_by_key(|(_, (.., used))| *used).map(|(uri, _)| uri.clone())

@@ -63,7 +63,7 @@ impl Text {
         self.text[start(line as usize)..start(line as usize + 1)].trim_end_matches(['\r', '\n'])
     }
 
-    /// The position of a byte.
+    /// Converts a byte offset to an editor's position.
     pub fn position(&self, offset: u32) -> Position {
         let line = self.starts.partition_point(|start| *start <= offset) - 1;
         let within = (offset - self.starts[line]) as usize;
@@ -74,7 +74,7 @@ impl Text {
         }
     }
 
-    /// The byte at a position.
+    /// Converts an editor's position to a byte offset.
     pub fn offset(&self, position: Position) -> u32 {
         let Some(start) = self.starts.get(position.line as usize) else { return self.span().end };
         let line = self.line(position.line);
@@ -86,8 +86,8 @@ impl Text {
         start + saturating_u32(line.char_indices().find(is_past).map_or(line.len(), |(at, _)| at))
     }
 
-    /// The byte at a place of the evaluator, which counts lines and characters from 1. It ends lines only at `\n`, and does
-    /// not see a byte order mark.
+    /// Converts a line and column of the evaluator to a byte offset. The evaluator counts lines and characters from 1,
+    /// ends lines only at `\n`, and does not count a byte order mark.
     pub fn offset_of_place(&self, line: u32, column: u32) -> u32 {
         let text = self.text.trim_start_matches('\u{feff}');
         let mut lines = text.split_inclusive('\n');
@@ -104,10 +104,12 @@ impl Text {
         let is_boundary = |text: &str, at: usize| {
             text.is_char_boundary(at) && !(text[..at].ends_with('\r') && text[at..].starts_with('\n'))
         };
+        // Find the common prefix, and shorten it to a boundary in both texts.
         let mut start = before.bytes().zip(after.bytes()).take_while(|(left, right)| left == right).count();
         while !is_boundary(before, start) || !is_boundary(after, start) {
             start -= 1;
         }
+        // Likewise the common suffix of the rest.
         let ends = before[start..].bytes().rev().zip(after[start..].bytes().rev());
         let mut kept = ends.take_while(|(left, right)| left == right).count();
         while !is_boundary(before, before.len() - kept) || !is_boundary(after, after.len() - kept) {

@@ -40,6 +40,7 @@ impl Node {
         }]
     }
 
+    /// The syntax of a [`Node::Member`]; `None` for any other node.
     pub(crate) fn member(self, ast: &Ast) -> Option<ObjectMemberKind> {
         if let Self::Member(body, at) = self { Some(ast[ast[body].members][at].kind) } else { None }
     }
@@ -85,6 +86,7 @@ impl Node {
 
     /// The nodes directly below it.
     pub(crate) fn children(self, ast: &Ast, root: &Module) -> Vec<Self> {
+        // First the children that several kinds of node have, then those that are particular to this kind.
         let mut all = self.members(ast, root);
         all.extend(
             self.annotations(ast, root)

@@ -96,6 +96,7 @@ const CODES: [(u64, Purpose, Kind); 6] = [
 ];
 const CLOSE: u64 = 0x32;
 
+/// The message code of a request.
 fn code_of(purpose: Purpose, kind: Kind) -> u64 {
     let found = CODES.iter().find(|(_, of, about)| (*of, *about) == (purpose, kind));
     found.expect("each request has a code").0
@@ -150,6 +151,7 @@ impl Response {
     /// # Errors
     /// Writing to the output fails.
     pub(crate) fn write(self, id: i64, output: &mut impl Write) -> io::Result<()> {
+        // A failure is sent in the field `error`, in place of the result's field.
         let answer = |name: &'static str, answer: Result<Value, String>| {
             let (name, value) = match answer {
                 Ok(value) => (name, value),
@@ -174,11 +176,13 @@ impl Response {
                 (code_of(Purpose::List, kind), answer("pathElements", values))
             }
         };
+        // A response has its request's code plus one.
         write(request + 1, fields, output)
     }
 }
 
 impl Spec {
+    /// Encodes the capabilities as a map. Only those of a module reader have `isLocal`.
     fn value(&self, kind: Kind) -> Value {
         let mut fields = vec![
             ("scheme", self.scheme.as_str().into()),
@@ -192,6 +196,7 @@ impl Spec {
     }
 }
 
+/// Encodes a directory entry.
 fn element(listed: &Listed) -> Value {
     map(vec![("name", listed.name.as_str().into()), ("isDirectory", listed.is_directory.into())])
 }
@@ -200,6 +205,7 @@ fn map(fields: Vec<(&'static str, Value)>) -> Value {
     Value::Map(fields.into_iter().map(|(name, value)| (name.into(), value)).collect())
 }
 
+/// Encodes a message, writes it in one piece and flushes the output.
 fn write(code: u64, fields: Vec<(&'static str, Value)>, output: &mut impl Write) -> io::Result<()> {
     let mut bytes = Vec::new();
     let message = Value::Array(vec![code.into(), map(fields)]);
@@ -243,6 +249,7 @@ struct Message {
 impl Message {
     /// Reads the next message; `None` at the end of the input.
     fn read(input: &mut impl Read) -> Result<Option<Self>, MessageError> {
+        // The first byte is read apart, to tell the end of the input from a truncated message.
         let mut first = [0];
         loop {
             match input.read(&mut first) {
@@ -259,6 +266,7 @@ impl Message {
         let mut bounded = Bounded::new(first.as_slice().chain(input));
         let value = rmpv::decode::read_value_with_max_depth(&mut bounded, MAX_DEPTH);
         let value = value.map_err(|error| match error {
+            // To the decoder, an exceeded limit looks like the end of the input.
             _ if bounded.is_exhausted() => MessageError::TooLarge,
             rmpv::decode::Error::InvalidMarkerRead(error) | rmpv::decode::Error::InvalidDataRead(error) => {
                 MessageError::Io(error)
@@ -281,16 +289,19 @@ impl Message {
         Some(self.fields.swap_remove(position).1).filter(|value| !value.is_nil())
     }
 
+    /// Removes and returns the required field `requestId`.
     fn id(&mut self) -> Result<i64, MessageError> {
         let id = self.take("requestId").and_then(|id| id.as_i64());
         id.ok_or(MessageError::NoMessage("it has no `requestId`"))
     }
 
+    /// Removes and returns a required string field. `why` is the error's text if it is missing or no string.
     fn text(&mut self, name: &str, why: &'static str) -> Result<String, MessageError> {
         self.take(name).and_then(text).ok_or(MessageError::NoMessage(why))
     }
 
-    /// Parses a field, unless the message carries an `error`, which becomes the inner `Err`.
+    /// Removes and parses the field with a response's result, or returns `absent` if there is no such field. An `error`
+    /// that the reader reports becomes the inner `Err`; the outer one means a malformed message.
     fn answer<T>(
         &mut self,
         name: &str,
@@ -350,6 +361,7 @@ pub(crate) fn read_request(input: &mut impl Read) -> Result<Option<ToReader>, Me
 pub(crate) fn read_response(input: &mut impl Read) -> Result<Option<(i64, Response)>, MessageError> {
     let Some(mut message) = Message::read(input)? else { return Ok(None) };
     let id = message.id()?;
+    // A response has its request's code plus one.
     let meaning = message.code.checked_sub(1).and_then(decode_request_code);
     let meaning = meaning.ok_or(MessageError::NoMessage("its code is none that a reader sends"))?;
     let response = match meaning {

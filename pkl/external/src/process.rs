@@ -1,4 +1,5 @@
-//! Runs an external reader's process. It starts on first use, gets one request at a time, and ends when dropped.
+//! Runs an external reader: a program that supplies modules or resources to the Pkl evaluator over its standard input
+//! and output. The process starts on first use, gets one request at a time, and ends when dropped.
 
 use crate::message::{self, Kind, MessageError, Request, Response, Spec};
 use std::collections::BTreeMap;
@@ -88,11 +89,13 @@ enum State {
     Failed(ProcessError),
 }
 
+/// A started process, with the channels to the threads that write its input and read its output.
 struct Running {
     child: Child,
     requests: SyncSender<Vec<u8>>,
     answers: Receiver<Received>,
     next_id: i64,
+    /// The cached capabilities, by kind and scheme.
     specs: Vec<(Kind, String, Option<Spec>)>,
 }
 
@@ -159,6 +162,7 @@ impl Process {
         Err(error)
     }
 
+    /// Adds the command, and the exit status or the time limit, to a failure of the connection.
     fn error(&self, failure: ConnectionError, status: Option<ExitStatus>) -> ProcessError {
         let command = self.command.clone();
         match failure {
@@ -168,6 +172,7 @@ impl Process {
         }
     }
 
+    /// Spawns the process, and a thread for each of its two pipes.
     fn start(&self) -> Result<Running, ProcessError> {
         let failed = |source| {
             let command = self.command.clone();
@@ -189,6 +194,7 @@ impl Process {
         let (Some(input), Some(output)) = (child.stdin.take(), child.stdout.take()) else {
             unreachable!("both are pipes");
         };
+        // Pipes block without a time limit, so threads use them, and the caller waits on a channel.
         let (sender, answers) = sync_channel(CHANNEL_CAPACITY);
         let (requests, pending) = sync_channel(CHANNEL_CAPACITY);
         let thread = |name: &str| thread::Builder::new().name(name.to_owned());
@@ -217,12 +223,13 @@ impl ConnectionError {
 }
 
 impl Running {
+    /// Sends a request with a new id, and waits up to `timeout` for the response with that id.
     fn ask(&mut self, request: &Request, timeout: Duration) -> Result<Response, ConnectionError> {
         let id = self.next_id;
         self.next_id += 1;
         let mut message = Vec::new();
         request.write(id, &mut message).expect("memory takes everything");
-        // Written by a thread: a process that doesn't read must not make us wait for longer than any other.
+        // A thread does the writing, so the timeout also applies to a process that does not read its input.
         if self.requests.try_send(message).is_err() {
             return Err(ConnectionError::Ended);
         }
@@ -239,7 +246,7 @@ impl Running {
 
     /// Ends the process at once. Returns its exit status if it had ended by itself.
     fn kill(&mut self) -> Option<ExitStatus> {
-        // Its output ends a moment before it can be waited for.
+        // An exiting process closes its output a moment before its exit status is available.
         let own = wait_for_exit(&mut self.child, Duration::from_millis(100));
         if own.is_none() {
             kill_and_wait(&mut self.child);
@@ -249,6 +256,7 @@ impl Running {
 }
 
 impl Drop for Process {
+    /// Asks a running process to close, and kills it if it has not exited after `SHUTDOWN_GRACE`.
     fn drop(&mut self) {
         let state = self.state.get_mut().unwrap_or_else(PoisonError::into_inner);
         if let State::Running(running) = std::mem::replace(state, State::NotStarted) {

@@ -14,6 +14,7 @@ pub struct ExternalModuleReader(Reader);
 #[derive(Clone)]
 pub struct ExternalResourceReader(Reader);
 
+/// The implementation that module readers and resource readers share.
 #[derive(Clone)]
 struct Reader {
     kind: Kind,
@@ -36,6 +37,7 @@ impl ExternalResourceReader {
 }
 
 impl Reader {
+    /// The capabilities that the process reports for the scheme. Fails if it does not support the scheme.
     fn spec(&self) -> Result<Spec, ReadError> {
         let spec = self.process.spec(self.kind, &self.scheme).map_err(|error| process_error(&error))?;
         spec.ok_or_else(|| {
@@ -50,6 +52,7 @@ impl Reader {
         self.spec().is_ok_and(|spec| spec.is_hierarchical)
     }
 
+    /// Checks that the process supports the scheme, then sends the request and waits for the response.
     fn ask(&self, request: &Request) -> Result<Response, ReadError> {
         self.spec()?;
         self.process.ask(request).map_err(|error| process_error(&error))

@@ -37,16 +37,19 @@ impl Served {
         self
     }
 
+    /// The module reader for a URI's scheme.
     fn module(&self, uri: &str) -> Option<&dyn ModuleReader> {
         let scheme = scheme(uri);
         self.modules.iter().map(|reader| &**reader).find(|reader| reader.scheme() == scheme)
     }
 
+    /// The resource reader for a URI's scheme.
     fn resource(&self, uri: &str) -> Option<&dyn ResourceReader> {
         let scheme = scheme(uri);
         self.resources.iter().map(|reader| &**reader).find(|reader| reader.scheme() == scheme)
     }
 
+    /// The capabilities of a scheme's reader; `None` if no reader has that scheme.
     fn spec(&self, kind: Kind, scheme: &str) -> Option<Spec> {
         let is_hierarchical = match kind {
             Kind::Module => self.module(scheme)?.is_hierarchical(),
@@ -56,6 +59,7 @@ impl Served {
         Some(Spec { scheme: scheme.to_owned(), is_hierarchical, is_globbable: true })
     }
 
+    /// Passes a request to the reader of its scheme. A failure becomes an error message in the response.
     fn answer(&self, request: &Request) -> Response {
         match request {
             Request::Describe { kind, scheme } => {
@@ -86,7 +90,7 @@ impl Served {
     }
 }
 
-/// The scheme of a URI; a scheme by itself is one.
+/// The part of a URI before its first colon. A bare scheme is returned as it is.
 fn scheme(uri: &str) -> &str {
     uri.split(':').next().unwrap_or(uri)
 }

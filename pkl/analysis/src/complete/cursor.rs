@@ -6,11 +6,13 @@ use crate::text::saturating_u32;
 use pkl_parser::{Span, TokenKind, tokenize};
 use std::rc::Rc;
 
+/// The name that stands in for the word at the cursor while the module is parsed.
 const PLACEHOLDER: &str = "completedHere";
 
 /// The texts that may have to follow the placeholder for it to parse.
 const ENDINGS: [&str; 5] = ["", " = 0", ")", ")\"", " {}"];
 
+/// The syntactic position of the cursor, with the module in which that position was found.
 pub(super) enum Cursor {
     /// In a name. The module has the placeholder in place of the word.
     Name { module: Rc<Module>, found: Occurrence, word: Span },
@@ -33,6 +35,7 @@ pub(super) fn at(module: &Rc<Module>, offset: u32) -> Option<Cursor> {
     let text = module.text().as_str();
     let (before, after) = text.split_at_checked(offset as usize)?;
     let (tokens, _) = tokenize(&without_bom(text));
+    // The last token that starts before the cursor tells whether the cursor is in a string, a comment or code.
     let next = tokens.partition_point(|token| token.span.start < offset);
     let kind = |at: usize| tokens.get(at).map(|token| token.kind);
     if let Some(last) = next.checked_sub(1) {
@@ -40,6 +43,7 @@ pub(super) fn at(module: &Rc<Module>, offset: u32) -> Option<Cursor> {
             TokenKind::BlockComment if offset == tokens[last].span.end => {}
             TokenKind::StringEnd if offset == tokens[last].span.end => return None,
             TokenKind::StringStart | TokenKind::StringText => {
+                // Only a string's first run of text is completed: none after an escape or an interpolation.
                 let opening =
                     if kind(last) == Some(TokenKind::StringText) { last.checked_sub(1)? } else { last };
                 let Span { start, end } = tokens[opening].span;
@@ -72,8 +76,10 @@ pub(super) fn at(module: &Rc<Module>, offset: u32) -> Option<Cursor> {
             _ => {}
         }
     }
+    // The word extends to both sides of the cursor, and may be empty.
     let start = saturating_u32(before.trim_end_matches(is_in_name).len());
     let word = Span::new(start, saturating_u32(text.len() - after.trim_start_matches(is_in_name).len()));
+    // Take the first ending with which the parser keeps the placeholder as a name in the tree.
     ENDINGS.iter().find_map(|ending| {
         let module = parse_with_replacement(module, word, &format!("{PLACEHOLDER}{ending}"));
         let found = module.name_at(start + 1).filter(|name| name.span.start == start)?;

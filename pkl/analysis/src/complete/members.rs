@@ -1,4 +1,6 @@
 //! Completes properties, members and the names in scope.
+//!
+//! A *chain* is a declaration followed by the declarations that it overrides, the most specific first.
 
 use super::{CompletionContext, Item, ItemKind, TAB_STOP};
 use crate::Description;
@@ -23,7 +25,8 @@ fn group_by_name(declarations: Vec<Declaration>) -> Vec<Vec<Declaration>> {
     groups
 }
 
-/// A quick test that most optional properties fail.
+/// Cheaply rules out most optional properties, from syntax alone. A required property has no value, and either a
+/// type that is not nullable or an annotation that mentions `required`.
 fn may_be_required(property: &Declaration) -> bool {
     let Some(Node::Property(id)) = property.node() else { return false };
     let ast = property.module.ast();
@@ -50,6 +53,7 @@ impl CompletionContext<'_> {
     /// The properties of a type that can be set, the required ones first.
     pub(super) fn settable(&self, of: &Type, only_required: bool) -> Vec<Settable> {
         let resolver = &self.resolver;
+        // `None`: members of every name.
         let mut members = resolver.members(&self.module, of, None);
         members.retain(|member| matches!(member.node(), Some(Node::Property(_))));
         let is_read_only = |declaration: &Declaration| {
@@ -61,6 +65,7 @@ impl CompletionContext<'_> {
             let typed = chain.iter().find(|declaration| declaration.is_typed()).unwrap_or(&chain[0]);
             let written = typed.module.source(typed.span()).to_owned();
             let amended = resolver.value_of(typed).amended();
+            // An object is amended with `name { }`. Any other value, and a union without a default, needs `name =`.
             let takes_body = !matches!(amended, Type::Union(..))
                 && resolver.is_built_in(&self.module, &amended, &["Object"]);
             let assignment = if takes_body {
@@ -84,7 +89,8 @@ impl CompletionContext<'_> {
 
     /// The inherited properties that a module, a class or a body does not set yet.
     pub(super) fn unset_properties(&self, holder: Node) -> Vec<Item> {
-        let own = Resolver::offered_by(&self.module, holder, None);
+        let own = Resolver::public_declarations(&self.module, holder, None);
+        // If the line already goes on with a value or a type, only the name is inserted.
         let has_value = self.following.starts_with(['=', '{', ':']);
         let item = |property: Settable| Item {
             text: if has_value { property.written } else { property.assignment },
@@ -102,6 +108,7 @@ impl CompletionContext<'_> {
     /// The members that may follow a dot. Inherited ones come last, even if they are overridden.
     pub(super) fn members_of(&self, of: &Type) -> Vec<Item> {
         let members = self.resolver.members(&self.module, of, None);
+        // A name is ranked by its last declaration, which is the one in the most general class.
         let last: HashMap<_, _> =
             members.iter().enumerate().map(|(at, member)| (member.name().to_owned(), at)).collect();
         let mut chains = group_by_name(members);
@@ -118,6 +125,7 @@ impl CompletionContext<'_> {
             .collect()
     }
 
+    /// Builds the item that reads or calls a chain's first declaration. A method gets parentheses unless they follow.
     pub(super) fn reference(&self, chain: &[Declaration]) -> Item {
         let first = &chain[0];
         let mut text = first.module.source(first.span()).to_owned();

@@ -20,9 +20,12 @@ pub use types::finish;
 /// Marks the places in [`Item::text`] at which the user goes on typing.
 pub const TAB_STOP: char = '\u{1}';
 
+/// The keywords that are offered in an expression.
 const IN_EXPRESSION: [&str; 12] =
     ["new", "if", "let", "true", "false", "null", "this", "outer", "module", "read", "import", "throw"];
+/// The keywords that are offered in an object's body. The first is also offered in place of a property's name.
 const IN_BODY: [&str; 3] = ["local", "when", "for"];
+/// The keywords that are offered at the top level of a module.
 const IN_MODULE: [&str; 9] =
     ["local", "hidden", "const", "function", "class", "typealias", "import", "amends", "extends"];
 
@@ -52,7 +55,7 @@ pub struct Item {
     pub import: Option<(u32, String)>,
     /// The address of its module, if that has not been read. [`finish`] then makes a better item.
     pub unread: Option<String>,
-    /// Whether [`Sources::search`] has found its module for the word, which its label then need not resemble.
+    /// Whether [`Sources::search`] returned its module for the typed word. The label may then differ from that word.
     pub is_found: bool,
 }
 
@@ -72,6 +75,7 @@ pub enum ItemKind {
 }
 
 impl Item {
+    /// An item that inserts its label, and has no description or import.
     fn plain(label: impl Into<String>, kind: ItemKind) -> Self {
         let label = label.into();
         Self {
@@ -110,6 +114,7 @@ pub fn complete(sources: &dyn Sources, module: &Rc<Module>, offset: u32) -> Comp
             Completion { replaced: word, items, is_partial }
         }
     };
+    // Remove duplicates, keeping the likeliest. A method and a property may share a name.
     let mut seen = HashSet::new();
     completion
         .items
@@ -125,6 +130,7 @@ fn complete_string(
     content: Span,
     offset: u32,
 ) -> Completion {
+    // In an import, list the directory that has been typed so far. Only the part after it is replaced.
     if module.addresses().any(|(_, span)| span.start == start) {
         let typed = module.source(Span::new(content.start, offset));
         let directory = &typed[..typed.rfind(['/', ':']).map_or(0, |at| at + 1)];
@@ -137,6 +143,7 @@ fn complete_string(
         return Completion { replaced, items, is_partial: false };
     }
     let expected = module.string_at(start).map(|id| Resolver::new(sources).expected(module, id));
+    // The cursor is already between quotes, so the literal's own delimiters are removed.
     let bare = |literal: String| Item::plain(literal.trim_matches('#').trim_matches('"'), ItemKind::Choice);
     let items = choices(&expected.unwrap_or_default()).into_iter().map(bare).collect();
     Completion { replaced: content, items, is_partial: false }
@@ -155,6 +162,7 @@ fn keywords(words: &[&str]) -> Vec<Item> {
 }
 
 impl<'a> CompletionContext<'a> {
+    /// Splits the line at the word. `original` is the user's text, and `module` is its copy with the placeholder.
     fn new(
         sources: &'a dyn Sources,
         original: &'a Module,
@@ -177,16 +185,19 @@ impl<'a> CompletionContext<'a> {
         let ast = self.module.ast();
         let parent = module.parent(found.node);
         let items = match (found.node, found.role, parent) {
+            // A part of a type's dotted name.
             (Node::Type(id), Role::Part(at), _) => {
                 let TypeKind::Declared { name, .. } = ast[id].kind else { return (Vec::new(), false) };
                 return self.types(&ast[name][..at], self.instantiation(found.node).as_ref());
             }
+            // The name of a property that is being set. A local property has a new name, so nothing is offered.
             (Node::Property(_), Role::Own, Some(holder))
                 if !module.modifiers(found.node).contains(ModifierKind::Local) =>
             {
                 let words = if holder == Node::Module { &IN_MODULE[..] } else { &IN_BODY[..1] };
                 [self.unset_properties(holder), keywords(words)].concat()
             }
+            // A name that an expression reads or calls.
             (Node::Expr(id), Role::Own, _) => match ast[id].kind {
                 ExprKind::Member { receiver, .. } => {
                     self.members_of(&self.resolver.type_of(module, receiver))
@@ -215,11 +226,13 @@ impl<'a> CompletionContext<'a> {
         };
         let amended = resolver.amended_by(module, module.object_body(body));
         let properties = self.unset_properties(Node::Body(body));
+        // Only a `Listing` or a `Dynamic` has elements. In any other object the word must begin a member.
         if amended.is_known() && !resolver.is_built_in(module, &amended, &["Listing", "Dynamic"]) {
             return ([properties, keywords(&IN_BODY)].concat(), false);
         }
         let (objects, is_partial) =
             if expected.is_known() { self.new_objects(&expected) } else { (Vec::new(), false) };
+        // Rank the items: properties, values, new objects, methods and keywords, and `default` last of all.
         let (hidden, properties): (Vec<_>, Vec<_>) =
             properties.into_iter().partition(|property| property.label == "default");
         let is_value =
@@ -231,7 +244,7 @@ impl<'a> CompletionContext<'a> {
         )
     }
 
-    /// The type that is expected of `new`, if a type's node follows that word.
+    /// If a type's node is the class in `new Class {}`, returns the type that the context expects of that object.
     fn instantiation(&self, node: Node) -> Option<Type> {
         let Node::Expr(id) = self.module.parent(node)? else { return None };
         matches!(self.module.ast()[id].kind, ExprKind::New { .. })

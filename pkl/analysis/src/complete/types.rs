@@ -27,7 +27,7 @@ fn normalised(name: &str) -> String {
     name.chars().filter(|letter| letter.is_alphanumeric()).flat_map(char::to_lowercase).collect()
 }
 
-/// The item for the main class of a module that was offered [unread](Item::unread) at an offset.
+/// Reads a module that was offered [unread](Item::unread) at an offset, and returns the item for its main class.
 pub fn finish(sources: &dyn Sources, module: &Rc<Module>, offset: u32, address: &str) -> Option<Item> {
     let Cursor::Name { module: patched, found, word } = cursor::at(module, offset)? else { return None };
     let site = CompletionContext::new(sources, module, patched, word, offset);
@@ -36,11 +36,13 @@ pub fn finish(sources: &dyn Sources, module: &Rc<Module>, offset: u32, address: 
         node => site.instantiation(node),
     };
     let mut items = site.unimported(address, expected.as_ref());
+    // The main class is the one named like the file, or else the first with annotations, or else the first.
     let is_named_alike =
         |item: &Item| item.label.rsplit('.').next().map(normalised) == Some(normalised(import_name(address)));
     let main = items.iter().position(is_named_alike);
     let main = main.or_else(|| items.iter().position(|item| !item.description.annotations.is_empty()));
     let item = (!items.is_empty()).then(|| items.swap_remove(main.unwrap_or(0)))?;
+    // In an expression, the user has not typed `new` yet.
     Some(if matches!(found.node, Node::Expr(_)) { with_new(item) } else { item })
 }
 
@@ -49,10 +51,13 @@ fn with_new(item: Item) -> Item {
 }
 
 impl CompletionContext<'_> {
-    /// The types that may follow these parts of a name, and whether there are more. After `new`, there is an `expected` type.
+    /// Lists the types that may follow the leading parts `before` of a dotted name, and returns whether typing more
+    /// may bring others. `expected` is given after `new`, and restricts the list to classes that fit it.
     pub(super) fn types(&self, before: &[Name], expected: Option<&Type>) -> (Vec<Item>, bool) {
         let module = &self.module;
         let resolver = &self.resolver;
+        // The order is: types of this module, classes of imports, the imports themselves, `pkl:base`, and
+        // unimported types.
         let (imports, named): (Vec<_>, Vec<_>) = resolver
             .types_after(module, before, None)
             .into_iter()
@@ -62,6 +67,7 @@ impl CompletionContext<'_> {
         let mut items: Vec<Item> =
             named.iter().filter_map(|declaration| self.class(declaration, "", expected)).collect();
         let built_in = built_in.iter().filter_map(|declaration| self.class(declaration, "", expected));
+        // After `module.`, only the types of that module can follow.
         if !before.is_empty() {
             return (items.into_iter().chain(built_in).collect(), false);
         }
@@ -96,7 +102,8 @@ impl CompletionContext<'_> {
         (items.into_iter().filter(is_object).map(with_new).collect(), is_partial)
     }
 
-    /// The item for a class or an alias; `None` if `new` cannot be followed by it here.
+    /// Builds the item for a class or an alias, with `qualifier` (such as `sqs.`) before its name. If a type is
+    /// `expected`, the item follows `new`: returns `None` unless the class can be instantiated and fits that type.
     fn class(&self, declaration: &Declaration, qualifier: &str, expected: Option<&Type>) -> Option<Item> {
         let mut text = format!("{qualifier}{}", declaration.module.source(declaration.span()));
         if let Some(expected) = expected {
@@ -109,6 +116,7 @@ impl CompletionContext<'_> {
             {
                 return None;
             }
+            // Unless the user has already written on, insert a body with the required properties.
             if !self.following.starts_with(['{', '.', '<']) {
                 let lines: Vec<String> =
                     self.settable(&instance, true).into_iter().map(|property| property.assignment).collect();
@@ -124,7 +132,7 @@ impl CompletionContext<'_> {
         })
     }
 
-    /// Adds the types of the modules that are not imported yet, and returns whether that depends on the word.
+    /// Adds the types of the modules that are not imported yet, and returns whether typing more may bring others.
     fn add_unimported(
         &self,
         packages: &[Vec<String>],
@@ -138,6 +146,7 @@ impl CompletionContext<'_> {
             self.unimported(address, expected).into_iter().map(|item| Item { is_found, ..item }).collect()
         };
         let typed = normalised(self.typed);
+        // Read small packages whole. Of the large ones, collect the modules that match the word.
         let mut matches = Vec::new();
         for package in packages {
             for address in package.iter().filter(|address| !imported.contains(&address.as_str())) {
@@ -147,6 +156,7 @@ impl CompletionContext<'_> {
                 } else if position.is_some() || normalised(address.trim_end_matches(".pkl")).contains(&typed)
                 {
                     let name = normalised(import_name(address));
+                    // `false` sorts first: exact names, then prefixes, then small packages and short addresses.
                     let by_spelling =
                         (name != typed, !name.starts_with(&typed), package.len(), address.len());
                     matches.push((position.unwrap_or(usize::MAX), by_spelling, address));
@@ -156,8 +166,11 @@ impl CompletionContext<'_> {
         matches.sort_unstable();
         let is_few = matches.len() <= FEW_MATCHES;
         // Read only the best matches. The others are offered by their file names.
-        for (at, (position, (is_other, ..), address)) in matches.into_iter().take(MAX_UNREAD).enumerate() {
-            if is_few || position == 0 || !is_other && at < FEW_MATCHES {
+        for (at, (position, (has_other_name, ..), address)) in
+            matches.into_iter().take(MAX_UNREAD).enumerate()
+        {
+            let is_leading_exact_match = !has_other_name && at < FEW_MATCHES;
+            if is_few || position == 0 || is_leading_exact_match {
                 items.extend(read(address));
                 continue;
             }
@@ -189,17 +202,18 @@ impl CompletionContext<'_> {
         self.resolver.types_of(&module, None).iter().filter_map(item).collect()
     }
 
-    /// A free name for a module, and the clause that imports it with the offset at which that belongs.
+    /// Plans the import of a module. Returns an unused name for it, and the clause with the offset to insert it at.
     fn import(&self, address: &str) -> (String, (u32, String)) {
         let module = &self.module;
         let ast = self.module.ast();
+        // The name must be a single identifier, so no keyword, that this module does not declare yet.
         let is_free = |name: &String| {
             let (tokens, _) = tokenize(name);
             tokens.first().is_some_and(|token| {
                 token.kind == TokenKind::Identifier && token.span.len() as usize == name.len()
             }) && Resolver::declared_in(module, Node::Module, Some(name)).is_empty()
         };
-        // `queue`, then `sqs_queue`, and so on.
+        // Try ever longer endings of the path: `queue`, then `sqs_queue`, and so on.
         let path = address.trim_start_matches('@').trim_end_matches(".pkl");
         let starts = path.rmatch_indices('/').map(|(at, _)| at + 1).chain([0]);
         let plain = |text: &str| text.replace(|letter: char| !letter.is_alphanumeric(), "_");
@@ -218,6 +232,7 @@ impl CompletionContext<'_> {
             let text = module.text();
             text.offset(crate::Position { column: u32::MAX, ..text.position(offset) })
         };
+        // Insert after the preceding import, or else before the first, or else after the header, or else at the top.
         let insertion = match (earlier, imports.first(), module.root().decl) {
             (Some(earlier), ..) => (line_end(earlier.span.end), format!("\n{clause}")),
             (None, Some(first), _) => (first.span.start, format!("{clause}\n")),

@@ -8,18 +8,18 @@ use pkl_parser::ast::{BinaryOp, BodyId, ExprId, ExprKind, ObjectMemberKind};
 use std::rc::Rc;
 
 impl Resolver<'_> {
-    /// The object that a body's members belong to.
+    /// The type of the object that a body's members belong to.
     pub(crate) fn object(&self, module: &Rc<Module>, body: BodyId) -> Type {
         let body = module.object_body(body);
         Type::Object(Rc::clone(module), body, self.amended_by(module, body).into())
     }
 
-    /// The type of the elements, or of the entries' values, of that object.
+    /// The type of the elements, or of the entries' values, of the object that a body's members belong to.
     pub(crate) fn element_of(&self, module: &Rc<Module>, body: BodyId) -> Type {
-        self.content(module, &self.object(module, body), false)
+        self.content_type(module, &self.object(module, body), false)
     }
 
-    /// The object that a body amends.
+    /// The type of the object that a body amends.
     pub(crate) fn amended_by(&self, module: &Rc<Module>, body: BodyId) -> Type {
         let node = Node::Body(body);
         self.run_query(module, node, Query::Amended, || {
@@ -28,13 +28,18 @@ impl Resolver<'_> {
             let before = module.children(parent).into_iter().take_while(|child| *child != node).last();
             let found = match (parent, before) {
                 (_, Some(Node::Body(before))) => self.object(module, before),
+                // `@Class { }` and `new Class { }`
                 (Node::Annotation(written, _), _) | (Node::Expr(_), Some(Node::Type(written))) => {
-                    self.written(module, written, &[])
+                    self.resolve_type(module, written, &[])
                 }
+                // `(receiver) { }`
                 (Node::Expr(_), Some(Node::Expr(receiver))) => self.type_of(module, receiver),
+                // `new { }`
                 (Node::Expr(id), _) => self.expected(module, id),
+                // `[key] { }`
                 (Node::Member(outer, _), _) => self.element_of(module, outer),
                 _ => {
+                    // `name { }` amends the value of the inherited property.
                     let overridden =
                         self.overridden(&Declaration::new(module, DeclarationKind::Node(parent)));
                     Type::any_of(overridden.first().map(|inherited| self.value_of(inherited)))
@@ -52,12 +57,14 @@ impl Resolver<'_> {
             Some(parent @ Node::Property(_)) => {
                 self.required_type(&Declaration::new(module, DeclarationKind::Node(parent)))
             }
-            Some(Node::Method(method)) => {
-                ast[method].return_type.map(|written| self.written(module, written, &[])).unwrap_or_default()
-            }
+            Some(Node::Method(method)) => ast[method]
+                .return_type
+                .map(|written| self.resolve_type(module, written, &[]))
+                .unwrap_or_default(),
             Some(parent @ Node::Member(body, _)) => match parent.member(ast) {
                 Some(ObjectMemberKind::Entry { key, .. }) if key == id => {
-                    self.content(module, &self.object(module, body), true)
+                    // `true` selects the type of the keys.
+                    self.content_type(module, &self.object(module, body), true)
                 }
                 Some(ObjectMemberKind::Element(_) | ObjectMemberKind::Entry { .. }) => {
                     self.element_of(module, body)
@@ -72,19 +79,23 @@ impl Resolver<'_> {
         })
     }
 
+    /// The type that the expression `parent` expects of its direct child `id`.
     fn expected_within(&self, module: &Rc<Module>, parent: ExprId, id: ExprId) -> Type {
         match module.ast()[parent].kind {
             ExprKind::If { condition: other, .. } | ExprKind::Let { value: other, .. } if other == id => {
                 Type::Unknown
             }
+            // The child's value becomes the parent's value.
             ExprKind::Parenthesized(_)
             | ExprKind::If { .. }
             | ExprKind::Let { .. }
             | ExprKind::Trace(_)
             | ExprKind::Binary { op: BinaryOp::Coalesce, .. } => self.expected(module, parent),
+            // The right side of a comparison is expected to be like the left side.
             ExprKind::Binary { op: BinaryOp::Equal | BinaryOp::NotEqual, left, .. } if left != id => {
                 self.type_of(module, left)
             }
+            // The body of a lambda has the result type of the function type that is expected.
             ExprKind::Function { .. } => {
                 let expected = self.expected(module, parent);
                 let result = |alternative: &Type| {
@@ -96,10 +107,11 @@ impl Resolver<'_> {
         }
     }
 
+    /// The declared type of the parameter that receives the argument `id`. Returns `None` if `call` is not a call.
     fn expected_argument(&self, module: &Rc<Module>, call: ExprId, id: ExprId) -> Option<Type> {
         let at = module.ast()[arguments(module, call)?].iter().position(|argument| *argument == id)?;
         let method = self.referent(module, call)?;
         let written = method.node()?.parameters(method.module.ast()).get(at)?.ty?;
-        Some(self.written(&method.module, written, &method.bindings))
+        Some(self.resolve_type(&method.module, written, &method.bindings))
     }
 }

@@ -1,4 +1,6 @@
-//! The members of a type, and their types.
+//! Finds the members of a type, including the inherited ones, and infers their types.
+//!
+//! A parameter named `from` is the module of the query. It only serves to import `pkl:base`.
 
 use super::types::bind;
 use super::{Bindings, Declaration, DeclarationKind, NameFilter, Query, Resolver, Type};
@@ -30,7 +32,7 @@ impl Layer {
 }
 
 impl Resolver<'_> {
-    /// The layers of each alternative of a type, the most specific first.
+    /// Lists the bodies, classes and modules that each alternative of a type inherits from, the most specific first.
     pub(crate) fn layers(&self, from: &Module, of: &Type) -> Vec<Layer> {
         let mut layers = Vec::new();
         for alternative in of.alternatives() {
@@ -40,6 +42,8 @@ impl Resolver<'_> {
                 match next {
                     Type::Unknown => {}
                     Type::Literal(_) => open.push(self.built_in(from, "String")),
+                    // A function is an instance of `Function0`, `Function1` and so on. Its result is the
+                    // last type argument.
                     Type::Function(parameters, result) => {
                         if let Type::Class(base, id, _) =
                             self.built_in(from, &format!("Function{}", parameters.len()))
@@ -73,7 +77,8 @@ impl Resolver<'_> {
         match holder {
             Node::Body(body) => self.amended_by(module, module.object_body(body)),
             Node::Class(id) => match module.ast()[id].superclass {
-                Some(written) => self.written(module, written, bindings),
+                Some(written) => self.resolve_type(module, written, bindings),
+                // `Any` is the root of the hierarchy.
                 None if module.uri() == "pkl:base" && module.word(module.ast()[id].name.span) == "Any" => {
                     Type::Unknown
                 }
@@ -86,6 +91,7 @@ impl Resolver<'_> {
 
     /// The declarations of a module, a class or a body, including the local ones.
     pub(crate) fn declared_in(module: &Rc<Module>, holder: Node, wanted: NameFilter<'_>) -> Vec<Declaration> {
+        // A module's own names are looked up in an index, which is built on first use.
         if let (Node::Module, Some(name)) = (holder, wanted) {
             let names = module.names.get_or_init(|| {
                 let mut names = HashMap::<String, Vec<DeclarationKind>>::new();
@@ -122,7 +128,11 @@ impl Resolver<'_> {
     }
 
     /// The declarations of a module, a class or a body that are visible from outside: neither local nor imports.
-    pub(crate) fn offered_by(module: &Rc<Module>, holder: Node, wanted: NameFilter<'_>) -> Vec<Declaration> {
+    pub(crate) fn public_declarations(
+        module: &Rc<Module>,
+        holder: Node,
+        wanted: NameFilter<'_>,
+    ) -> Vec<Declaration> {
         let mut found = Self::declared_in(module, holder, wanted);
         found.retain(|declaration| declaration.node().is_some() && !declaration.has(ModifierKind::Local));
         found
@@ -131,13 +141,13 @@ impl Resolver<'_> {
     /// The members of a type, the most specific declaration of each name first.
     pub(crate) fn members(&self, from: &Module, of: &Type, wanted: NameFilter<'_>) -> Vec<Declaration> {
         let of_layer = |Layer { module, holder, bindings }: Layer| {
-            let found = Self::offered_by(&module, holder, wanted).into_iter();
+            let found = Self::public_declarations(&module, holder, wanted).into_iter();
             found.map(move |declaration| Declaration { bindings: Rc::clone(&bindings), ..declaration })
         };
         self.layers(from, of).into_iter().flat_map(of_layer).collect()
     }
 
-    /// The declarations that a property or a method overrides.
+    /// The inherited declarations that a property or a method overrides, the nearest first. A local one overrides none.
     pub(crate) fn overridden(&self, member: &Declaration) -> Vec<Declaration> {
         let holder = member.node().and_then(|node| member.module.parent(node));
         let is_member = matches!(member.node(), Some(Node::Property(_) | Node::Method(_)));
@@ -149,6 +159,7 @@ impl Resolver<'_> {
         };
         let inherited = self.superclass(&member.module, holder, &member.bindings);
         let mut found = self.members(&member.module, &inherited, Some(member.name()));
+        // Properties and methods have separate namespaces.
         found.retain(|declaration| declaration.is_method() == member.is_method());
         found
     }
@@ -173,8 +184,9 @@ impl Resolver<'_> {
             DeclarationKind::Node(Node::Class(_)) => self.built_in(module, "Class"),
             DeclarationKind::Node(node @ Node::Property(id)) => {
                 self.run_query(module, node, Query::Type, || {
+                    // A declared type takes precedence over the type of the value.
                     if let Some(written) = ast[id].ty {
-                        return self.written(module, written, bindings);
+                        return self.resolve_type(module, written, bindings);
                     }
                     match ast[id].value {
                         PropertyValue::None => Type::Unknown,
@@ -191,13 +203,14 @@ impl Resolver<'_> {
         }
     }
 
-    /// The type of the keys, or else of the values, of a listing, a mapping or a collection.
-    pub(crate) fn content(&self, from: &Module, of: &Type, is_key: bool) -> Type {
+    /// The type of the keys (if `is_key`) or of the values of a listing, a mapping or a collection.
+    pub(crate) fn content_type(&self, from: &Module, of: &Type, is_key: bool) -> Type {
         let content = |layer: Layer| {
             let argument = |at: usize| layer.bindings.get(at).map(|(_, bound)| bound.clone());
             match layer.built_in()? {
                 "Mapping" | "Map" => argument(usize::from(!is_key)),
                 "Listing" | "Collection" if !is_key => argument(0),
+                // The keys are indices. The values of an `IntSeq` are integers too.
                 "Listing" | "Collection" | "IntSeq" => Some(self.built_in(from, "Int")),
                 _ => None,
             }

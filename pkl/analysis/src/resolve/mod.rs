@@ -31,6 +31,7 @@ pub(crate) enum Type {
     Class(Rc<Module>, Option<ClassId>, Rc<[Self]>),
     /// A body, with the object that it amends.
     Object(Rc<Module>, BodyId, Rc<Self>),
+    /// A string literal type, as it is written, with its quotes.
     Literal(Rc<str>),
     Nullable(Rc<Self>),
     /// The alternatives, and the position of the default.
@@ -40,6 +41,7 @@ pub(crate) enum Type {
 }
 
 impl Type {
+    /// The type of a class without type arguments, or of the module itself if `class` is `None`.
     pub(crate) fn plain(module: &Rc<Module>, class: Option<ClassId>) -> Self {
         Self::Class(Rc::clone(module), class, Rc::default())
     }
@@ -48,11 +50,12 @@ impl Type {
         !matches!(self, Self::Unknown)
     }
 
+    /// This type if it is known, and otherwise the result of `other`.
     pub(crate) fn or_else(self, other: impl FnOnce() -> Self) -> Self {
         if self.is_known() { self } else { other() }
     }
 
-    /// Any of those that are known.
+    /// The union of the known types among these; [`Type::Unknown`] if none is known.
     pub(crate) fn any_of(types: impl IntoIterator<Item = Self>) -> Self {
         let mut known: Vec<Self> = types.into_iter().filter(Self::is_known).collect();
         if known.len() > 1 { Self::Union(known.into(), None) } else { known.pop().unwrap_or_default() }
@@ -75,7 +78,8 @@ impl Type {
         found
     }
 
-    /// The object that a body amends where this type is declared.
+    /// The type of the object that a body amends where this type is declared: the type without `?`, a function's
+    /// result, or a union's default.
     pub(crate) fn amended(&self) -> Self {
         match self {
             Self::Nullable(inner) | Self::Function(_, inner) => inner.amended(),
@@ -115,6 +119,7 @@ impl Declaration {
         Self { module: Rc::clone(module), kind, bindings: Rc::default() }
     }
 
+    /// Its node; `None` for an import or a parameter.
     pub(crate) fn node(&self) -> Option<Node> {
         if let DeclarationKind::Node(node) = self.kind { Some(node) } else { None }
     }
@@ -143,6 +148,7 @@ impl Declaration {
 }
 
 impl DeclarationKind {
+    /// The span of the declared name; an empty span if there is no name.
     fn span(self, module: &Module) -> Span {
         let ast = module.ast();
         let name = match self {
@@ -158,6 +164,7 @@ impl DeclarationKind {
                     let span = ast[import.uri].span;
                     let name = import_name(ast.constant(import.uri).unwrap_or(""));
                     let written = module.source(span);
+                    // Search before the file extension, which could contain the name too. `pkl:` addresses have none.
                     let before_ending = if written.contains("\"pkl:") { None } else { written.rfind('.') };
                     let start = written[..before_ending.unwrap_or(written.len())].rfind(name);
                     let start = start.map(|at| span.start + crate::text::saturating_u32(at));
@@ -185,10 +192,13 @@ enum Query {
 /// Imported modules, by the URI of the importing one and the address.
 type Imported = HashMap<(String, String), Option<Rc<Module>>>;
 
+/// Answers queries about names and types, and loads imported modules as they are needed.
 pub(crate) struct Resolver<'a> {
     pub(crate) sources: &'a dyn Sources,
     imported: RefCell<Imported>,
+    /// The queries that are in progress, the outermost first.
     open: RefCell<Vec<(*const Module, Node, Query)>>,
+    /// The number of queries since the outermost one began.
     steps: Cell<u32>,
 }
 
@@ -197,14 +207,16 @@ impl<'a> Resolver<'a> {
         Self { sources, imported: RefCell::default(), open: RefCell::default(), steps: Cell::new(0) }
     }
 
+    /// Loads the module that `from` refers to by an address. Results are cached, failures too.
     pub(crate) fn import(&self, from: &Module, address: &str) -> Option<Rc<Module>> {
+        // A standard library module is the same for every importer, so they share one cache entry.
         let base = if address.starts_with("pkl:") { "" } else { from.uri() };
         let mut imported = self.imported.borrow_mut();
         let entry = imported.entry((base.to_owned(), address.to_owned()));
         entry.or_insert_with(|| self.sources.import(from.uri(), address)).clone()
     }
 
-    /// The module of an import clause.
+    /// Loads the module of the import clause at position `at`. Returns `None` for a glob import.
     pub(crate) fn imported(&self, module: &Module, at: usize) -> Option<Rc<Module>> {
         let import = module.ast()[module.root().imports][at];
         if import.glob {

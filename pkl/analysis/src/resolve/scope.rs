@@ -10,6 +10,7 @@ use std::rc::Rc;
 ///
 /// The key of an entry and the head of a generator are evaluated before their object exists, so its body is left out.
 fn scopes(module: &Module, node: Node) -> impl Iterator<Item = (Node, Node)> {
+    // Set on leaving a key or the head of a generator, and cleared by the object body that is skipped for it.
     let mut is_before_object = false;
     module.path(node).filter(move |&(child, parent)| {
         match (parent, parent.member(module.ast())) {
@@ -21,7 +22,8 @@ fn scopes(module: &Module, node: Node) -> impl Iterator<Item = (Node, Node)> {
                     | ObjectMemberKind::When { condition: head, .. },
                 ),
             ) if child == Node::Expr(head) => is_before_object = true,
-            (Node::Body(body), _) if module.generating(body).is_some() => return false,
+            // The body of a generator is no object, and so no scope of its own.
+            (Node::Body(body), _) if module.body_around_generator(body).is_some() => return false,
             (Node::Body(_), _) => return !std::mem::take(&mut is_before_object),
             _ => {}
         }
@@ -31,10 +33,11 @@ fn scopes(module: &Module, node: Node) -> impl Iterator<Item = (Node, Node)> {
 
 impl Resolver<'_> {
     /// The declarations in the scopes around a node, the innermost first.
-    fn lexical(module: &Rc<Module>, node: Node, wanted: NameFilter<'_>) -> Vec<Declaration> {
+    fn lexical_declarations(module: &Rc<Module>, node: Node, wanted: NameFilter<'_>) -> Vec<Declaration> {
         let ast = module.ast();
         let mut found = Vec::new();
         for (child, scope) in scopes(module, node) {
+            // The variables of `for` are visible only in its body, and that of `let` is not visible in its own value.
             let sees_parameters = match scope {
                 Node::Member(..) => matches!(child, Node::Body(_)),
                 Node::Expr(id) => {
@@ -54,21 +57,23 @@ impl Resolver<'_> {
     }
 
     /// The public declarations of `pkl:base`.
-    pub(super) fn of_base(&self, module: &Module, wanted: NameFilter<'_>) -> Vec<Declaration> {
+    pub(super) fn base_declarations(&self, module: &Module, wanted: NameFilter<'_>) -> Vec<Declaration> {
         self.import(module, "pkl:base")
-            .map(|base| Self::offered_by(&base, Node::Module, wanted))
+            .map(|base| Self::public_declarations(&base, Node::Module, wanted))
             .unwrap_or_default()
     }
 
     /// Everything that a name at a node may refer to, in the order in which Pkl looks.
     pub(crate) fn visible(&self, module: &Rc<Module>, node: Node) -> Vec<Declaration> {
         let of_this = self.members(module, &self.this(module, node, 0), None);
-        [Self::lexical(module, node, None), self.of_base(module, None), of_this].concat()
+        [Self::lexical_declarations(module, node, None), self.base_declarations(module, None), of_this]
+            .concat()
     }
 
-    /// The type of `this` at a node; with `outer` 1, that of `outer`.
+    /// The type of `this` at a node, after skipping `outer` enclosing receivers: 0 gives `this`, and 1 gives `outer`.
     pub(crate) fn this(&self, module: &Rc<Module>, node: Node, outer: usize) -> Type {
         let ast = module.ast();
+        // In a type constraint `this` is the value being checked, and in a `[[predicate]]` it is the element.
         let is_receiver = |&(child, scope): &(Node, Node)| match scope {
             Node::Module | Node::Class(_) | Node::Body(_) => true,
             Node::Type(id) => matches!((ast[id].kind, child), (TypeKind::Constrained { .. }, Node::Expr(_))),
@@ -81,7 +86,7 @@ impl Resolver<'_> {
             Some(Node::Module) => Type::plain(module, None),
             Some(Node::Class(id)) => Type::plain(module, Some(id)),
             Some(Node::Body(body)) => self.object(module, body),
-            Some(Node::Type(id)) => self.written(module, id, &[]),
+            Some(Node::Type(id)) => self.resolve_type(module, id, &[]),
             Some(Node::Member(body, _)) => self.element_of(module, body),
             _ => Type::Unknown,
         }
@@ -94,11 +99,12 @@ impl Resolver<'_> {
         holder.map(|(_, holder)| self.superclass(module, holder, &[])).unwrap_or_default()
     }
 
-    /// The declaration of what an expression reads or calls.
+    /// Finds the declaration of the name that an expression reads or calls.
     pub(crate) fn referent(&self, module: &Rc<Module>, id: ExprId) -> Option<Declaration> {
         let node = Node::Expr(id);
         let wanted = Some(module.word(module.name(node)?.span));
         let is_call = arguments(module, id).is_some();
+        // Methods have a namespace of their own: a call finds only methods, and a read finds none.
         let first = |found: Vec<Declaration>| {
             found.into_iter().find(|declaration| declaration.is_method() == is_call)
         };
@@ -106,8 +112,8 @@ impl Resolver<'_> {
         match module.ast()[id].kind {
             ExprKind::Member { receiver, .. } => of(self.type_of(module, receiver)),
             ExprKind::SuperMember { .. } => of(self.super_at(module, node)),
-            _ => first(Self::lexical(module, node, wanted))
-                .or_else(|| first(self.of_base(module, wanted)))
+            _ => first(Self::lexical_declarations(module, node, wanted))
+                .or_else(|| first(self.base_declarations(module, wanted)))
                 .or_else(|| of(self.this(module, node, 0))),
         }
     }

@@ -14,6 +14,7 @@ pub(super) fn bind(module: &Module, parameters: List<TypeParameter>, arguments: 
     module.ast()[parameters].iter().enumerate().map(pair).collect()
 }
 
+/// Whether a declaration can be used as a type. An import can, because a module is also a class.
 fn is_type(declaration: &Declaration) -> bool {
     matches!(
         declaration.kind,
@@ -23,10 +24,10 @@ fn is_type(declaration: &Declaration) -> bool {
 
 impl Resolver<'_> {
     /// Resolves a type annotation, substituting the bindings for type parameters.
-    pub(crate) fn written(&self, module: &Rc<Module>, id: TypeId, bindings: &[(String, Type)]) -> Type {
+    pub(crate) fn resolve_type(&self, module: &Rc<Module>, id: TypeId, bindings: &[(String, Type)]) -> Type {
         self.run_query(module, Node::Type(id), Query::Type, || {
             let ast = module.ast();
-            let one = |id: TypeId| self.written(module, id, bindings);
+            let one = |id: TypeId| self.resolve_type(module, id, bindings);
             let all = |list: List<TypeId>| ast[list].iter().copied().map(one).collect::<Rc<[Type]>>();
             match ast[id].kind {
                 TypeKind::Error | TypeKind::Unknown | TypeKind::Nothing => Type::Unknown,
@@ -39,6 +40,7 @@ impl Resolver<'_> {
                 }
                 TypeKind::Function { params, result } => Type::Function(all(params), one(result).into()),
                 TypeKind::Declared { name, args } => {
+                    // A type parameter hides a class of the same name.
                     if let [only] = &ast[name]
                         && let Some((_, bound)) =
                             bindings.iter().find(|(parameter, _)| parameter == module.word(only.span))
@@ -64,7 +66,7 @@ impl Resolver<'_> {
             DeclarationKind::Node(Node::Class(id)) => Type::Class(Rc::clone(module), Some(id), arguments),
             DeclarationKind::Node(Node::Alias(id)) => {
                 let alias = module.ast()[id];
-                self.written(module, alias.ty, &bind(module, alias.type_params, &arguments))
+                self.resolve_type(module, alias.ty, &bind(module, alias.type_params, &arguments))
             }
             _ => Type::Unknown,
         }
@@ -86,9 +88,11 @@ impl Resolver<'_> {
         let own = |wanted| Self::declared_in(module, Node::Module, wanted).into_iter().filter(is_type);
         match before {
             [] => {
+                // Look in this module, then in `pkl:base`, then in the module that this one amends or extends.
+                // A search for one name stops at the first of these that has it.
                 let mut found: Vec<_> = own(wanted).collect();
                 if wanted.is_none() || found.is_empty() {
-                    found.extend(self.of_base(module, wanted).into_iter().filter(is_type));
+                    found.extend(self.base_declarations(module, wanted).into_iter().filter(is_type));
                 }
                 if wanted.is_none() || found.is_empty() {
                     found.extend(
@@ -97,6 +101,7 @@ impl Resolver<'_> {
                 }
                 found
             }
+            // The qualifier must be an import.
             [first] => {
                 let imported =
                     own(Some(module.word(first.span))).find_map(|declaration| match declaration.kind {
@@ -115,9 +120,13 @@ impl Resolver<'_> {
         const MAX_BASES: usize = 32;
         let chain = std::iter::successors(Some(Rc::clone(module)), |derived| self.module_base(derived))
             .take(MAX_BASES);
-        chain.flat_map(|base| Self::offered_by(&base, Node::Module, wanted)).filter(is_type).collect()
+        chain
+            .flat_map(|base| Self::public_declarations(&base, Node::Module, wanted))
+            .filter(is_type)
+            .collect()
     }
 
+    /// Loads the module that a module amends or extends.
     pub(crate) fn module_base(&self, module: &Module) -> Option<Rc<Module>> {
         self.import(module, module.base()?)
     }
