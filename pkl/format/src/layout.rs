@@ -1,8 +1,8 @@
-//! Text with places where lines may break, and how to choose among them.
+//! The formatter's printer: turns text with optional line breaks into lines of a limited width.
 //!
 //! A layout is a flat list of pieces with brackets for groups and indentation, so that neither building
-//! nor printing it recurses. A group is printed on one line if it fits, together with what follows it up
-//! to the next place where a line may break, and if nothing in it must break.
+//! nor printing it recurses. A group is printed on one line if it fits and nothing in it must break. Otherwise it is
+//! *broken*: each optional line break directly in it is taken. Text after a group does not count towards its width.
 
 /// The longest line that the printer tries to keep to.
 const MAX_WIDTH: usize = 100;
@@ -74,6 +74,7 @@ fn groups_that_must_break(pieces: &[Piece<'_>]) -> Vec<bool> {
         match piece {
             Piece::Open => open.push(index),
             Piece::Close => {
+                // A group that must break also breaks the group around it.
                 let closed = open.pop();
                 if let (Some(closed), Some(&outer)) = (closed, open.last()) {
                     must_break[outer] |= must_break[closed];
@@ -102,10 +103,12 @@ struct Printer<'p, 's> {
     line_is_empty: bool,
     /// Whether the next text must begin a line.
     line_wanted: bool,
+    /// The number of open `WidthOff` pieces. While there are any, no group breaks for its width.
     width_off: usize,
 }
 
 impl Printer<'_, '_> {
+    /// Prints the piece at an index. The opening of a group decides whether that group is broken.
     fn piece(&mut self, index: usize) {
         match self.pieces[index] {
             Piece::Text(text) => self.text(text),
@@ -134,10 +137,12 @@ impl Printer<'_, '_> {
         }
     }
 
+    /// Whether the innermost open group is broken.
     fn is_broken(&self) -> bool {
         self.groups.last().copied().unwrap_or(true)
     }
 
+    /// Appends text, after any pending line end. Indentation is written only here, so blank lines have none.
     fn text(&mut self, text: &str) {
         if text.is_empty() {
             return;
@@ -157,6 +162,7 @@ impl Printer<'_, '_> {
         }
     }
 
+    /// Appends a space, unless it would begin or end a line.
     fn space(&mut self) {
         if !self.line_is_empty && !self.line_wanted {
             self.text(" ");
@@ -180,6 +186,7 @@ impl Printer<'_, '_> {
                 Piece::Open => depth += 1,
                 Piece::Close if depth == 1 => break,
                 Piece::Close => depth -= 1,
+                // Text of several lines, such as a block comment, is measured only up to its first line end.
                 Piece::Text(text) => match text.find('\n') {
                     Some(newline) => return column + width(&text[..newline]) <= MAX_WIDTH,
                     None => column += width(text),
@@ -196,6 +203,7 @@ impl Printer<'_, '_> {
     }
 }
 
+/// The number of characters in a text.
 fn width(text: &str) -> usize {
     if text.is_ascii() { text.len() } else { text.chars().count() }
 }

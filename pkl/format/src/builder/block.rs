@@ -1,4 +1,6 @@
 //! Lays out the gaps between the members of a block (a module, class or object): line ends, blank lines and comments.
+//!
+//! A *gap* is the white space and the comments between two tokens of the source.
 
 use pkl_parser::TokenKind;
 
@@ -43,15 +45,17 @@ enum Last {
 }
 
 impl Builder<'_> {
-    /// The gap between two members, or between one and the block's brace, the closing brace's own line end
-    /// left out. At most one blank line is kept, none at the beginning and the end.
+    /// Emits the gap between two members, or between a member and a brace. The caller emits the line end before a
+    /// closing brace. At most one blank line is kept, and none at the beginning or the end of the block.
     pub(super) fn block_gap(&mut self, block: Block, position: GapPosition) {
         let end = self.next_significant();
         let begins = matches!(position, GapPosition::First | GapPosition::Only);
         let mut last = if begins && block == Block::Module { Last::Nothing } else { Last::Token };
         let mut may_be_blank = !begins;
+        // The number of line ends since the last token or comment. Two or more mean a blank line.
         let mut newlines = 0;
         let mut last_comment = None;
+        // Emit the comments. Each stays behind the code on its line, or on a line of its own, as it was written.
         while self.at < end {
             let token = self.token();
             self.at += 1;
@@ -77,6 +81,7 @@ impl Builder<'_> {
         }
         // A block comment belongs to the member that follows it.
         may_be_blank &= last_comment != Some(TokenKind::BlockComment);
+        // Emit the separator before the next member, if one follows.
         match position {
             GapPosition::AfterHeader if last_comment.is_none() => self.push(Piece::BlankLine),
             GapPosition::AfterHeader => {
@@ -89,6 +94,7 @@ impl Builder<'_> {
         }
     }
 
+    /// Emits the separator directly before a member. `newlines` counts the source's line ends since `last`.
     fn before_member(
         &mut self,
         block: Block,
@@ -99,6 +105,7 @@ impl Builder<'_> {
     ) {
         match (last, newlines) {
             (Last::Nothing, _) => {}
+            // A block comment that begins the member's line stays on it.
             (Last::OwnLine, 0) => self.push(Piece::Space),
             (Last::Token, 0)
                 if position == GapPosition::Between && (may_be_blank || block != Block::Class) =>

@@ -11,8 +11,8 @@ struct Link {
 }
 
 impl Builder<'_> {
-    /// A chain on one line, or each link on its own. Properties before the first of several calls stay with
-    /// what the chain begins with. The arguments of an only call at the end may break by themselves.
+    /// Emits a chain on one line if it fits, and otherwise with each link on its own line. The *base* is the expression
+    /// before the first dot. Property accesses before the first call stay on the base's line if they fit.
     pub(super) fn chain(&mut self, expr: ExprId) {
         let (base, links) = self.links(expr);
         let base_calls = matches!(
@@ -21,40 +21,43 @@ impl Builder<'_> {
         );
         let first_call = links.iter().position(|link| link.args.is_some());
         let last = links.len() - 1;
+        // The only call is the last link. Its arguments are outside the group, so they break without
+        // breaking the chain.
         if !base_calls && first_call == Some(last) {
             self.expr(base);
-            self.open();
+            self.open_group();
             self.links_on_lines(&links[..last]);
             self.link_name(Piece::SoftLine);
             self.dedent();
-            self.close();
+            self.close_group();
             return self.optional_args(links[last].args);
         }
+        // The number of links that stay with the base.
         let with_base = if base_calls { 0 } else { first_call.unwrap_or(0) };
         // With a single link the base is outside the group, so a base of several lines does not break the chain.
         if links.len() == 1 {
             self.expr(base);
-            self.open();
+            self.open_group();
         } else {
-            self.open();
+            self.open_group();
             self.expr(base);
         }
-        self.open();
+        self.open_group();
         self.links_on_lines(&links[..with_base]);
         if with_base > 0 && self.comments_follow() {
             self.push(Piece::Break);
         }
         self.dedent();
-        self.close();
+        self.close_group();
         if self.takes_two_functions(base, &links) {
             self.push(Piece::Break);
         }
         self.links_on_lines(&links[with_base..]);
         self.dedent();
-        self.close();
+        self.close_group();
     }
 
-    /// Links on one line or each on its own, indented; the indentation stays open.
+    /// Emits indented links, each after an optional line break. The caller must end the indentation.
     fn links_on_lines(&mut self, links: &[Link]) {
         self.indent();
         for link in links {
@@ -63,6 +66,7 @@ impl Builder<'_> {
         }
     }
 
+    /// Splits a chain into its base and its links, in source order.
     fn links(&self, expr: ExprId) -> (ExprId, Vec<Link>) {
         let mut links = Vec::new();
         let mut at = expr;
@@ -74,14 +78,14 @@ impl Builder<'_> {
         (at, links)
     }
 
-    /// `.name` or `?.name`
+    /// Emits the separator, then `.name` or `?.name`.
     fn link_name(&mut self, separator: Piece<'static>) {
         self.gap(separator);
-        self.text();
-        self.adjacent();
+        self.emit_token();
+        self.adjacent_token();
     }
 
-    /// Whether two of the calls take functions.
+    /// Whether at least two of the chain's calls have a lambda as an argument.
     fn takes_two_functions(&self, base: ExprId, links: &[Link]) -> bool {
         let base_args = match self.ast[base].kind {
             ExprKind::Call { args, .. } => Some(args),

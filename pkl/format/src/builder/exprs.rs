@@ -1,4 +1,8 @@
-//! Lays out expressions.
+//! Lays out expressions for the formatter.
+//!
+//! The methods emit the source's tokens in order, and choose the separators. A *gap* is the white space and comments
+//! between two tokens. A *group* is printed on one line if it fits; otherwise each of its optional line
+//! breaks is taken.
 
 use pkl_parser::TokenKind;
 use pkl_parser::ast::{
@@ -21,6 +25,7 @@ impl Builder<'_> {
         self.nested(span, |builder| builder.expr_of_kind(expr, &kind));
     }
 
+    /// Emits an expression by the rule for its kind.
     fn expr_of_kind(&mut self, id: ExprId, kind: &ExprKind) {
         match *kind {
             // There is none in a tree without diagnostics.
@@ -31,18 +36,18 @@ impl Builder<'_> {
             | ExprKind::This
             | ExprKind::Outer
             | ExprKind::Module
-            | ExprKind::Name(_) => self.text(),
+            | ExprKind::Name(_) => self.emit_token(),
             ExprKind::Int(_) => {
                 // The smallest integer is parsed together with its minus sign, so it has two tokens.
                 let is_smallest = self.peek() == TokenKind::Minus;
-                self.text();
+                self.emit_token();
                 if is_smallest {
-                    self.adjacent();
+                    self.adjacent_token();
                 }
             }
             ExprKind::String(string) => self.string(string),
             ExprKind::Call { name, args } => {
-                self.text();
+                self.emit_token();
                 self.tight_gap();
                 if self.is_map(name, args) {
                     self.map_args(args);
@@ -51,14 +56,15 @@ impl Builder<'_> {
                 }
             }
             ExprKind::Member { .. } => self.chain(id),
+            // `super`, `.` and the name.
             ExprKind::SuperMember { args, .. } => {
-                self.text();
-                self.adjacent();
-                self.adjacent();
+                self.emit_token();
+                self.adjacent_token();
+                self.adjacent_token();
                 self.optional_args(args);
             }
             ExprKind::SuperSubscript(index) => {
-                self.text();
+                self.emit_token();
                 self.subscript(index);
             }
             ExprKind::Subscript { receiver, index } => {
@@ -67,7 +73,7 @@ impl Builder<'_> {
             }
             ExprKind::NonNull(operand) => {
                 self.expr(operand);
-                self.adjacent();
+                self.adjacent_token();
                 self.comments_below();
             }
             ExprKind::Unary { operand, .. } => self.unary(operand),
@@ -77,7 +83,7 @@ impl Builder<'_> {
             ExprKind::Function { params, body } => self.function(params, body),
             ExprKind::Parenthesized(inner) => self.in_parens(inner),
             ExprKind::New { ty, body } => {
-                self.text();
+                self.emit_token();
                 if let Some(ty) = ty {
                     self.gap(Piece::Space);
                     self.ty(ty);
@@ -91,7 +97,7 @@ impl Builder<'_> {
                 self.body(body);
             }
             ExprKind::Throw(inner) | ExprKind::Trace(inner) | ExprKind::Read { uri: inner, .. } => {
-                self.text();
+                self.emit_token();
                 self.tight_gap();
                 self.in_parens(inner);
             }
@@ -99,41 +105,45 @@ impl Builder<'_> {
         }
     }
 
+    /// Emits `[index]`.
     fn subscript(&mut self, index: ExprId) {
-        self.adjacent();
+        self.adjacent_token();
         self.tight_gap();
         self.expr(index);
-        self.adjacent();
+        self.adjacent_token();
     }
 
+    /// Emits `-operand` or `!operand`.
     fn unary(&mut self, operand: ExprId) {
         let is_not = self.peek() == TokenKind::Bang;
-        self.text();
-        // Two of these would be another operator.
+        self.emit_token();
+        // Without a space, `! !x` would become the operator `!!`.
         let separator = if is_not && self.peek() == TokenKind::Bang { Piece::Space } else { Piece::Nothing };
         self.gap(separator);
         self.expr(operand);
     }
 
+    /// Emits `import("uri")` or `import*("uri")`.
     fn import_call(&mut self, uri: StringId) {
-        self.text();
-        self.adjacent();
+        self.emit_token();
+        self.adjacent_token();
         self.tight_gap();
         self.string(uri);
-        self.adjacent();
+        self.adjacent_token();
     }
 
     /// `(inner)`; the caller has emitted the gap before it.
     pub(super) fn in_parens(&mut self, inner: ExprId) {
-        self.open();
-        self.text();
+        self.open_group();
+        self.emit_token();
         self.indent();
         self.gap(Piece::SoftLine);
         self.expr(inner);
         self.close_indented();
-        self.close();
+        self.close_group();
     }
 
+    /// Emits the argument list of a member access, if it is a call.
     pub(super) fn optional_args(&mut self, args: Option<List<ExprId>>) {
         if let Some(args) = args {
             self.tight_gap();
@@ -141,8 +151,8 @@ impl Builder<'_> {
         }
     }
 
-    /// `(args)`; the caller has emitted the gap before it. If only the last one is an object or a function, it stays on
-    /// the line; otherwise each has its line if they don't fit on one.
+    /// Emits `(args)`; the caller has emitted the gap before it. If the last argument is the only object or lambda, it
+    /// starts on the call's line. Otherwise each argument gets its own line if they don't fit on one.
     pub(super) fn args(&mut self, args: List<ExprId>) {
         let args = &self.ast[args];
         let Some((last, init)) = args.split_last() else {
@@ -151,7 +161,8 @@ impl Builder<'_> {
         let last_alone = self.stays_on_line(*last) && !init.iter().any(|arg| self.stays_on_line(*arg));
         let has_comment = self.line_comment_before(*last)
             || self.trivia_from(self.ast[*last].span.end).any(|kind| kind == TokenKind::LineComment);
-        // A list that begins on a line of its own stays a list. What `args_with_last_on_line` breaks must stay as it is.
+        // Arguments that were written as a list below the parenthesis stay a list. The test must not match the output
+        // of `args_with_last_on_line`, or formatting twice would change the text.
         let inside = self.token().span.end;
         let is_list = args.len() > 2
             && self.newline_between(inside, self.ast[args[0]].span.start)
@@ -159,12 +170,12 @@ impl Builder<'_> {
         if last_alone && !has_comment && !is_list {
             return self.args_with_last_on_line(init, *last);
         }
-        self.open();
+        self.open_group();
         if self.are_on_lines(args) {
             self.push(Piece::Break);
         }
         self.bracketed_in_group(args, |builder, arg| builder.expr(*arg));
-        self.close();
+        self.close_group();
     }
 
     /// Whether a line ended between two arguments.
@@ -176,11 +187,12 @@ impl Builder<'_> {
         })
     }
 
+    /// Emits `(init…, last)`, where `last` is an object or a lambda that starts on the line of the argument before it.
     fn args_with_last_on_line(&mut self, init: &[ExprId], last: ExprId) {
-        self.open();
-        self.text();
+        self.open_group();
+        self.emit_token();
         if !init.is_empty() {
-            self.open();
+            self.open_group();
             for (index, arg) in init.iter().enumerate() {
                 if index == 0 {
                     self.tight_gap();
@@ -188,18 +200,20 @@ impl Builder<'_> {
                     self.gap(Piece::Line);
                 }
                 self.expr(*arg);
-                self.adjacent();
+                self.adjacent_token();
             }
-            self.close();
+            self.close_group();
         }
         self.gap(if init.is_empty() { Piece::Nothing } else { Piece::Space });
         self.expr(last);
+        // This form has no trailing comma. After a body, the parenthesis follows the brace directly: `})`.
         self.skip(TokenKind::Comma);
         self.gap(if self.ends_with_body(last) { Piece::Nothing } else { Piece::SoftLine });
-        self.close();
-        self.text();
+        self.close_group();
+        self.emit_token();
     }
 
+    /// Emits a lambda, `(params) -> body`.
     fn function(&mut self, params: List<Parameter>, body: ExprId) {
         self.parameters(params);
         self.token_after(Piece::Space);
@@ -207,30 +221,31 @@ impl Builder<'_> {
             self.gap(Piece::Space);
             return self.expr(body);
         }
-        self.open();
+        self.open_group();
         self.indent();
         self.gap(Piece::Line);
         self.expr(body);
         self.dedent();
-        self.close();
+        self.close_group();
     }
 
     /// `if … else if … else …`, all on one line or each part on its own.
     fn conditional(&mut self, expr: ExprId) {
-        self.open();
-        if self.is_on_lines(self.ast[expr].span) {
+        self.open_group();
+        if self.is_multiline(self.ast[expr].span) {
             self.push(Piece::Break);
         }
         let mut next = Some(expr);
         while let Some(expr) = next.take() {
             let ExprKind::If { condition, then, otherwise } = self.ast[expr].kind else { break };
-            self.text();
+            self.emit_token();
             self.gap(Piece::Space);
             self.in_parens(condition);
             self.indent();
             self.gap(Piece::Line);
             self.expr(then);
             self.before_else();
+            // `else if` continues the chain at the same indentation, unless a comment separates the two words.
             if matches!(self.ast[otherwise].kind, ExprKind::If { .. }) && !self.comments_follow() {
                 self.gap(Piece::Space);
                 next = Some(otherwise);
@@ -243,11 +258,12 @@ impl Builder<'_> {
                 self.dedent();
             }
         }
-        self.close();
+        self.close_group();
     }
 
-    /// Comments and `else`. The comments stand in line with what they follow, and blank lines before them stay;
-    /// one before `else` stays only behind a comment that goes on to the end of its line.
+    /// Emits the comments before `else`, ends the indentation of the first branch, and emits `else`. The comments are
+    /// indented like that branch, and keep the blank lines before them. A blank line directly before `else` is kept
+    /// only after a line comment.
     fn before_else(&mut self) {
         let end = self.next_significant();
         let mut newlines = 0;
@@ -271,21 +287,22 @@ impl Builder<'_> {
         }
         self.dedent();
         self.push(if ends_line && newlines > 1 { Piece::BlankLine } else { Piece::Line });
-        self.text();
+        self.emit_token();
     }
 
     /// `let (…) let (…) …`, all on one line or each on its own.
     fn bindings(&mut self, expr: ExprId) {
-        self.open();
-        if self.is_on_lines(self.ast[expr].span) {
+        self.open_group();
+        if self.is_multiline(self.ast[expr].span) {
             self.push(Piece::Break);
         }
         let mut next = Some(expr);
         while let Some(expr) = next.take() {
             let ExprKind::Let { variable, value, body } = self.ast[expr].kind else { break };
-            self.text();
+            self.emit_token();
             self.gap(Piece::Space);
             self.binding(variable, value);
+            // Consecutive `let`s are aligned. Only the final body is indented.
             if matches!(self.ast[body].kind, ExprKind::Let { .. }) {
                 self.gap(Piece::Line);
                 next = Some(body);
@@ -296,12 +313,13 @@ impl Builder<'_> {
                 self.dedent();
             }
         }
-        self.close();
+        self.close_group();
     }
 
+    /// Emits the `(variable = value)` of a `let`.
     fn binding(&mut self, variable: List<Parameter>, value: ExprId) {
-        self.open();
-        self.text();
+        self.open_group();
+        self.emit_token();
         self.indent();
         for variable in &self.ast[variable] {
             self.gap(Piece::SoftLine);
@@ -309,10 +327,10 @@ impl Builder<'_> {
         }
         self.assignment(value);
         self.close_indented();
-        self.close();
+        self.close_group();
     }
 
-    /// A chain of operators that bind equally: each on its own line if they don't fit on one.
+    /// Emits a chain of operators of equal precedence, each on its own line if they don't fit on one.
     fn operators(&mut self, expr: ExprId) {
         let precedence = self.precedence(expr);
         let (first, rights) = self.operands(expr, precedence);
@@ -321,9 +339,9 @@ impl Builder<'_> {
         // group.
         if rights.len() == 1 {
             self.expr(first);
-            self.open();
+            self.open_group();
         } else {
-            self.open();
+            self.open_group();
             self.expr(first);
         }
         if must_break {
@@ -341,7 +359,7 @@ impl Builder<'_> {
             }
         }
         self.dedent();
-        self.close();
+        self.close_group();
     }
 
     /// The precedence of an operator expression.
@@ -357,6 +375,7 @@ impl Builder<'_> {
     fn operands(&self, expr: ExprId, precedence: Option<u8>) -> (ExprId, Vec<Right>) {
         let mut rights = Vec::new();
         let mut at = expr;
+        // `a ** (b ** c)`: descend to the right, which yields the operands in source order.
         if precedence == Some(BinaryOp::Power.precedence()) {
             let mut first = expr;
             while let ExprKind::Binary { op: BinaryOp::Power, left, right, .. } = self.ast[at].kind {
@@ -370,6 +389,7 @@ impl Builder<'_> {
             rights.push(Right::Expr(at));
             return (first, rights);
         }
+        // `(a + b) + c`: descend to the left, which yields them in reverse.
         while self.precedence(at) == precedence {
             at = match self.ast[at].kind {
                 ExprKind::Binary { left, right, .. } => {
@@ -393,6 +413,7 @@ impl Builder<'_> {
             Right::Expr(expr) => self.ast[expr].span,
             Right::Type(ty) => self.ast[ty].span,
         };
+        // In a chain of `**` or `??` the first operator counts as the outermost. In any other chain the last does.
         let outermost_first = precedence == Some(BinaryOp::Power.precedence())
             || precedence == Some(BinaryOp::Coalesce.precedence());
         let (left, right) = match rights {

@@ -1,5 +1,5 @@
-//! Imports in order: addresses with a scheme, then of dependencies, then relative ones; globs after all
-//! others. Comments stay with their import, those before the first one at the top.
+//! Sorts and lays out a module's imports: addresses with a scheme, then those of dependencies, then relative ones, and
+//! globs after all others. Comments move with their import, but those before the first import stay at the top.
 
 use std::cmp::Ordering;
 use std::ops::Range;
@@ -23,12 +23,14 @@ struct Statement<'s> {
 }
 
 impl<'s> Builder<'s> {
+    /// Emits the imports in sorted order, with a blank line between groups.
     pub(super) fn imports(&mut self, imports: List<Import>, position: GapPosition) {
         let mut statements = self.statements(imports, position);
         statements.sort_by(|left, right| {
             let groups = left.group().cmp(&right.group());
             groups.then_with(|| natural_order(left.uri, right.uri))
         });
+        // Emitting an import moves the token cursor back to it, so the cursor is restored afterwards.
         let after = self.at;
         let mut previous: Option<(bool, u8)> = None;
         for statement in &statements {
@@ -43,7 +45,7 @@ impl<'s> Builder<'s> {
         self.at = after;
     }
 
-    /// The imports with their comments. Emits the gap before the first, with the comments in it.
+    /// Consumes the tokens of all imports, and returns each with its comments. Emits only the gap before the first.
     fn statements(&mut self, imports: List<Import>, position: GapPosition) -> Vec<Statement<'s>> {
         let mut statements = Vec::new();
         self.block_gap(Block::Module, position);
@@ -60,6 +62,7 @@ impl<'s> Builder<'s> {
         statements
     }
 
+    /// Consumes the white space and comments up to the next token, and returns the positions of the comments.
     fn comments_before(&mut self) -> Vec<usize> {
         let start = self.at;
         self.at = self.next_significant();
@@ -82,23 +85,25 @@ impl<'s> Builder<'s> {
         comments
     }
 
+    /// Emits one import with its comments.
     fn statement(&mut self, statement: &Statement<'s>) {
         for &comment in &statement.comments {
             self.comment(self.tokens[comment]);
             self.push(Piece::LineBeforeText);
         }
         self.at = statement.tokens.start;
-        self.open();
-        self.text();
+        self.open_group();
+        self.emit_token();
         self.indent();
         self.gap(Piece::Line);
         self.string(statement.import.uri);
+        // `as` and the alias.
         if statement.import.alias.is_some() {
             self.token_after(Piece::Line);
             self.token_after(Piece::Space);
         }
         self.dedent();
-        self.close();
+        self.close_group();
         for &comment in &statement.trailing {
             self.push(Piece::Space);
             self.comment(self.tokens[comment]);
@@ -107,6 +112,7 @@ impl<'s> Builder<'s> {
 }
 
 impl Statement<'_> {
+    /// The sort key of the import's group: whether it is a glob, then 0 for a scheme, 1 for a dependency, 2 otherwise.
     fn group(&self) -> (bool, u8) {
         let kind = match self.uri.split_once(':') {
             Some((scheme, _)) if !scheme.is_empty() && scheme.chars().all(char::is_alphanumeric) => 0,
@@ -148,12 +154,14 @@ fn is_digits(text: &str) -> bool {
     text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
+/// Compares two runs of digits as numbers, however long they are.
 fn by_value(left: &str, right: &str) -> Ordering {
     let left = left.trim_start_matches('0');
     let right = right.trim_start_matches('0');
     left.len().cmp(&right.len()).then_with(|| left.cmp(right))
 }
 
+/// Compares two texts without regard to case.
 fn by_letter(left: &str, right: &str) -> Ordering {
     left.chars().flat_map(char::to_lowercase).cmp(right.chars().flat_map(char::to_lowercase))
 }

@@ -12,26 +12,26 @@ impl Builder<'_> {
         name.span.text(self.source) == "Map" && !args.is_empty()
     }
 
-    /// `(key, value, …)`: each pair on its own line if they don't fit on one. A single pair is indented
-    /// once more.
+    /// Emits `(key, value, …)`, each pair on its own line if they don't fit on one. A single pair is indented twice.
     pub(super) fn map_args(&mut self, args: List<ExprId>) {
         let args = &self.ast[args];
         let last = args[args.len() - 1];
         let init = &args[..args.len() - 1];
+        // If the last argument is the only object or lambda, the arguments start on the call's line.
         let last_on_line = self.stays_on_line(last) && !init.iter().any(|arg| self.stays_on_line(*arg));
         let is_single = args.len() == 2;
-        self.open();
+        self.open_group();
         if !last_on_line && self.are_on_lines(args) {
             self.push(Piece::Break);
         }
-        self.text();
+        self.emit_token();
         self.indent();
         if is_single {
             self.indent();
         }
         for (index, pair) in args.chunks(2).enumerate() {
             if index > 0 {
-                self.adjacent();
+                self.adjacent_token();
             }
             self.gap(match index {
                 0 if last_on_line => Piece::Nothing,
@@ -40,6 +40,7 @@ impl Builder<'_> {
             });
             self.pair(pair, !is_single || last_on_line);
         }
+        // Drop the source's trailing comma. A broken list gets one back, unless a comment follows its last argument.
         self.skip(TokenKind::Comma);
         if !last_on_line
             && !self.comments_follow()
@@ -52,27 +53,30 @@ impl Builder<'_> {
             self.dedent();
         }
         self.dedent();
+        // The closing parenthesis counts towards the group's width only in the ordinary form.
         if last_on_line {
-            self.close();
-            return self.text();
+            self.close_group();
+            return self.emit_token();
         }
-        self.text();
-        self.close();
+        self.emit_token();
+        self.close_group();
     }
 
+    /// Emits `key, value`. With `is_group`, the pair stays on one line if it fits, even if the list around
+    /// it is broken.
     fn pair(&mut self, pair: &[ExprId], is_group: bool) {
         if is_group {
-            self.open();
+            self.open_group();
         }
         for (index, expr) in pair.iter().enumerate() {
             if index > 0 {
-                self.adjacent();
+                self.adjacent_token();
                 self.gap(Piece::Line);
             }
             self.expr(*expr);
         }
         if is_group {
-            self.close();
+            self.close_group();
         }
     }
 }

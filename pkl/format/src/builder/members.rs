@@ -1,4 +1,8 @@
 //! Lays out classes, type aliases, properties and methods, and the bracketed lists that they contain.
+//!
+//! The methods emit the source's tokens in order, and choose the separators. A *gap* is the white space and comments
+//! between two tokens. A *group* is printed on one line if it fits; otherwise each of its optional line
+//! breaks is taken.
 
 use pkl_parser::TokenKind;
 use pkl_parser::ast::{
@@ -21,7 +25,7 @@ impl<'s> Builder<'s> {
             }
         }
         for annotation in &self.ast[annotations] {
-            self.text();
+            self.emit_token();
             self.tight_gap();
             self.ty(annotation.ty);
             if let Some(body) = annotation.body {
@@ -37,7 +41,7 @@ impl<'s> Builder<'s> {
         let text = self.text_of(self.token());
         let content = &text[3..];
         if content.is_empty() || content.starts_with(char::is_whitespace) {
-            return self.text();
+            return self.emit_token();
         }
         self.push(Piece::Text("/// "));
         self.push(Piece::Text(content));
@@ -48,6 +52,7 @@ impl<'s> Builder<'s> {
     pub(super) fn modifiers(&mut self, modifiers: List<Modifier>) {
         let modifiers = &self.ast[modifiers];
         let Some(last) = modifiers.last() else { return };
+        // Consume the modifiers' tokens, emitting only the comments among them. The words come from the tree, sorted.
         while self.token().span.start < last.span.end {
             let token = self.token();
             self.at += 1;
@@ -67,23 +72,24 @@ impl<'s> Builder<'s> {
         self.gap(Piece::Space);
     }
 
+    /// Emits `class Name<T> extends Base { … }`, with its doc comment, annotations and modifiers.
     pub(super) fn class(&mut self, class: ClassId) {
         let class = self.ast[class];
         self.doc_and_annotations(class.doc, class.annotations);
         self.modifiers(class.modifiers);
-        self.text();
+        self.emit_token();
         self.token_after(Piece::Space);
         self.type_parameters(class.type_params);
         if let Some(superclass) = class.superclass {
-            self.open();
+            self.open_group();
             self.indent();
             self.token_after(Piece::Line);
-            self.open();
+            self.open_group();
             self.gap(Piece::Line);
             self.ty(superclass);
-            self.close();
+            self.close_group();
             self.dedent();
-            self.close();
+            self.close_group();
         }
         if let Some(body) = class.body {
             self.gap(Piece::Space);
@@ -91,10 +97,11 @@ impl<'s> Builder<'s> {
         }
     }
 
+    /// Emits a class's braces, and each member on a line of its own. An empty body becomes `{}`.
     fn class_body(&mut self, body: &ClassBody) {
-        self.text();
+        self.emit_token();
         if body.members.is_empty() && !self.comments_follow() {
-            return self.adjacent();
+            return self.adjacent_token();
         }
         self.indent();
         let mut position = GapPosition::First;
@@ -112,15 +119,16 @@ impl<'s> Builder<'s> {
         );
         self.dedent();
         self.push(Piece::HardLine);
-        self.text();
+        self.emit_token();
     }
 
+    /// Emits `typealias Name<T> = Type`, with its doc comment, annotations and modifiers.
     pub(super) fn type_alias(&mut self, alias: TypeAliasId) {
         let alias = self.ast[alias];
         self.doc_and_annotations(alias.doc, alias.annotations);
         self.modifiers(alias.modifiers);
-        self.open();
-        self.text();
+        self.open_group();
+        self.emit_token();
         self.token_after(Piece::Space);
         self.type_parameters(alias.type_params);
         self.token_after(Piece::Space);
@@ -128,16 +136,17 @@ impl<'s> Builder<'s> {
         self.gap(Piece::Line);
         self.ty(alias.ty);
         self.dedent();
-        self.close();
+        self.close_group();
     }
 
+    /// Emits `name: Type = value` or `name { … }`, with its doc comment, annotations and modifiers.
     pub(super) fn property(&mut self, property: PropertyId) {
         let property = self.ast[property];
         self.doc_and_annotations(property.doc, property.annotations);
         self.modifiers(property.modifiers);
-        self.text();
+        self.emit_token();
         if let Some(ty) = property.ty {
-            self.adjacent();
+            self.adjacent_token();
             self.gap(Piece::Space);
             self.ty(ty);
         }
@@ -148,22 +157,24 @@ impl<'s> Builder<'s> {
         }
     }
 
+    /// Emits `function name<T>(params): Type = body`, with its doc comment, annotations and modifiers.
     pub(super) fn method(&mut self, method: MethodId) {
         let method = self.ast[method];
         self.doc_and_annotations(method.doc, method.annotations);
         self.modifiers(method.modifiers);
-        self.text();
+        self.emit_token();
         self.token_after(Piece::Space);
         self.type_parameters(method.type_params);
         self.tight_gap();
-        self.open();
+        self.open_group();
+        // The return type is in the parameters' group, so a long return type breaks the parameter list.
         self.bracketed_in_group(&self.ast[method.params], Self::parameter);
         if let Some(return_type) = method.return_type {
-            self.adjacent();
+            self.adjacent_token();
             self.gap(Piece::Space);
             self.ty(return_type);
         }
-        self.close();
+        self.close_group();
         match method.body {
             Some(body) if self.line_comment_before(body) => self.assignment_on_lines(body),
             Some(body) => self.assignment(body),
@@ -184,12 +195,12 @@ impl<'s> Builder<'s> {
     /// ` = value`, which may go to the next line.
     pub(super) fn assignment_on_lines(&mut self, value: ExprId) {
         self.token_after(Piece::Space);
-        self.open();
+        self.open_group();
         self.indent();
         self.gap(Piece::Line);
         self.expr(value);
         self.dedent();
-        self.close();
+        self.close_group();
     }
 
     /// Whether an expression starts on the current line, however long it is. Objects and functions do.
@@ -207,6 +218,7 @@ impl<'s> Builder<'s> {
         matches!(self.ast[expr].kind, ExprKind::New { .. } | ExprKind::Amend { .. })
     }
 
+    /// Emits consecutive object bodies, each after a space.
     pub(super) fn bodies(&mut self, bodies: List<BodyId>) {
         for body in &self.ast[bodies] {
             self.gap(Piece::Space);
@@ -221,7 +233,7 @@ impl<'s> Builder<'s> {
         }
         self.tight_gap();
         self.bracketed(&self.ast[params], |builder, param| {
-            builder.text();
+            builder.emit_token();
             if param.variance.is_some() {
                 builder.token_after(Piece::Space);
             }
@@ -233,10 +245,11 @@ impl<'s> Builder<'s> {
         self.bracketed(&self.ast[params], Self::parameter);
     }
 
+    /// Emits `name` or `name: Type`.
     pub(super) fn parameter(&mut self, parameter: &Parameter) {
-        self.text();
+        self.emit_token();
         if let Some(ty) = parameter.ty {
-            self.adjacent();
+            self.adjacent_token();
             self.gap(Piece::Space);
             self.ty(ty);
         }
@@ -245,24 +258,26 @@ impl<'s> Builder<'s> {
     /// Items between brackets, each on its own line if they don't fit on one, then with a comma after the
     /// last. The caller has emitted the gap before the opening bracket.
     pub(super) fn bracketed<T>(&mut self, items: &'s [T], item: impl Fn(&mut Self, &'s T)) {
-        self.open();
+        self.open_group();
         self.bracketed_in_group(items, item);
-        self.close();
+        self.close_group();
     }
 
+    /// Like [`Self::bracketed`], but within a group that the caller has opened.
     pub(super) fn bracketed_in_group<T>(&mut self, items: &'s [T], item: impl Fn(&mut Self, &'s T)) {
-        self.text();
+        self.emit_token();
         if items.is_empty() {
-            return self.adjacent();
+            return self.adjacent_token();
         }
         self.indent();
         for (index, one) in items.iter().enumerate() {
             if index > 0 {
-                self.adjacent();
+                self.adjacent_token();
             }
             self.gap(if index == 0 { Piece::SoftLine } else { Piece::Line });
             item(self, one);
         }
+        // Drop the source's trailing comma. A broken list gets one back, unless a comment follows its last item.
         self.skip(TokenKind::Comma);
         if !self.comments_follow() && !matches!(self.pieces.last(), Some(Piece::LineBeforeText)) {
             self.push(Piece::IfBroken(","));
@@ -270,11 +285,11 @@ impl<'s> Builder<'s> {
         self.close_indented();
     }
 
-    /// The end of something indented, and its closing bracket.
+    /// Emits an optional line break, ends the indentation, and emits the closing bracket.
     pub(super) fn close_indented(&mut self) {
         self.gap(Piece::SoftLine);
         self.dedent();
-        self.text();
+        self.emit_token();
     }
 }
 

@@ -39,6 +39,7 @@ pub(crate) fn build<'s>(
     }
 }
 
+/// A cursor over the source's tokens, with the pieces that have been emitted so far.
 struct Builder<'s> {
     source: &'s str,
     ast: &'s Ast,
@@ -47,12 +48,14 @@ struct Builder<'s> {
     at: usize,
     pieces: Vec<Piece<'s>>,
     depth: u32,
+    /// Set when the tree nests too deeply. The pieces are then discarded.
     failure: Option<Box<Diagnostic>>,
 }
 
 impl<'s> Builder<'s> {
     // Inspecting tokens.
 
+    /// The token at the cursor, which may be white space or a comment.
     fn token(&self) -> Token {
         // The last token, the end, is never passed.
         self.tokens[self.at.min(self.tokens.len() - 1)]
@@ -67,6 +70,7 @@ impl<'s> Builder<'s> {
         self.tokens[self.next_significant()].kind
     }
 
+    /// The position of the next token that is neither white space nor comment.
     fn next_significant(&self) -> usize {
         let rest = &self.tokens[self.at..];
         self.at + rest.iter().position(|token| !token.kind.is_trivia()).unwrap_or_default()
@@ -77,7 +81,7 @@ impl<'s> Builder<'s> {
         self.tokens[self.at..self.next_significant()].iter().any(|token| is_comment(token.kind))
     }
 
-    /// The comments and white space from a place on.
+    /// The kinds of the comments, white space and commas from a byte offset up to the next other token.
     fn trivia_from(&self, offset: u32) -> impl Iterator<Item = TokenKind> {
         let first = self.tokens.partition_point(|token| token.span.start < offset);
         self.tokens[first..]
@@ -100,7 +104,8 @@ impl<'s> Builder<'s> {
         between.into_iter().any(|token| token.kind == TokenKind::Newline)
     }
 
-    fn is_on_lines(&self, span: Span) -> bool {
+    /// Whether a span was written on several lines, not counting line ends in comments and strings.
+    fn is_multiline(&self, span: Span) -> bool {
         self.newline_between(span.start, span.end)
     }
 
@@ -110,11 +115,13 @@ impl<'s> Builder<'s> {
         self.pieces.push(piece);
     }
 
-    fn open(&mut self) {
+    /// Opens a group: pieces that are printed on one line if they fit, and otherwise broken at each
+    /// optional line break.
+    fn open_group(&mut self) {
         self.push(Piece::Open);
     }
 
-    fn close(&mut self) {
+    fn close_group(&mut self) {
         self.push(Piece::Close);
     }
 
@@ -127,13 +134,14 @@ impl<'s> Builder<'s> {
     }
 
     /// Emits the next token. The gap before it must already have been emitted.
-    fn text(&mut self) {
+    fn emit_token(&mut self) {
         debug_assert!(!self.token().kind.is_trivia(), "a gap is put out before a token");
         let token = self.token();
         self.push(Piece::Text(self.text_of(token)));
         self.advance();
     }
 
+    /// Moves past one token without emitting it, but never past the end.
     fn advance(&mut self) {
         self.at += usize::from(self.token().kind != TokenKind::End);
     }
@@ -141,13 +149,13 @@ impl<'s> Builder<'s> {
     /// Emits a separator, then the next token.
     fn token_after(&mut self, separator: Piece<'s>) {
         self.gap(separator);
-        self.text();
+        self.emit_token();
     }
 
     /// Emits the next token with no space before it.
-    fn adjacent(&mut self) {
+    fn adjacent_token(&mut self) {
         self.tight_gap();
-        self.text();
+        self.emit_token();
     }
 
     /// Emits the gap before the next token without a separator: only its comments.
@@ -186,6 +194,7 @@ impl<'s> Builder<'s> {
                 self.comment_in_gap(token, separator, &mut gap);
             }
         }
+        // A comment on its own line has already been given the separator.
         if gap.separated {
             self.push(if gap.on_new_line { Piece::LineBeforeText } else { Piece::Space });
         } else {
@@ -193,6 +202,7 @@ impl<'s> Builder<'s> {
         }
     }
 
+    /// Emits one comment of a gap. The first comment on a line of its own takes the gap's separator before it.
     fn comment_in_gap(&mut self, token: Token, separator: Piece<'s>, gap: &mut Gap) {
         if gap.on_new_line {
             self.push(match (gap.after_blank_line, separator) {
@@ -211,7 +221,8 @@ impl<'s> Builder<'s> {
         gap.after_block_comment = token.kind == TokenKind::BlockComment;
     }
 
-    /// The separator before the next token; after a comment at least a space, but not before what closes.
+    /// Emits the separator before the next token. After a block comment that is at least a space, unless a closing
+    /// bracket or a comma follows.
     fn separate(&mut self, separator: Piece<'s>, after_block_comment: bool) {
         use TokenKind as K;
         let closes = matches!(
@@ -228,7 +239,7 @@ impl<'s> Builder<'s> {
         self.push(separator);
     }
 
-    /// A space before a comment that follows a token, but none after an opening bracket.
+    /// Emits a space before a comment that follows a token, but none between an opening bracket and a block comment.
     fn space_before_comment(&mut self) {
         let after_bracket =
             matches!(self.pieces.last(), Some(Piece::Text(text)) if text.ends_with(['(', '[', '<']));
@@ -238,7 +249,7 @@ impl<'s> Builder<'s> {
         }
     }
 
-    /// A comment; after one that goes on to the end of its line a line begins.
+    /// Emits a comment. After any but a block comment, the next text begins a new line.
     fn comment(&mut self, token: Token) {
         let text = self.text_of(token);
         self.push(Piece::Text(text));
@@ -247,8 +258,8 @@ impl<'s> Builder<'s> {
         }
     }
 
-    /// The line comments on lines of their own that follow. The official formatter takes those after `!!` for a part of
-    /// that expression.
+    /// Emits the line comments that follow on lines of their own. The official formatter treats such comments after
+    /// `!!` as part of that expression.
     fn comments_below(&mut self) {
         let mut newlines = 0;
         for index in self.at..self.next_significant() {
@@ -267,7 +278,7 @@ impl<'s> Builder<'s> {
         }
     }
 
-    /// A comment that begins a line.
+    /// Emits a comment that begins a line, and breaks the enclosing groups so that it still does in the output.
     fn own_line_comment(&mut self, token: Token) {
         self.comment(token);
         self.push(Piece::Break);
@@ -275,7 +286,7 @@ impl<'s> Builder<'s> {
 
     // Nesting.
 
-    /// Builds something that nests, as long as it doesn't nest too deeply.
+    /// Runs `build` one level deeper, or records a failure at `span` if that would exceed [`MAX_DEPTH`].
     fn nested(&mut self, span: Span, build: impl FnOnce(&mut Self)) {
         if self.failure.is_some() {
             return;

@@ -8,6 +8,7 @@ use super::block::{Block, GapPosition};
 use crate::layout::Piece;
 
 impl Builder<'_> {
+    /// Emits the whole file, with a final line end. `block_gap` emits the blank lines and comments between the parts.
     pub(super) fn module(&mut self, module: &Module) {
         let mut position = GapPosition::First;
         if let Some(decl) = module.decl {
@@ -29,11 +30,12 @@ impl Builder<'_> {
         self.push(Piece::HardLine);
     }
 
+    /// Emits the header: `module a.b`, and the `amends` or `extends` clause, of which either may be missing.
     fn module_decl(&mut self, decl: &ModuleDecl) {
         self.doc_and_annotations(decl.doc, decl.annotations);
         self.modifiers(decl.modifiers);
         if !decl.name.is_empty() {
-            self.text();
+            self.emit_token();
             self.gap(Piece::Space);
             self.dotted_name(decl.name, Piece::Nothing);
         }
@@ -41,13 +43,13 @@ impl Builder<'_> {
         if !decl.name.is_empty() {
             self.gap(if self.comments_follow() { Piece::HardLine } else { Piece::BlankLine });
         }
-        self.open();
-        self.text();
+        self.open_group();
+        self.emit_token();
         self.indent();
         self.gap(Piece::Line);
         self.string(base.uri);
         self.dedent();
-        self.close();
+        self.close_group();
     }
 
     fn module_member(&mut self, member: ModuleMember) {
@@ -61,12 +63,12 @@ impl Builder<'_> {
 
     /// `a.b.c` with a separator before each dot, indented; the caller has emitted the gap before it.
     pub(super) fn dotted_name<T>(&mut self, names: List<T>, separator: Piece<'static>) {
-        self.text();
+        self.emit_token();
         self.indent();
         for _ in 1..names.len() {
             debug_assert_eq!(self.peek(), TokenKind::Dot);
             self.token_after(separator);
-            self.adjacent();
+            self.adjacent_token();
         }
         self.dedent();
     }

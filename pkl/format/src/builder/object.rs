@@ -1,4 +1,8 @@
 //! Lays out object bodies, `{ … }`, and their members.
+//!
+//! The methods emit the source's tokens in order, and choose the separators. A *gap* is the white space and comments
+//! between two tokens. A *group* is printed on one line if it fits; otherwise each of its optional line
+//! breaks is taken.
 
 use pkl_parser::ast::{Body, BodyId, ExprId, List, MemberValue, ObjectMember, ObjectMemberKind, Parameter};
 
@@ -11,16 +15,17 @@ impl Builder<'_> {
     pub(super) fn body(&mut self, body: BodyId) {
         let body = self.ast[body];
         self.nested(body.span, |builder| {
-            builder.open();
-            builder.text();
+            builder.open_group();
+            builder.emit_token();
             builder.body_content(&body);
-            builder.close();
+            builder.close_group();
         });
     }
 
+    /// Emits everything after a body's opening brace, including the closing one. An empty body becomes `{}`.
     fn body_content(&mut self, body: &Body) {
         if body.members.is_empty() && body.params.is_empty() && !self.comments_follow() {
-            return self.adjacent();
+            return self.adjacent_token();
         }
         if self.must_break(body) {
             self.push(Piece::Break);
@@ -39,11 +44,11 @@ impl Builder<'_> {
         );
         self.dedent();
         self.push(Piece::Line);
-        self.text();
+        self.emit_token();
     }
 
-    /// Whether the members were written on several lines, or apart from a brace. After parameters the
-    /// first member's line doesn't matter.
+    /// Whether the source has a line end between two members, or between a member and a brace; the body then stays on
+    /// several lines. A line end between the parameters and the first member does not count.
     fn must_break(&self, body: &Body) -> bool {
         let members = &self.ast[body.members];
         let (Some(first), Some(last)) = (members.first(), members.last()) else { return false };
@@ -59,12 +64,12 @@ impl Builder<'_> {
         if params.is_empty() {
             return;
         }
-        self.open();
+        self.open_group();
         self.indent();
         self.indent();
         for (index, param) in self.ast[params].iter().enumerate() {
             if index > 0 {
-                self.adjacent();
+                self.adjacent_token();
             }
             self.gap(Piece::Line);
             self.parameter(param);
@@ -73,33 +78,35 @@ impl Builder<'_> {
         self.dedent();
         self.dedent();
         self.token_after(Piece::Space);
-        self.close();
+        self.close_group();
     }
 
+    /// Emits one member of a body by the rule for its kind.
     fn object_member(&mut self, member: &ObjectMember) {
         match member.kind {
             ObjectMemberKind::Element(element) => self.expr(element),
             ObjectMemberKind::Property(property) => self.property(property),
             ObjectMemberKind::Method(method) => self.method(method),
             ObjectMemberKind::Entry { key, value } => self.entry(key, value),
+            // `[[condition]]`: `[[` is one token, and `]]` is two.
             ObjectMemberKind::Predicate { condition, value } => {
-                self.text();
+                self.emit_token();
                 self.tight_gap();
                 self.expr(condition);
-                self.adjacent();
-                self.text();
+                self.adjacent_token();
+                self.emit_token();
                 match value {
                     MemberValue::Expr(value) => self.assignment_on_lines(value),
                     MemberValue::Bodies(bodies) => self.bodies(bodies),
                 }
             }
             ObjectMemberKind::Spread { value, .. } => {
-                self.text();
+                self.emit_token();
                 self.tight_gap();
                 self.expr(value);
             }
             ObjectMemberKind::When { condition, then, otherwise } => {
-                self.text();
+                self.emit_token();
                 self.gap(Piece::Space);
                 self.in_parens(condition);
                 self.gap(Piece::Space);
@@ -114,17 +121,19 @@ impl Builder<'_> {
         }
     }
 
+    /// Emits `[key]` and the entry's value.
     fn entry(&mut self, key: ExprId, value: MemberValue) {
-        self.text();
+        self.emit_token();
         self.tight_gap();
         self.expr(key);
-        self.adjacent();
+        self.adjacent_token();
         self.member_value(value);
     }
 
+    /// Emits an entry's ` = value`, or its bodies.
     fn member_value(&mut self, value: MemberValue) {
         match value {
-            // The comment stands in line with the key.
+            // The gap is emitted before indenting, so a comment on its own line is aligned with the key.
             MemberValue::Expr(value) if self.line_comment_before(value) && !self.stays_on_line(value) => {
                 self.token_after(Piece::Space);
                 self.gap(Piece::Space);
@@ -137,22 +146,24 @@ impl Builder<'_> {
         }
     }
 
+    /// Emits the generator `for (variables in iterable) { … }`.
     fn for_each(&mut self, variables: List<Parameter>, iterable: ExprId, body: BodyId) {
-        self.text();
+        self.emit_token();
         self.gap(Piece::Space);
-        self.open();
-        self.text();
+        self.open_group();
+        self.emit_token();
         self.indent();
         self.gap(Piece::SoftLine);
-        self.open();
+        self.open_group();
         for (index, variable) in self.ast[variables].iter().enumerate() {
             if index > 0 {
-                self.adjacent();
+                self.adjacent_token();
                 self.gap(Piece::Space);
             }
             self.parameter(variable);
         }
         self.token_after(Piece::Space);
+        // An object or a lambda starts on the line of `in`. Any other iterable may move to the next line.
         if self.stays_on_line(iterable) {
             self.gap(Piece::Space);
             self.expr(iterable);
@@ -162,9 +173,9 @@ impl Builder<'_> {
             self.expr(iterable);
             self.dedent();
         }
-        self.close();
+        self.close_group();
         self.close_indented();
-        self.close();
+        self.close_group();
         self.gap(Piece::Space);
         self.body(body);
     }

@@ -16,7 +16,7 @@ impl<'s> Builder<'s> {
             StringPartKind::Text(_) => None,
         });
         let mut begins_line = false;
-        self.text();
+        self.emit_token();
         loop {
             let token = self.token();
             match token.kind {
@@ -27,6 +27,7 @@ impl<'s> Builder<'s> {
                     continue;
                 }
                 TokenKind::StringText => {
+                    // Remove the source's indentation, because the printer adds its own.
                     let text = self.text_of(token);
                     let text =
                         if begins_line { text.strip_prefix(indentation).unwrap_or(text) } else { text };
@@ -34,18 +35,19 @@ impl<'s> Builder<'s> {
                     self.advance();
                 }
                 TokenKind::InterpolationStart => {
-                    self.text();
+                    self.emit_token();
                     let Some(expr) = interpolations.next() else { return };
+                    // An interpolated expression is not broken for being too long.
                     self.push(Piece::WidthOff);
                     self.tight_gap();
                     self.expr(expr);
                     self.tight_gap();
                     self.push(Piece::WidthOn);
-                    self.text();
+                    self.emit_token();
                 }
-                TokenKind::StringEnd => return self.text(),
+                TokenKind::StringEnd => return self.emit_token(),
                 TokenKind::End => return,
-                _ => self.text(),
+                _ => self.emit_token(),
             }
             begins_line = false;
         }

@@ -13,16 +13,17 @@ impl Builder<'_> {
         self.nested(span, |builder| builder.type_of_kind(&kind));
     }
 
+    /// Emits a type by the rule for its kind.
     fn type_of_kind(&mut self, kind: &TypeKind) {
         match *kind {
             // There is none in a tree without diagnostics.
             TypeKind::Error => {}
-            TypeKind::Unknown | TypeKind::Nothing | TypeKind::Module => self.text(),
+            TypeKind::Unknown | TypeKind::Nothing | TypeKind::Module => self.emit_token(),
             TypeKind::StringLiteral(string) => self.string(string),
             TypeKind::Declared { name, args } => {
-                self.open();
+                self.open_group();
                 self.dotted_name(name, Piece::SoftLine);
-                self.close();
+                self.close_group();
                 if !args.is_empty() {
                     self.tight_gap();
                     self.bracketed(&self.ast[args], |builder, arg| builder.ty(*arg));
@@ -30,7 +31,7 @@ impl Builder<'_> {
             }
             TypeKind::Nullable(inner) => {
                 self.ty(inner);
-                self.adjacent();
+                self.adjacent_token();
             }
             TypeKind::Constrained { base, constraints } => {
                 self.ty(base);
@@ -39,36 +40,38 @@ impl Builder<'_> {
             }
             TypeKind::Union { members, .. } => self.union(members),
             TypeKind::Function { params, result } => {
-                self.open();
+                self.open_group();
                 self.bracketed(&self.ast[params], |builder, param| builder.ty(*param));
                 self.token_after(Piece::Space);
                 self.indent();
                 self.gap(Piece::Line);
                 self.ty(result);
                 self.dedent();
-                self.close();
+                self.close_group();
             }
             TypeKind::Parenthesized(inner) => {
-                self.open();
-                self.text();
+                self.open_group();
+                self.emit_token();
                 self.indent();
                 self.gap(Piece::SoftLine);
                 self.ty(inner);
                 self.close_indented();
-                self.close();
+                self.close_group();
             }
         }
     }
 
+    /// Emits `A | B | C`, with each `|` at the start of an indented line if the alternatives don't fit on one.
     fn union(&mut self, members: List<TypeId>) {
-        self.open();
+        self.open_group();
         for (index, member) in self.ast[members].iter().enumerate() {
             if index > 0 {
                 self.token_after(Piece::Line);
                 self.gap(Piece::Space);
             }
+            // `*` marks the default alternative.
             if self.peek() == TokenKind::Star {
-                self.text();
+                self.emit_token();
                 self.tight_gap();
             }
             self.ty(*member);
@@ -77,6 +80,6 @@ impl Builder<'_> {
             }
         }
         self.dedent();
-        self.close();
+        self.close_group();
     }
 }
