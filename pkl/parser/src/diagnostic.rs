@@ -1,4 +1,4 @@
-//! What is wrong with a text, and where.
+//! Syntax errors as data: a code, a message, a span and a hint.
 
 use std::fmt;
 
@@ -9,11 +9,11 @@ use crate::Span;
 pub struct Diagnostic {
     /// The kind of error.
     pub code: DiagnosticCode,
-    /// What is wrong, in one paragraph.
+    /// The description of the error, in one paragraph.
     pub message: String,
-    /// Where.
+    /// The source range that the error points at.
     pub span: Span,
-    /// What to do about it.
+    /// Advice on how to fix it.
     pub hint: Option<String>,
     /// The facts of the message as data, for the errors that callers tell apart.
     pub detail: Option<SyntaxDetail>,
@@ -67,9 +67,9 @@ pub enum DiagnosticCode {
     UnexpectedToken,
     /// The text ends too early.
     UnexpectedEnd,
-    /// A character that begins nothing.
+    /// A character that cannot begin a token.
     InvalidCharacter,
-    /// A number that is none.
+    /// A malformed number.
     InvalidNumber,
     /// An integer that doesn't fit 64 bits.
     IntTooLarge,
@@ -99,7 +99,7 @@ pub enum DiagnosticCode {
     TwoDefaults,
     /// A modifier that is not allowed here.
     InvalidModifier,
-    /// A class that extends what is no class.
+    /// A class that extends a type which is not a class.
     InvalidSupertype,
     /// A property without value or a method without body that needs it.
     MissingValue,

@@ -1,4 +1,4 @@
-//! Names as small numbers, shared by everything that one host evaluates.
+//! Interns identifiers as small numbers. One interner serves all modules that an embedding program (a host) evaluates.
 
 use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 
@@ -25,14 +25,14 @@ impl Symbol {
 /// A thread-safe table of names. A host owns one, usually in an `Arc`; there is no global one.
 #[derive(Debug)]
 pub struct Interner {
-    /// Those of the first symbols.
+    /// The names that were known at build time. They have the first symbols.
     fixed: FixedNames,
-    /// The texts of fixed names that were asked for.
+    /// The shared text of each fixed name, allocated when it is first requested.
     fixed_texts: Box<[OnceLock<Arc<str>>]>,
     table: RwLock<Table>,
 }
 
-/// Names that were met, after the fixed ones.
+/// The names that were interned at run time. Their symbols follow those of the fixed names.
 #[derive(Debug, Default)]
 struct Table {
     symbols: FxHashMap<Arc<str>, Symbol>,
@@ -63,6 +63,7 @@ impl Interner {
             return symbol;
         }
         let mut table = self.table.write().unwrap_or_else(PoisonError::into_inner);
+        // Another thread may have added the name between the two locks.
         if let Some(&symbol) = table.symbols.get(text) {
             return symbol;
         }

@@ -9,8 +9,8 @@
 //! assert_eq!(parsed.diagnostics[0].message, "Unexpected end of file.");
 //! ```
 //!
-//! What the grammar lets pass and is wrong all the same, such as a modifier where it means nothing, is
-//! found by [`check_module`]. A formatter needs the comments and cuts the text by [`tokenize`].
+//! [`check_module`] finds the errors that the grammar accepts, such as a misplaced modifier. The tree has no ordinary
+//! comments; a formatter gets them from [`tokenize`].
 
 pub mod ast;
 mod check;
@@ -40,7 +40,7 @@ pub const MAX_DEPTH: u32 = 500;
 /// The longest text that is read, in bytes; a longer one is a diagnostic.
 pub const MAX_SOURCE_BYTES: usize = 256 << 20;
 
-/// A text that was read: its nodes, its root, and what is wrong with it.
+/// The result of parsing a text: its nodes, its root, and its syntax errors.
 #[derive(Debug, Clone)]
 pub struct Parsed<Root> {
     /// The nodes.

@@ -1,13 +1,13 @@
-//! Names that are known before anything is read.
+//! A static hash table of identifiers, built at compile time, with which an interner can start.
 
-/// Names whose symbols are fixed when a program is built: no work is left for when it starts.
+/// Names whose symbols are fixed when a program is built, so that none has to be interned at start-up.
 ///
-/// A tree that was read with an interner, and written down together with the interner's names, can be
+/// A tree that was parsed with an interner, and serialised together with the interner's names, can be
 /// used with every interner that begins with these names.
 #[derive(Debug, Clone, Copy)]
 pub struct FixedNames {
     texts: &'static [&'static str],
-    /// An open hash table: the position in `texts` and one, or zero where it is empty.
+    /// A hash table with linear probing. A slot holds a position in `texts` plus one, or zero if it is empty.
     slots: &'static [u16],
 }
 
@@ -18,7 +18,7 @@ impl FixedNames {
     /// Names in the order of their symbols, and the table that [`table`](Self::table) makes of them.
     ///
     /// # Panics
-    /// If the table has another length than theirs would, or speaks of names that there aren't.
+    /// If the table's length does not suit the number of names, or a slot refers to a name beyond them.
     pub const fn new(texts: &'static [&'static str], slots: &'static [u16]) -> Self {
         assert!(slots.len() == (texts.len() * 2).next_power_of_two(), "the table is of other names");
         let mut place = 0;
@@ -29,7 +29,8 @@ impl FixedNames {
         Self { texts, slots }
     }
 
-    /// The hash table of `texts`, for [`new`](Self::new): a power of two of places, half of them empty.
+    /// Builds the hash table of `texts`, for [`new`](Self::new). Its size is a power of two, and at least
+    /// half is empty.
     ///
     /// # Panics
     /// If there are more than 65,534 names.
@@ -56,6 +57,7 @@ impl FixedNames {
     /// The position of a name.
     pub(crate) fn find(&self, text: &str) -> Option<usize> {
         for place in places(text, self.slots.len()) {
+            // An empty slot ends the search.
             let position = usize::from(self.slots[place]).checked_sub(1)?;
             if self.texts[position] == text {
                 return Some(position);
@@ -70,7 +72,7 @@ impl FixedNames {
     }
 }
 
-/// The places where a name may be, in the order in which they are looked at.
+/// The probe sequence of a name in a table of `count` slots, where `count` is a power of two.
 fn places(text: &str, count: usize) -> impl Iterator<Item = usize> {
     // FNV-1a: the same on the machine that builds and on the one that runs.
     let hash =

@@ -1,4 +1,4 @@
-//! Places in source text.
+//! Byte ranges in source text.
 
 /// A half-open range of byte offsets in one source text, always on character boundaries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Default)]

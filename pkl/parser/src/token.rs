@@ -1,16 +1,18 @@
-//! Tokens: the text cut into pieces, none left out.
+//! The tokens of Pkl source. They are lossless: white space and comments are tokens too.
 
 use crate::Span;
 
 /// A piece of the text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Token {
-    /// What it is.
+    /// Its kind.
     pub kind: TokenKind,
     /// Where it stands. Each token begins where the one before ends.
     pub span: Span,
 }
 
+/// Defines [`TokenKind`] from three groups: `open` kinds, whose text varies, keywords (`words`), and operators and
+/// punctuation (`signs`).
 macro_rules! token_kinds {
     (
         open { $($(#[$open_doc:meta])* $open:ident),* $(,)? }
@@ -36,8 +38,7 @@ macro_rules! token_kinds {
                 }
             }
 
-            /// The keyword that `text` is. Neither [`Self::ImportGlob`] and its like, which are more than
-            /// a word.
+            /// Looks up a keyword by its text. [`Self::ImportGlob`] and the like are not found, being more than a word.
             pub(crate) fn keyword(text: &str) -> Option<Self> {
                 match text {
                     $($word_text => Some(Self::$word),)*
@@ -89,7 +90,7 @@ token_kinds! {
         InterpolationEnd,
         /// The closing quotes of a string with the `#` after them.
         StringEnd,
-        /// Characters that begin nothing.
+        /// Invalid characters, which the lexer has reported.
         Unknown,
         /// The end of the text; empty.
         End,

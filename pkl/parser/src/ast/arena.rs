@@ -1,12 +1,13 @@
-//! Arenas and pools: nodes are kept in vectors and named by number, so that dropping, cloning and
-//! walking a tree of any depth needs no recursion.
+//! The storage of the syntax tree. Nodes are kept in vectors and referred to by index, so that dropping, cloning and
+//! walking a tree of any depth needs no recursion. An *arena* holds single nodes, and a *pool* holds the
+//! items of lists.
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::marker::PhantomData;
 use std::num::NonZeroU32;
 
-/// The name of one node of type `T` in its [`Ast`](super::Ast). An `Option` of it is as small.
+/// The index of one node of type `T` in its [`Ast`](super::Ast). An `Option<Id<T>>` takes no more space.
 #[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct Id<T> {
     raw: NonZeroU32,
@@ -14,12 +15,13 @@ pub struct Id<T> {
 }
 
 impl<T> Id<T> {
+    /// The id of the node at an index. It is stored plus one, so that it is never zero.
     pub(super) fn at(index: usize) -> Self {
         let raw = u32::try_from(index + 1).ok().and_then(NonZeroU32::new);
         Self { raw: raw.expect("a bounded source has fewer nodes than u32 has numbers"), kind: PhantomData }
     }
 
-    /// The position among the nodes of this type, from zero without gaps: fit to index a side table.
+    /// The position among the nodes of this type, from zero without gaps, so it can index a side table.
     pub const fn index(self) -> usize {
         self.raw.get() as usize - 1
     }
@@ -53,7 +55,7 @@ impl<T> fmt::Debug for Id<T> {
     }
 }
 
-/// The name of a run of items of type `T` in their [`Ast`](super::Ast), in source order.
+/// A range of consecutive items of type `T` in their [`Ast`](super::Ast), in source order.
 #[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct List<T> {
     start: u32,
@@ -102,11 +104,13 @@ impl<T> fmt::Debug for List<T> {
     }
 }
 
+/// Appends a node to an arena, and returns its id.
 pub(super) fn push<T>(arena: &mut Vec<T>, node: T) -> Id<T> {
     arena.push(node);
     Id::at(arena.len() - 1)
 }
 
+/// Appends items to a pool, and returns the list that refers to them.
 pub(super) fn extend<T>(pool: &mut Vec<T>, items: impl IntoIterator<Item = T>) -> List<T> {
     let start = pool.len();
     pool.extend(items);

@@ -1,18 +1,18 @@
-//! Expressions.
+//! The syntax tree's nodes for Pkl expressions, and the operators with their precedence.
 
 use super::{BodyId, Id, List, Name, Parameter, StringId, TypeId};
 use crate::Span;
 
-/// The name of an expression in its [`Ast`](super::Ast).
+/// The id of an expression in its [`Ast`](super::Ast).
 pub type ExprId = Id<Expr>;
 
 /// An expression.
 #[derive(Debug, Clone, Copy)]
 #[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct Expr {
-    /// All of it, brackets included.
+    /// Its whole span, brackets included.
     pub span: Span,
-    /// What it is.
+    /// Its kind and parts.
     pub kind: ExprKind,
 }
 
@@ -43,14 +43,14 @@ pub enum ExprKind {
     Name(Name),
     /// `name(args)`
     Call {
-        /// What is called.
+        /// The method's name.
         name: Name,
         /// The arguments.
         args: List<ExprId>,
     },
     /// `receiver.name`, `receiver?.name`, `receiver.name(args)`, `receiver?.name(args)`
     Member {
-        /// What stands before the dot.
+        /// The expression before the dot.
         receiver: ExprId,
         /// `?.` or `.`
         access: MemberAccess,
@@ -70,7 +70,7 @@ pub enum ExprKind {
     SuperSubscript(ExprId),
     /// `receiver[index]`
     Subscript {
-        /// What is looked into.
+        /// The value that is indexed.
         receiver: ExprId,
         /// The key or position.
         index: ExprId,
@@ -81,7 +81,7 @@ pub enum ExprKind {
     Unary {
         /// The operator.
         op: UnaryOp,
-        /// What it applies to.
+        /// The operand.
         operand: ExprId,
     },
     /// `left op right`
@@ -97,14 +97,14 @@ pub enum ExprKind {
     },
     /// `operand is type`
     Is {
-        /// What is tested.
+        /// The value that is tested.
         operand: ExprId,
         /// The type.
         ty: TypeId,
     },
     /// `operand as type`
     As {
-        /// What is checked.
+        /// The value that is cast.
         operand: ExprId,
         /// The type.
         ty: TypeId,
@@ -124,7 +124,7 @@ pub enum ExprKind {
         variable: List<Parameter>,
         /// Its value.
         value: ExprId,
-        /// Where it can be seen.
+        /// The expression in which the variable is in scope.
         body: ExprId,
     },
     /// `(a, b: T) -> body`
@@ -145,7 +145,7 @@ pub enum ExprKind {
     },
     /// `receiver { … }`, where the receiver is `(…)`, `new …`, or itself an amendment.
     Amend {
-        /// What is amended.
+        /// The object that is amended.
         receiver: ExprId,
         /// The amending members.
         body: BodyId,
@@ -296,7 +296,7 @@ impl BinaryOp {
 }
 
 impl ExprKind {
-    /// The expression it begins with and nests to the left, see [`Ast::left`](super::Ast::left).
+    /// The subexpression that this one begins with: its left operand or receiver. See [`Ast::left`](super::Ast::left).
     pub(super) fn left(&self) -> Option<ExprId> {
         match *self {
             Self::Member { receiver: left, .. }

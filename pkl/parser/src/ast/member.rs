@@ -1,12 +1,12 @@
-//! Properties, methods and what stands around their names.
+//! The syntax tree's nodes for properties and methods, and for their names, parameters, annotations and modifiers.
 
 use super::{BodyId, DocComment, ExprId, Id, List, TypeId, TypeParameter};
 use crate::{Span, Symbol};
 
-/// The name of a property in its [`Ast`](super::Ast).
+/// The id of a property in its [`Ast`](super::Ast).
 pub type PropertyId = Id<Property>;
 
-/// The name of a method in its [`Ast`](super::Ast).
+/// The id of a method in its [`Ast`](super::Ast).
 pub type MethodId = Id<Method>;
 
 /// A name as written. Back-quotes are in the span, not in the symbol.
@@ -35,7 +35,7 @@ pub struct Parameter {
 #[derive(Debug, Clone, Copy)]
 #[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct Property {
-    /// All of it, from the doc comment on.
+    /// Its whole span, from the doc comment on.
     pub span: Span,
     /// The doc comment. Never in an object body.
     pub doc: Option<DocComment>,
@@ -51,7 +51,7 @@ pub struct Property {
     pub value: PropertyValue,
 }
 
-/// What a property is set to.
+/// The value in a property's declaration.
 #[derive(Debug, Clone, Copy)]
 #[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub enum PropertyValue {
@@ -67,7 +67,7 @@ pub enum PropertyValue {
 #[derive(Debug, Clone, Copy)]
 #[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct Method {
-    /// All of it, from the doc comment on.
+    /// Its whole span, from the doc comment on.
     pub span: Span,
     /// The doc comment. Never in an object body.
     pub doc: Option<DocComment>,
@@ -91,7 +91,7 @@ pub struct Method {
 #[derive(Debug, Clone, Copy)]
 #[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct Annotation {
-    /// All of it.
+    /// Its whole span.
     pub span: Span,
     /// The annotation's class.
     pub ty: TypeId,
@@ -147,6 +147,7 @@ impl ModifierKind {
         }
     }
 
+    /// Its bit in a [`ModifierSet`].
     const fn bit(self) -> u8 {
         1 << self as u8
     }
@@ -161,7 +162,7 @@ impl ModifierSet {
     /// No modifier.
     pub const EMPTY: Self = Self(0);
 
-    /// The set and `kind`.
+    /// The set with `kind` added.
     #[must_use]
     pub const fn with(self, kind: ModifierKind) -> Self {
         Self(self.0 | kind.bit())

@@ -1,20 +1,20 @@
-//! The syntax tree: what was written, node by node, with a span on each.
+//! The syntax tree of Pkl source, with a span on each node.
 //!
 //! All nodes of one text live in one [`Ast`]. A node is named by an [`Id`] and a run of items by a
 //! [`List`]; both are small, `Copy`, and looked up by indexing: `ast[id]`, `&ast[list]`. Nothing in the
 //! tree owns another node, so a tree of any depth is dropped and cloned without recursion, and side
 //! tables can be vectors indexed by [`Id::index`].
 //!
-//! How deep a tree can be: brackets, and everything else that nests to the right, at most
-//! [`MAX_DEPTH`](crate::MAX_DEPTH) levels. What nests to the left is not bounded: `a + b + …`, `a.b.c…`,
+//! Brackets, and everything else that nests to the right, are at most
+//! [`MAX_DEPTH`](crate::MAX_DEPTH) levels deep. Nesting to the left is not bounded: `a + b + …`, `a.b.c…`,
 //! `a()()…`, `new {…} {…}…`, `T???`. Walk such a spine with a loop ([`Ast::left`]), not by recursion.
 //!
-//! A tree is whole even if the text has syntax errors: where something was missing stands
+//! A tree is complete even if the text has syntax errors: a missing part is represented by
 //! [`ExprKind::Error`] or [`TypeKind::Error`], and then there is at least one diagnostic. A tree without
 //! diagnostics has neither.
 //!
-//! With the feature `bitcode` a tree can be written down and read again. Its names are numbers, so it means
-//! something only together with the names of the [`Interner`](crate::Interner) that it was read with.
+//! With the feature `bitcode` a tree can be serialised. Its names are numbers, so it is meaningful
+//! only together with the names of the [`Interner`](crate::Interner) that it was parsed with.
 
 mod arena;
 mod expr;
@@ -44,6 +44,7 @@ pub use types::{Type, TypeId, TypeKind};
 #[derive(Debug, Clone, Default)]
 #[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct Ast {
+    /// The decoded texts of all string literals, joined.
     text: String,
     exprs: Vec<Expr>,
     types: Vec<Type>,
@@ -85,6 +86,7 @@ pub(crate) trait Item: Sized {
     fn pool(ast: &mut Ast) -> &mut Vec<Self>;
 }
 
+/// Ties each type of node to its arena, so that it can be added to an [`Ast`] and read as `ast[id]`.
 macro_rules! nodes {
     ($($node:ty => $arena:ident),* $(,)?) => {$(
         impl Node for $node {
@@ -103,6 +105,7 @@ macro_rules! nodes {
     )*};
 }
 
+/// Ties each type of item to its pool, so that it can be added to an [`Ast`] and read as `ast[list]`.
 macro_rules! items {
     ($($item:ty => $pool:ident),* $(,)?) => {$(
         impl Item for $item {
@@ -215,7 +218,7 @@ impl Ast {
         self[expr].kind.left()
     }
 
-    /// An empty tree with room for what a text of so many tokens usually has.
+    /// An empty tree, with the capacity that a text of this many tokens typically needs.
     pub(crate) fn with_room_for(tokens: usize) -> Self {
         let mut ast = Self::default();
         ast.exprs.reserve(tokens / 6);
@@ -231,14 +234,17 @@ impl Ast {
         ast
     }
 
+    /// Stores a node, and returns its id.
     pub(crate) fn add<T: Node>(&mut self, node: T) -> Id<T> {
         arena::push(T::arena(self), node)
     }
 
+    /// Stores items consecutively, and returns the list that refers to them.
     pub(crate) fn list<T: Item>(&mut self, items: impl IntoIterator<Item = T>) -> List<T> {
         arena::extend(T::pool(self), items)
     }
 
+    /// Stores a string literal's decoded text, and returns its handle.
     pub(crate) fn add_text(&mut self, text: &str) -> Text {
         let start = self.text.len();
         self.text.push_str(text);

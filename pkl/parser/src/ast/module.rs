@@ -1,14 +1,14 @@
-//! Modules, imports, classes and type aliases.
+//! The syntax tree's nodes for modules, imports, classes, type aliases and doc comments.
 
 use std::borrow::Cow;
 
 use super::{Annotation, Id, List, MethodId, Modifier, Name, PropertyId, StringId, TypeId};
 use crate::Span;
 
-/// The name of a class in its [`Ast`](super::Ast).
+/// The id of a class in its [`Ast`](super::Ast).
 pub type ClassId = Id<Class>;
 
-/// The name of a type alias in its [`Ast`](super::Ast).
+/// The id of a type alias in its [`Ast`](super::Ast).
 pub type TypeAliasId = Id<TypeAlias>;
 
 /// A module: a whole file.
@@ -25,11 +25,12 @@ pub struct Module {
     pub members: List<ModuleMember>,
 }
 
-/// `module a.b.c`, `amends "uri"`, `extends "uri"`, with what stands before them.
+/// A module's header: `module a.b.c`, `amends "uri"` or `extends "uri"`, with its doc comment, annotations
+/// and modifiers.
 #[derive(Debug, Clone, Copy)]
 #[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct ModuleDecl {
-    /// All of it, from the doc comment on.
+    /// Its whole span, from the doc comment on.
     pub span: Span,
     /// The module's doc comment.
     pub doc: Option<DocComment>,
@@ -39,7 +40,7 @@ pub struct ModuleDecl {
     pub modifiers: List<Modifier>,
     /// The dotted name after `module`; empty without.
     pub name: List<Name>,
-    /// What the module builds on.
+    /// The `amends` or `extends` clause.
     pub base: Option<ModuleBase>,
 }
 
@@ -49,7 +50,7 @@ pub struct ModuleDecl {
 pub struct ModuleBase {
     /// Keyword and address.
     pub span: Span,
-    /// How.
+    /// Whether it is amended or extended.
     pub kind: ModuleBaseKind,
     /// The address, a constant string.
     pub uri: StringId,
@@ -69,7 +70,7 @@ pub enum ModuleBaseKind {
 #[derive(Debug, Clone, Copy)]
 #[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct Import {
-    /// All of it.
+    /// Its whole span.
     pub span: Span,
     /// Whether it is `import*`.
     pub glob: bool,
@@ -97,7 +98,7 @@ pub enum ModuleMember {
 #[derive(Debug, Clone, Copy)]
 #[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct Class {
-    /// All of it, from the doc comment on.
+    /// Its whole span, from the doc comment on.
     pub span: Span,
     /// The doc comment.
     pub doc: Option<DocComment>,
@@ -119,7 +120,7 @@ pub struct Class {
 #[derive(Debug, Clone, Copy)]
 #[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct ClassBody {
-    /// All of it, braces included.
+    /// Its whole span, braces included.
     pub span: Span,
     /// The members in source order.
     pub members: List<ClassMember>,
@@ -139,7 +140,7 @@ pub enum ClassMember {
 #[derive(Debug, Clone, Copy)]
 #[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct TypeAlias {
-    /// All of it, from the doc comment on.
+    /// Its whole span, from the doc comment on.
     pub span: Span,
     /// The doc comment.
     pub doc: Option<DocComment>,
@@ -151,7 +152,7 @@ pub struct TypeAlias {
     pub name: Name,
     /// `<T, U>`; empty without.
     pub type_params: List<TypeParameter>,
-    /// What it stands for.
+    /// The aliased type.
     pub ty: TypeId,
 }
 
@@ -159,7 +160,7 @@ pub struct TypeAlias {
 #[derive(Debug, Clone, Copy)]
 #[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct TypeParameter {
-    /// All of it.
+    /// Its whole span.
     pub span: Span,
     /// `in` or `out`, if written.
     pub variance: Option<Variance>,
@@ -189,6 +190,7 @@ impl DocComment {
     /// The text without `///`, without one space after it, lines joined by `\n`.
     pub fn text(self, source: &str) -> Cow<'_, str> {
         let whole = self.span.text(source);
+        // A comment of one line is returned without copying.
         if let Some(only) = whole.strip_prefix("/// ").filter(|rest| !rest.as_bytes().contains(&b'\n')) {
             return Cow::Borrowed(only);
         }

@@ -1,16 +1,16 @@
-//! Object bodies and their members.
+//! The syntax tree's nodes for object bodies, `{ … }`, and their members.
 
 use super::{ExprId, Id, List, MethodId, Parameter, PropertyId};
 use crate::Span;
 
-/// The name of an object body in its [`Ast`](super::Ast).
+/// The id of an object body in its [`Ast`](super::Ast).
 pub type BodyId = Id<Body>;
 
 /// `{ members }` or `{ params -> members }`
 #[derive(Debug, Clone, Copy)]
 #[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct Body {
-    /// All of it, braces included.
+    /// Its whole span, braces included.
     pub span: Span,
     /// The parameters before `->`; empty without.
     pub params: List<Parameter>,
@@ -22,9 +22,9 @@ pub struct Body {
 #[derive(Debug, Clone, Copy)]
 #[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct ObjectMember {
-    /// All of it.
+    /// Its whole span.
     pub span: Span,
-    /// What it is.
+    /// Its kind and parts.
     pub kind: ObjectMemberKind,
 }
 
@@ -47,14 +47,14 @@ pub enum ObjectMemberKind {
     },
     /// `[[condition]] = expr`, `[[condition]] { … }`
     Predicate {
-        /// Which members are meant; `this` is the member.
+        /// The test that selects the members to override. In it, `this` is the member being tested.
         condition: ExprId,
         /// The value.
         value: MemberValue,
     },
     /// `...expr`, `...?expr`
     Spread {
-        /// What is spread.
+        /// The collection or object whose members are added.
         value: ExprId,
         /// Whether it is `...?`, which allows null.
         nullable: bool,
@@ -72,14 +72,14 @@ pub enum ObjectMemberKind {
     For {
         /// One variable, the value, or two, the key and the value.
         variables: List<Parameter>,
-        /// What is iterated.
+        /// The collection or object that is iterated over.
         iterable: ExprId,
         /// The members for each. Never with parameters.
         body: BodyId,
     },
 }
 
-/// What an entry is set to.
+/// The value of an entry or of a member predicate.
 #[derive(Debug, Clone, Copy)]
 #[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub enum MemberValue {

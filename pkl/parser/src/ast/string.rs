@@ -1,26 +1,26 @@
-//! String literals as parts.
+//! The syntax tree's nodes for string literals, which are sequences of decoded texts and interpolations.
 
 use std::ops::Range;
 
 use super::{ExprId, Id, List};
 use crate::Span;
 
-/// The name of a string literal in its [`Ast`](super::Ast).
+/// The id of a string literal in its [`Ast`](super::Ast).
 pub type StringId = Id<StringLiteral>;
 
 /// A string literal.
 #[derive(Debug, Clone, Copy)]
 #[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct StringLiteral {
-    /// All of it, delimiters included.
+    /// Its whole span, delimiters included.
     pub span: Span,
-    /// What encloses it.
+    /// The form of its quotes.
     pub delimiter: StringDelimiter,
     /// The contents in order. Never two texts side by side, never an empty text.
     pub parts: List<StringPart>,
 }
 
-/// What encloses a string literal.
+/// The form of a string literal's quotes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct StringDelimiter {
@@ -36,7 +36,7 @@ pub struct StringDelimiter {
 pub struct StringPart {
     /// The part as written: text with its escapes, or an interpolation with `\(` and `)`.
     pub span: Span,
-    /// What it is.
+    /// Its kind and contents.
     pub kind: StringPartKind,
 }
 
@@ -51,7 +51,7 @@ pub enum StringPartKind {
     Interpolation(ExprId),
 }
 
-/// Decoded text in an [`Ast`](super::Ast).
+/// A byte range in the decoded text that an [`Ast`](super::Ast) stores.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct Text {

@@ -1,18 +1,18 @@
-//! Types.
+//! The syntax tree's nodes for type annotations.
 
 use super::{ExprId, Id, List, Name, StringId};
 use crate::Span;
 
-/// The name of a type node in its [`Ast`](super::Ast).
+/// The id of a type node in its [`Ast`](super::Ast).
 pub type TypeId = Id<Type>;
 
 /// A type as written.
 #[derive(Debug, Clone, Copy)]
 #[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct Type {
-    /// All of it.
+    /// Its whole span.
     pub span: Span,
-    /// What it is.
+    /// Its kind and parts.
     pub kind: TypeKind,
 }
 

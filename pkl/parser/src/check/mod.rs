@@ -1,8 +1,7 @@
-//! Rules beyond the grammar that need nothing but the text: which modifiers stand where, what must have a
-//! value, what may be defined once only.
+//! Static checks of a parsed module that need no imports: misplaced modifiers, missing values, duplicate definitions.
 //!
-//! A formatter doesn't ask for them; an evaluator does before it looks at the module. They read the
-//! arenas from one end to the other and so don't recurse.
+//! The evaluator runs them before it evaluates a module; the formatter does not. They iterate over the tree's flat
+//! vectors of nodes, and so don't recurse.
 
 mod calls;
 mod modifiers;
@@ -18,7 +17,7 @@ use crate::ast::{
 };
 use crate::{Diagnostic, DiagnosticCode, Interner, Parsed, Span};
 
-/// Who may write what.
+/// Whether a module belongs to the standard library, which may use more of the language.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Origin {
     /// A module of the standard library, which may have external members and type parameters.
@@ -27,9 +26,9 @@ pub enum Origin {
     User,
 }
 
-/// The errors of a module that the grammar lets pass, in the order in which the language finds them: those of
-/// classes, type aliases, properties and methods, in each class those of properties before those of methods.
-/// None after syntax errors, which would only be repeated in other words.
+/// Finds the errors of a module that the grammar accepts, in the order in which the language reports them: those of
+/// classes, type aliases, properties and methods, and in each class those of properties before those of methods.
+/// Returns none for a module with syntax errors, since they would only repeat those.
 pub fn check_module(
     source: &str,
     parsed: &Parsed<Module>,
@@ -40,11 +39,11 @@ pub fn check_module(
         return Vec::new();
     }
     let mut checker = Checker::new(source, &parsed.ast, interner, origin);
-    checker.module(&parsed.root);
-    checker.bodies();
-    checker.expressions();
+    checker.check_module(&parsed.root);
+    checker.check_bodies();
+    checker.check_expressions();
     if origin == Origin::User {
-        checker.words(&parsed.root);
+        checker.check_words(&parsed.root);
     }
     let mut diagnostics = checker.diagnostics;
     diagnostics.sort_by_cached_key(|diagnostic| order_in_module(&parsed.ast, &parsed.root, diagnostic.span));
@@ -57,12 +56,13 @@ pub fn check_expression(source: &str, parsed: &Parsed<ExprId>, interner: &Intern
         return Vec::new();
     }
     let mut checker = Checker::new(source, &parsed.ast, interner, Origin::User);
-    checker.bodies();
-    checker.expressions();
+    checker.check_bodies();
+    checker.check_expressions();
     checker.finish()
 }
 
-/// The place of an error in the order of errors: by what holds it, in a class by whether a method does.
+/// The sort key of an error: the kind of module member that contains it (0 for the header), the start of its class,
+/// whether it is in a method of that class, and its own start.
 fn order_in_module(ast: &Ast, module: &Module, place: Span) -> (u8, u32, bool, u32) {
     let span = |member: &ModuleMember| match *member {
         ModuleMember::Class(class) => ast[class].span,
@@ -93,6 +93,7 @@ fn last_before<Member>(members: &[Member], place: Span, span: impl Fn(&Member) -
     members[..members.partition_point(|member| span(member).start <= place.start)].last()
 }
 
+/// Collects the errors of one syntax tree.
 struct Checker<'a> {
     source: &'a str,
     ast: &'a Ast,
@@ -106,6 +107,7 @@ impl<'a> Checker<'a> {
         Self { source, ast, interner, origin, diagnostics: Vec::new() }
     }
 
+    /// Returns the errors in source order.
     fn finish(mut self) -> Vec<Diagnostic> {
         self.diagnostics.sort_by_key(|diagnostic| diagnostic.span.start);
         self.diagnostics
@@ -115,45 +117,48 @@ impl<'a> Checker<'a> {
         self.diagnostics.push(Diagnostic::new(code, span, text));
     }
 
-    fn module(&mut self, module: &Module) {
+    /// Checks the module's header and declarations. Object bodies and expressions are checked in passes of their own.
+    fn check_module(&mut self, module: &Module) {
         if let Some(decl) = module.decl {
             let amends = decl.base.is_some_and(|base| base.kind == ModuleBaseKind::Amends);
-            self.modifiers(decl.modifiers, if amends { Place::AmendingModule } else { Place::Module });
+            self.check_modifiers(decl.modifiers, if amends { Place::AmendingModule } else { Place::Module });
         }
-        self.module_names(module);
+        self.check_module_names(module);
         for member in &self.ast[module.members] {
             match *member {
-                ModuleMember::Property(property) => self.property(property),
-                ModuleMember::Method(method) => self.method(method),
-                ModuleMember::Class(class) => self.class(class),
+                ModuleMember::Property(property) => self.check_property(property),
+                ModuleMember::Method(method) => self.check_method(method),
+                ModuleMember::Class(class) => self.check_class(class),
                 ModuleMember::TypeAlias(alias) => {
                     let alias = self.ast[alias];
-                    self.modifiers(alias.modifiers, Place::TypeAlias);
-                    self.type_parameter_names(alias.type_params);
+                    self.check_modifiers(alias.modifiers, Place::TypeAlias);
+                    self.check_type_parameter_names(alias.type_params);
                 }
             }
         }
     }
 
-    fn class(&mut self, class: crate::ast::ClassId) {
+    /// Checks a class's modifiers, type parameters, superclass and members.
+    fn check_class(&mut self, class: crate::ast::ClassId) {
         let class = self.ast[class];
-        self.modifiers(class.modifiers, Place::Class);
-        self.library_type_parameters(class.type_params);
-        self.type_parameter_names(class.type_params);
+        self.check_modifiers(class.modifiers, Place::Class);
+        self.reject_type_parameters(class.type_params);
+        self.check_type_parameter_names(class.type_params);
         if let Some(superclass) = class.superclass {
-            self.superclass(superclass);
+            self.check_superclass(superclass);
         }
         let members = class.body.map_or(List::EMPTY, |body| body.members);
-        self.class_names(members);
+        self.check_class_names(members);
         for member in &self.ast[members] {
             match *member {
-                ClassMember::Property(property) => self.property(property),
-                ClassMember::Method(method) => self.method(method),
+                ClassMember::Property(property) => self.check_property(property),
+                ClassMember::Method(method) => self.check_method(method),
             }
         }
     }
 
-    fn superclass(&mut self, mut ty: TypeId) {
+    /// Reports a supertype that is neither a class's name nor `module`, such as a union.
+    fn check_superclass(&mut self, mut ty: TypeId) {
         while let TypeKind::Parenthesized(inner) = self.ast[ty].kind {
             ty = inner;
         }
@@ -164,11 +169,12 @@ impl<'a> Checker<'a> {
         }
     }
 
-    fn property(&mut self, property: PropertyId) {
+    /// Checks a property of a module or class: its modifiers, and that they agree with having or lacking a value.
+    fn check_property(&mut self, property: PropertyId) {
         let property = self.ast[property];
-        let set = self.modifiers(property.modifiers, Place::Property);
+        let set = self.check_modifiers(property.modifiers, Place::Property);
         match property.value {
-            PropertyValue::Expr(_) if set.is_abstract() => self.abstract_with_body(property.name.span),
+            PropertyValue::Expr(_) if set.is_abstract() => self.report_abstract_with_body(property.name.span),
             PropertyValue::None if set.is_local() && property.ty.is_some() => {
                 self.report(DiagnosticCode::MissingValue, property.name.span, "Missing property value.");
             }
@@ -176,16 +182,18 @@ impl<'a> Checker<'a> {
         }
     }
 
-    fn method(&mut self, method: MethodId) {
+    /// Checks a method of a module or class: its modifiers, its type parameters, and that it has a body if
+    /// it needs one.
+    fn check_method(&mut self, method: MethodId) {
         let method = self.ast[method];
-        let set = self.modifiers(method.modifiers, Place::Method);
-        self.type_parameter_names(method.type_params);
-        if self.library_type_parameters(method.type_params) {
+        let set = self.check_modifiers(method.modifiers, Place::Method);
+        self.check_type_parameter_names(method.type_params);
+        if self.reject_type_parameters(method.type_params) {
             return;
         }
         if method.body.is_some() {
             if set.is_abstract() {
-                self.abstract_with_body(method.name.span);
+                self.report_abstract_with_body(method.name.span);
             }
         } else if !set.is_abstract() && !set.is_external() {
             let text = format!("Method `{}` is missing a body.", self.interner.text(method.name.symbol));
@@ -193,12 +201,12 @@ impl<'a> Checker<'a> {
         }
     }
 
-    fn abstract_with_body(&mut self, span: Span) {
+    fn report_abstract_with_body(&mut self, span: Span) {
         self.report(DiagnosticCode::NotAllowedHere, span, "Abstract members cannot have a body.");
     }
 
-    /// Reports type parameters outside of the standard library; whether there are any.
-    fn library_type_parameters(&mut self, params: List<TypeParameter>) -> bool {
+    /// Reports type parameters outside the standard library, and returns whether it did.
+    fn reject_type_parameters(&mut self, params: List<TypeParameter>) -> bool {
         if self.origin != Origin::User {
             return false;
         }
@@ -210,21 +218,25 @@ impl<'a> Checker<'a> {
         true
     }
 
-    fn bodies(&mut self) {
+    /// Checks every object body of the tree, and its members.
+    fn check_bodies(&mut self) {
         let ast = self.ast;
         let generated = scope::generated_bodies(ast);
         for (index, body) in ast.bodies().iter().enumerate() {
+            // The members of a `for` or `when` body may never be created, so duplicates in it are left to
+            // the evaluator.
             if !generated.contains(&index) {
-                self.separators(body);
-                self.object_names(body);
+                self.check_separators(body);
+                self.check_object_names(body);
             }
             for member in &ast[body.members] {
-                self.object_member(member);
+                self.check_object_member(member);
             }
         }
     }
 
-    fn separators(&mut self, body: &Body) {
+    /// Reports each member that directly touches the one before it.
+    fn check_separators(&mut self, body: &Body) {
         let ast = self.ast;
         for pair in ast[body.members].windows(2) {
             if pair[0].span.end == pair[1].span.start {
@@ -238,21 +250,23 @@ impl<'a> Checker<'a> {
         }
     }
 
-    fn object_member(&mut self, member: &ObjectMember) {
+    /// Checks a property, a method or a `for` generator in an object body. Other members have no rules here.
+    fn check_object_member(&mut self, member: &ObjectMember) {
         match member.kind {
-            ObjectMemberKind::Property(property) => self.object_property(property),
-            ObjectMemberKind::Method(method) => self.object_method(method),
+            ObjectMemberKind::Property(property) => self.check_object_property(property),
+            ObjectMemberKind::Method(method) => self.check_object_method(method),
             ObjectMemberKind::For { variables, body, .. } => {
-                self.variable_names(variables);
-                self.generated_members(member.span.start, body);
+                self.check_variable_names(variables);
+                self.check_generated_members(member.span.start, body);
             }
             _ => {}
         }
     }
 
-    fn object_property(&mut self, property: PropertyId) {
+    /// Checks the modifiers of a property in an object body, and that only a local one has a type annotation.
+    fn check_object_property(&mut self, property: PropertyId) {
         let property = self.ast[property];
-        let set = self.modifiers(property.modifiers, Place::ObjectMember);
+        let set = self.check_modifiers(property.modifiers, Place::ObjectMember);
         if let Some(ty) = property.ty
             && property.modifiers.is_empty()
             && !set.is_local()
@@ -263,22 +277,24 @@ impl<'a> Checker<'a> {
         }
     }
 
-    fn object_method(&mut self, method: MethodId) {
+    /// Checks that a method in an object body is local, and has no type parameters.
+    fn check_object_method(&mut self, method: MethodId) {
         let method = self.ast[method];
-        let set = self.modifiers(method.modifiers, Place::ObjectMethod);
+        let set = self.check_modifiers(method.modifiers, Place::ObjectMethod);
         if !set.is_local() {
+            // Any other modifier has just been reported as invalid, which is enough.
             if set.without_local_and_const().is_empty() {
                 let text = "Method needs a `local` modifier because it is defined in an object, not a class.";
                 self.report(DiagnosticCode::InvalidModifier, method.name.span, text);
             }
             return;
         }
-        self.library_type_parameters(method.type_params);
+        self.reject_type_parameters(method.type_params);
     }
 
-    /// A `for` generator makes no properties and methods, also not through a `when` in it. A `for` in it
-    /// is looked at by itself.
-    fn generated_members(&mut self, start: u32, body: BodyId) {
+    /// Reports properties and methods in the body of a `for` generator, including those in a nested `when`. The error
+    /// points at the keyword `for`, which begins at `start`. A nested `for` is checked separately.
+    fn check_generated_members(&mut self, start: u32, body: BodyId) {
         let keyword = Span::new(start, start + 3);
         let mut bodies = vec![body];
         while let Some(body) = bodies.pop() {

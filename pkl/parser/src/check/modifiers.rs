@@ -1,10 +1,10 @@
-//! Which modifiers stand where.
+//! Checks that each modifier, such as `local` or `abstract`, is allowed on its declaration and beside the others.
 
 use super::{Checker, Origin};
 use crate::DiagnosticCode;
 use crate::ast::{List, Modifier, ModifierKind, ModifierSet};
 
-/// What modifiers stand before.
+/// The kind of declaration that modifiers are applied to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Place {
     Module,
@@ -31,6 +31,7 @@ impl Place {
         }
     }
 
+    /// The name of such declarations in an error message.
     const fn plural(self) -> &'static str {
         match self {
             Self::Module => "modules",
@@ -64,8 +65,8 @@ impl ModifierSet {
 }
 
 impl Checker<'_> {
-    /// Reports modifiers that can't stand at a place, alone or together; gives them as a set.
-    pub(super) fn modifiers(&mut self, modifiers: List<Modifier>, place: Place) -> ModifierSet {
+    /// Reports modifiers that are not allowed at a place, alone or together, and returns all of them as a set.
+    pub(super) fn check_modifiers(&mut self, modifiers: List<Modifier>, place: Place) -> ModifierSet {
         let ast = self.ast;
         let set = ast.modifier_set(modifiers);
         for modifier in &ast[modifiers] {
@@ -76,11 +77,12 @@ impl Checker<'_> {
         set
     }
 
+    /// The error message for the modifier `kind`, if it is wrong at a place or beside the others in `set`.
     fn modifier_error(&self, kind: ModifierKind, set: ModifierSet, place: Place) -> Option<String> {
         use ModifierKind as M;
         let name = kind.as_str();
         if !place.allows(kind) {
-            // What no module can have is not the fault of amending.
+            // The message mentions amending only if the modifier would be allowed on another module.
             let amends = place == Place::AmendingModule && Place::Module.allows(kind);
             let place = if place == Place::AmendingModule && !amends { Place::Module } else { place };
             return Some(format!("Modifier `{name}` is not applicable to {}.", place.plural()));
@@ -89,7 +91,7 @@ impl Checker<'_> {
             M::External if self.origin == Origin::User => {
                 Some("External members can only be defined by standard library modules.".to_owned())
             }
-            // What can't stand here at all is reported first.
+            // If another modifier is not allowed here at all, report that one and no combinations.
             _ if set.iter().any(|other| !place.allows(other)) => None,
             M::Open if set.is_abstract() => Some(redundant(name, "abstract")),
             M::Hidden | M::Fixed if set.is_local() => Some(redundant(name, "local")),

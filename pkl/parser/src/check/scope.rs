@@ -1,4 +1,4 @@
-//! What may be defined once only.
+//! Finds names and constant keys that are defined twice in one scope, and derives the name of an import.
 
 use rustc_hash::FxHashSet;
 
@@ -15,13 +15,15 @@ enum ConstantKey<'a> {
     Null,
     Bool(bool),
     Int(i64),
+    /// The bits of the number, since `f64` cannot be hashed.
     Float(u64),
     String(&'a str),
 }
 
 impl Checker<'_> {
-    /// Imports, classes, type aliases and properties share their names; methods have theirs.
-    pub(super) fn module_names(&mut self, module: &Module) {
+    /// Reports duplicate names in a module. Imports, classes, type aliases and properties share one namespace; methods
+    /// have their own.
+    pub(super) fn check_module_names(&mut self, module: &Module) {
         let ast = self.ast;
         let mut values = FxHashSet::default();
         let mut methods = FxHashSet::default();
@@ -39,6 +41,7 @@ impl Checker<'_> {
         }
     }
 
+    /// The name that an import defines, and the span at which a duplicate is reported.
     fn imported_name(&self, import: &Import) -> Option<(Symbol, Span)> {
         if let Some(alias) = import.alias {
             return Some((alias.symbol, alias.span));
@@ -47,7 +50,8 @@ impl Checker<'_> {
         Some((self.interner.intern(name), import.span))
     }
 
-    pub(super) fn class_names(&mut self, members: List<ClassMember>) {
+    /// Reports duplicate properties and duplicate methods of a class.
+    pub(super) fn check_class_names(&mut self, members: List<ClassMember>) {
         let ast = self.ast;
         let mut properties = FxHashSet::default();
         let mut methods = FxHashSet::default();
@@ -59,14 +63,15 @@ impl Checker<'_> {
         }
     }
 
-    /// Properties, locals, methods and the constant keys of entries have each their names. What follows a
-    /// generator, and keys beside one or beside keys that aren't constant, are looked at when the object is made.
-    pub(super) fn object_names(&mut self, body: &Body) {
+    /// Reports duplicates in an object body. Properties, locals, methods and entry keys each have their own namespace.
+    /// Members after a generator are left to the evaluator.
+    pub(super) fn check_object_names(&mut self, body: &Body) {
         let ast = self.ast;
         let mut properties = FxHashSet::default();
         let mut locals = FxHashSet::default();
         let mut methods = FxHashSet::default();
         let mut keys = FxHashSet::default();
+        // Keys are compared here only if all are constant, and no predicate or generator can affect the entries.
         let keys_are_known = ast[body.members].iter().all(|member| match member.kind {
             ObjectMemberKind::Entry { key, .. } => constant_key(ast, key).is_some(),
             ObjectMemberKind::Predicate { .. } => false,
@@ -84,7 +89,7 @@ impl Checker<'_> {
                     let Some(constant) = constant_key(ast, key) else { continue };
                     let shown = self.shown_key(&constant, key);
                     if !keys.insert(constant) {
-                        self.duplicate(ast[key].span, &shown);
+                        self.report_duplicate(ast[key].span, &shown);
                     }
                 }
                 _ => {}
@@ -92,8 +97,8 @@ impl Checker<'_> {
         }
     }
 
-    /// The variables of a `for` generator.
-    pub(super) fn variable_names(&mut self, variables: List<Parameter>) {
+    /// Reports a `for` generator whose two variables have the same name.
+    pub(super) fn check_variable_names(&mut self, variables: List<Parameter>) {
         let mut names = FxHashSet::default();
         for variable in &self.ast[variables] {
             if let Some(name) = variable.name {
@@ -102,6 +107,7 @@ impl Checker<'_> {
         }
     }
 
+    /// Formats an entry's key for an error message.
     fn shown_key(&self, constant: &ConstantKey<'_>, key: ExprId) -> String {
         match constant {
             ConstantKey::Int(value) => value.to_string(),
@@ -110,7 +116,8 @@ impl Checker<'_> {
         }
     }
 
-    pub(super) fn type_parameter_names(&mut self, params: List<TypeParameter>) {
+    /// Reports duplicate type parameters.
+    pub(super) fn check_type_parameter_names(&mut self, params: List<TypeParameter>) {
         let mut names = FxHashSet::default();
         for param in &self.ast[params] {
             if !names.insert(param.name.symbol) {
@@ -124,14 +131,15 @@ impl Checker<'_> {
         self.define(names, name.symbol, name.span);
     }
 
+    /// Adds a name to a namespace, and reports it if it is already there.
     fn define(&mut self, names: &mut FxHashSet<Symbol>, symbol: Symbol, span: Span) {
         if !names.insert(symbol) {
             let shown = self.interner.text(symbol);
-            self.duplicate(span, &shown);
+            self.report_duplicate(span, &shown);
         }
     }
 
-    fn duplicate(&mut self, span: Span, shown: &str) {
+    fn report_duplicate(&mut self, span: Span, shown: &str) {
         let text = format!("Duplicate definition of member `{shown}`.");
         let detail = Some(SyntaxDetail::DuplicateMember { name: shown.into() });
         self.diagnostics
@@ -139,7 +147,7 @@ impl Checker<'_> {
     }
 }
 
-/// Whether how many members it makes is decided when the object is made.
+/// Whether a member is a spread, `when` or `for`, and so yields a number of members that only evaluation can tell.
 fn is_generator(member: &ObjectMember) -> bool {
     matches!(
         member.kind,
@@ -147,7 +155,7 @@ fn is_generator(member: &ObjectMember) -> bool {
     )
 }
 
-/// The positions among all bodies of those of `when` and `for`, whose members may be made often or never.
+/// The indices in [`Ast::bodies`] of the bodies of `when` and `for`, whose members may be created many times or never.
 pub(super) fn generated_bodies(ast: &Ast) -> FxHashSet<usize> {
     let members = ast.bodies().iter().flat_map(|body| &ast[body.members]);
     let bodies = members.flat_map(|member| match member.kind {
@@ -158,6 +166,7 @@ pub(super) fn generated_bodies(ast: &Ast) -> FxHashSet<usize> {
     bodies.flatten().map(BodyId::index).collect()
 }
 
+/// The value of a key that is a literal, possibly negated or in parentheses.
 fn constant_key(ast: &Ast, mut key: ExprId) -> Option<ConstantKey<'_>> {
     while let ExprKind::Parenthesized(inner) = ast[key].kind {
         key = inner;
@@ -189,6 +198,7 @@ pub fn import_name(uri: &str) -> &str {
     if let Some(name) = uri.strip_prefix("pkl:") {
         return name.rsplit('.').next().unwrap_or(name);
     }
+    // A package's URI has the module's path in its fragment. The fragment of a web address is not part of the path.
     let is_web = uri.starts_with("https:") || uri.starts_with("http:");
     let path = match uri.split_once('#') {
         Some((_, fragment)) if !is_web => fragment,

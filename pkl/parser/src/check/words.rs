@@ -1,5 +1,8 @@
-//! `module`, `this` and `outer` by themselves where only const members may be used. What is read from them is looked
-//! at when it is read.
+//! Rejects a bare `module`, `this` or `outer` where only `const` members may be used. A member access such as
+//! `this.name` is checked by the evaluator instead.
+//!
+//! A *word* is one of these three keywords. The check does not walk the tree: it lists the source ranges (*regions*)
+//! that affect a word's meaning, and sweeps over words and regions in source order.
 
 use rustc_hash::FxHashSet;
 use std::cmp::Reverse;
@@ -14,9 +17,9 @@ use crate::{DiagnosticCode, Span};
 /// A part of the text that decides what words in it mean.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Region {
-    /// A property, by whose name it is called, or a member without name.
+    /// A property with its name, or an element, entry or predicate, which has none.
     Member(Option<Name>),
-    /// A const member, or an alias; whether it is one of a class or module.
+    /// A const member or a type alias. `declared` is true if it belongs to a class or module, not to an object body.
     Const {
         name: Name,
         declared: bool,
@@ -29,7 +32,8 @@ enum Region {
     Function,
     /// Constraints, in which `this` is the value.
     Constraint,
-    /// What is evaluated with a body: no part of a const member.
+    /// A key, a predicate's condition, a spread or a generator. It is evaluated with the body that contains it, and
+    /// does not count as part of a const member.
     Header,
 }
 
@@ -41,16 +45,18 @@ enum Word {
 }
 
 impl Checker<'_> {
-    /// Looks at the words of a module.
-    pub(super) fn words(&mut self, module: &Module) {
+    /// Reports each bare `module`, `this` and `outer` that is used where it is not allowed.
+    pub(super) fn check_words(&mut self, module: &Module) {
         let mut words = words(self.ast);
         if words.is_empty() {
             return;
         }
         words.sort_by_key(|(span, _)| span.start);
         let mut regions = regions(self.ast, module);
+        // Of two regions that start together, the outer one comes first.
         regions.sort_by_key(|(span, _)| (span.start, Reverse(span.end)));
         let mut regions = regions.into_iter().peekable();
+        // The stack of regions that contain the current word, the innermost last.
         let mut around: Vec<(Span, Region)> = Vec::new();
         for (place, word) in words {
             while let Some(region) = regions.next_if(|(span, _)| span.start <= place.start) {
@@ -60,7 +66,7 @@ impl Checker<'_> {
             leave(&mut around, place.start);
             let inside_out = || around.iter().rev().map(|(_, region)| *region);
             let text = match word {
-                Word::Module => self.of_module(inside_out()),
+                Word::Module => self.module_error(inside_out()),
                 Word::This => is_const_this(inside_out())
                     .then(|| "Cannot reference `this` from here because it is not `const`.".to_owned()),
                 Word::Outer => is_const_outer(inside_out())
@@ -72,7 +78,8 @@ impl Checker<'_> {
         }
     }
 
-    fn of_module(&self, inside_out: impl Iterator<Item = Region>) -> Option<String> {
+    /// The error message for `module` within these regions: in a class body, an annotation or a const member.
+    fn module_error(&self, inside_out: impl Iterator<Item = Region>) -> Option<String> {
         let mut member = None;
         let mut constant = None;
         for region in inside_out {
@@ -86,6 +93,8 @@ impl Checker<'_> {
                 _ => {}
             }
         }
+        // Outside const members `module` is allowed. The message names the innermost property, or else the
+        // const member.
         let constant = constant?;
         let name = member.flatten().unwrap_or(constant);
         let name = self.interner.text(name.symbol);
@@ -93,14 +102,14 @@ impl Checker<'_> {
     }
 }
 
-/// Takes off the regions that end before a place; they lie in each other.
+/// Pops the regions that end at or before an offset. Regions nest, so those are at the top of the stack.
 fn leave(around: &mut Vec<(Span, Region)>, place: u32) {
     while around.last().is_some_and(|(span, _)| span.end <= place) {
         around.pop();
     }
 }
 
-/// Whether the innermost object is a class or module of which a const member is evaluated.
+/// Whether `this` refers to a class or module from within one of its const members, which is an error.
 fn is_const_this(inside_out: impl Iterator<Item = Region>) -> bool {
     for region in inside_out {
         match region {
@@ -112,7 +121,8 @@ fn is_const_this(inside_out: impl Iterator<Item = Region>) -> bool {
     false
 }
 
-/// Whether the second object is a class or module of which a const member is evaluated.
+/// Whether `outer` refers to a class or module from within one of its const members, which is an error. That is so
+/// when exactly one object body lies between the word and the const member.
 fn is_const_outer(inside_out: impl Iterator<Item = Region>) -> bool {
     let mut in_body = false;
     for region in inside_out {
@@ -128,7 +138,7 @@ fn is_const_outer(inside_out: impl Iterator<Item = Region>) -> bool {
     false
 }
 
-/// The words that stand by themselves.
+/// Finds each `module`, `this` and `outer` that is not the receiver of a member access.
 fn words(ast: &Ast) -> Vec<(Span, Word)> {
     let word = |kind: &ExprKind| match kind {
         ExprKind::Module => Some(Word::Module),
@@ -148,10 +158,12 @@ fn words(ast: &Ast) -> Vec<(Span, Word)> {
     words.filter(|(span, _)| alone(span)).collect()
 }
 
+/// Lists all regions of a module, unsorted.
 fn regions(ast: &Ast, module: &Module) -> Vec<(Span, Region)> {
     let mut regions = Vec::new();
     let declared = declared_names(ast, module);
     for property in ast.properties() {
+        // The region starts at the name, which leaves out the annotations.
         let span = Span::new(property.name.span.start, property.span.end);
         regions.push((span, Region::Member(Some(property.name))));
         if ast.modifier_set(property.modifiers).contains(ModifierKind::Const) {
@@ -188,9 +200,11 @@ fn regions(ast: &Ast, module: &Module) -> Vec<(Span, Region)> {
     regions
 }
 
+/// Adds the regions of object bodies, of their unnamed members, and of those members' headers.
 fn bodies(ast: &Ast, regions: &mut Vec<(Span, Region)>) {
     let generated = scope::generated_bodies(ast);
     for (index, body) in ast.bodies().iter().enumerate() {
+        // The body of a `for` or `when` creates no object of its own.
         if !generated.contains(&index) {
             regions.push((body.span, Region::Body));
         }

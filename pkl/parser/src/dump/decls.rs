@@ -1,4 +1,6 @@
-//! Modules and declarations as text.
+//! Dumps modules and declarations as S-expressions, for tests and debugging.
+//!
+//! Each method writes the start of its node, and schedules the rest as [`Step`]s instead of recursing.
 
 use super::{Dumper, Step, each};
 use crate::ast::{
@@ -21,7 +23,8 @@ impl Dumper<'_> {
                 steps.extend([Step::Text(kind), Step::String(base.uri)]);
             }
             steps.push(Step::Text(")"));
-            self.next(steps);
+            self.schedule(steps);
+            // Finish the header before the imports and members are scheduled, as they would go in front of it.
             self.run();
         }
         let mut steps = Vec::new();
@@ -40,7 +43,7 @@ impl Dumper<'_> {
             };
             steps.extend([Step::Newline, step]);
         }
-        self.next(steps);
+        self.schedule(steps);
     }
 
     pub(super) fn class(&mut self, class: ClassId) {
@@ -62,7 +65,7 @@ impl Dumper<'_> {
             steps.extend([Step::Dedent, Step::Text("}")]);
         }
         steps.push(Step::Text(")"));
-        self.next(steps);
+        self.schedule(steps);
     }
 
     pub(super) fn type_alias(&mut self, alias: TypeAliasId) {
@@ -72,7 +75,7 @@ impl Dumper<'_> {
         let mut steps = vec![Step::Name(alias.name)];
         steps.extend(self.type_parameters(alias.type_params));
         steps.extend([Step::Text(" = "), Step::Type(alias.ty), Step::Text(")")]);
-        self.next(steps);
+        self.schedule(steps);
     }
 
     pub(super) fn property(&mut self, property: PropertyId) {
@@ -89,7 +92,7 @@ impl Dumper<'_> {
             }
         }
         steps.push(Step::Text(")"));
-        self.next(steps);
+        self.schedule(steps);
     }
 
     pub(super) fn method(&mut self, method: MethodId) {
@@ -105,9 +108,10 @@ impl Dumper<'_> {
         steps.extend(method.return_type.into_iter().flat_map(|ty| [Step::Text(": "), Step::Type(ty)]));
         steps.extend(method.body.into_iter().flat_map(|body| [Step::Text(" = "), Step::Expr(body)]));
         steps.push(Step::Text(")"));
-        self.next(steps);
+        self.schedule(steps);
     }
 
+    /// The steps for ` <in T out U>`; none for an empty list.
     fn type_parameters(&self, params: List<TypeParameter>) -> Vec<Step> {
         if params.is_empty() {
             return Vec::new();
@@ -126,7 +130,7 @@ impl Dumper<'_> {
         steps
     }
 
-    /// What stands before a declaration; doc comment and annotations on lines of their own.
+    /// Writes a declaration's doc comment and annotations, on lines of their own, and then its modifiers.
     fn preamble(
         &mut self,
         doc: Option<DocComment>,
@@ -152,10 +156,11 @@ impl Dumper<'_> {
         }
     }
 
-    /// Writes steps before returning. Only annotations need it, which don't nest.
+    /// Writes these steps at once, leaving the pending ones for later. The recursion is bounded: only annotations need
+    /// it, and they don't nest.
     fn run_now(&mut self, steps: Vec<Step>) {
         let later = std::mem::take(&mut self.later);
-        self.next(steps);
+        self.schedule(steps);
         self.run();
         self.later = later;
     }

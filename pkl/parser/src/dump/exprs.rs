@@ -1,4 +1,6 @@
-//! Expressions, types, strings and object bodies as text.
+//! Dumps expressions, types, strings and object bodies as S-expressions, for tests and debugging.
+//!
+//! Each method writes the start of its node, and schedules the rest as [`Step`]s instead of recursing.
 
 use std::fmt::Write;
 
@@ -12,6 +14,7 @@ impl Dumper<'_> {
     pub(super) fn expr(&mut self, expr: ExprId) {
         use Step::{Body, Expr, Name, String, Text, Type};
         let ast = self.ast;
+        // A leaf is written at once. Any other node yields its opening text and the steps for its parts.
         let (open, mut steps) = match ast[expr].kind {
             ExprKind::Error => return self.out.push_str("(error)"),
             ExprKind::Null => return self.out.push_str("null"),
@@ -76,9 +79,10 @@ impl Dumper<'_> {
         };
         self.out.push_str(open);
         steps.push(Text(")"));
-        self.next(steps);
+        self.schedule(steps);
     }
 
+    /// Appends the arguments of a member access. An empty list is written as `()`, to tell a call from a property read.
     fn with_optional_args(&self, steps: Vec<Step>, args: Option<List<ExprId>>) -> Vec<Step> {
         match args {
             None => steps,
@@ -91,6 +95,7 @@ impl Dumper<'_> {
         }
     }
 
+    /// Dumps a string literal. A prefix shows its delimiter: one `#` for each pound sign, and `""` if it is multi-line.
     pub(super) fn string(&mut self, string: StringId) {
         let literal = self.ast[string];
         for _ in 0..literal.delimiter.pounds {
@@ -111,7 +116,7 @@ impl Dumper<'_> {
             }
         }
         steps.push(Step::Text(")"));
-        self.next(steps);
+        self.schedule(steps);
     }
 
     pub(super) fn ty(&mut self, ty: TypeId) {
@@ -123,7 +128,7 @@ impl Dumper<'_> {
             TypeKind::Nothing => return self.out.push_str("nothing"),
             TypeKind::Module => return self.out.push_str("module"),
             TypeKind::StringLiteral(string) => return self.string(string),
-            TypeKind::Declared { name, args } if args.is_empty() => return self.next(self.dotted(name)),
+            TypeKind::Declared { name, args } if args.is_empty() => return self.schedule(self.dotted(name)),
             TypeKind::Declared { name, args } => {
                 let mut steps = self.dotted(name);
                 steps.extend(each(" ", &ast[args], |arg| Type(*arg)));
@@ -133,6 +138,7 @@ impl Dumper<'_> {
             TypeKind::Union { members, default } => {
                 let mut steps = each(" ", &ast[members], |member| Type(*member));
                 if let Some(default) = default {
+                    // Each alternative has two steps, a space and the type. The default gets a star in its space.
                     steps[default as usize * 2] = Text(" *");
                 }
                 ("(|", steps)
@@ -151,9 +157,10 @@ impl Dumper<'_> {
         };
         self.out.push_str(open);
         steps.push(Text(")"));
-        self.next(steps);
+        self.schedule(steps);
     }
 
+    /// The steps for `a.b.c`.
     pub(super) fn dotted(&self, name: List<Name>) -> Vec<Step> {
         each(".", &self.ast[name], |name| Step::Name(*name)).into_iter().skip(1).collect()
     }
@@ -164,7 +171,7 @@ impl Dumper<'_> {
             None => self.out.push('_'),
         }
         if let Some(ty) = parameter.ty {
-            self.next([Step::Text(": "), Step::Type(ty)]);
+            self.schedule([Step::Text(": "), Step::Type(ty)]);
         }
     }
 
@@ -181,7 +188,7 @@ impl Dumper<'_> {
             steps.extend([Step::Newline, Step::Member(*member)]);
         }
         steps.extend([Step::Dedent, Step::Text("}")]);
-        self.next(steps);
+        self.schedule(steps);
     }
 
     pub(super) fn object_member(&mut self, member: ObjectMember) {
@@ -209,9 +216,10 @@ impl Dumper<'_> {
         };
         self.out.push_str(open);
         steps.push(Text(")"));
-        self.next(steps);
+        self.schedule(steps);
     }
 
+    /// The steps for the key or condition of an entry or predicate, followed by its value.
     fn keyed(&self, key: ExprId, value: MemberValue) -> Vec<Step> {
         let mut steps = vec![Step::Expr(key)];
         match value {

@@ -1,8 +1,8 @@
-//! The tree as compact text, for tests and for looking at it.
+//! Dumps a syntax tree as compact S-expressions, for tests and debugging.
 //!
 //! A node is `(kind parts…)`; each member begins a line. Spans are left out,
-//! and modifiers are in one order. The writer keeps what it has
-//! yet to write on a stack of its own, since a tree may be deeper than the machine's.
+//! and modifiers are in a fixed order. The writer keeps its pending steps on an explicit stack,
+//! since a tree may be too deep for the call stack.
 
 mod decls;
 mod exprs;
@@ -56,7 +56,7 @@ struct Dumper<'a> {
     interner: &'a Interner,
     out: String,
     depth: usize,
-    /// What to write, the next last.
+    /// The stack of pending steps. The last is written next.
     later: Vec<Step>,
 }
 
@@ -65,6 +65,7 @@ impl<'a> Dumper<'a> {
         Self { source, ast, interner, out: String::new(), depth: 0, later: Vec::new() }
     }
 
+    /// Writes the pending steps, and returns the text with a final line end.
     fn finish(mut self) -> String {
         self.run();
         if !self.out.is_empty() {
@@ -73,6 +74,7 @@ impl<'a> Dumper<'a> {
         self.out
     }
 
+    /// Writes pending steps until none is left. The step for a node schedules further steps for its parts.
     fn run(&mut self) {
         while let Some(step) = self.later.pop() {
             match step {
@@ -96,6 +98,7 @@ impl<'a> Dumper<'a> {
         }
     }
 
+    /// Begins an indented line, except at the start of the output.
     fn newline(&mut self) {
         if self.out.is_empty() {
             return;
@@ -117,12 +120,12 @@ impl<'a> Dumper<'a> {
     }
 
     /// Puts steps before everything that is yet to be written, in order.
-    fn next(&mut self, steps: impl IntoIterator<Item = Step, IntoIter: DoubleEndedIterator>) {
+    fn schedule(&mut self, steps: impl IntoIterator<Item = Step, IntoIter: DoubleEndedIterator>) {
         self.later.extend(steps.into_iter().rev());
     }
 }
 
-/// `prefix item` for each item.
+/// Two steps for each item: the prefix, then the item.
 fn each<T>(prefix: &'static str, items: &[T], step: impl Fn(&T) -> Step) -> Vec<Step> {
     items.iter().flat_map(|item| [Step::Text(prefix), step(item)]).collect()
 }

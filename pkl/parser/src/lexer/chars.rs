@@ -1,7 +1,7 @@
-//! Which characters names are made of.
+//! Classifies the characters of identifiers.
 //!
-//! Names are those of Unicode's identifiers with `_` and `$`, of the Basic Multilingual Plane only, and,
-//! after the first character, with characters that are ignorable in identifiers.
+//! A name is a Unicode identifier that may also contain `_` and `$`, within the Basic Multilingual Plane only. After
+//! the first character it may also contain the control and format characters that are ignorable in identifiers.
 
 /// The bytes that are letters, digits, `_` and `$` of ASCII.
 static PLAIN: [bool; 256] = {
@@ -14,12 +14,12 @@ static PLAIN: [bool; 256] = {
     table
 };
 
-/// Whether a byte is one of those that nearly all names consist of.
+/// Whether a byte is an ASCII letter or digit, `_` or `$`. This is the fast path for nearly all names.
 pub(super) fn is_plain(byte: u8) -> bool {
     PLAIN[usize::from(byte)]
 }
 
-/// Whether a byte that isn't plain ends a name for sure: it begins no character that names may have inside.
+/// Whether a byte that failed [`is_plain`] certainly ends a name, so that its character need not be decoded.
 pub(super) fn ends_name(byte: u8) -> bool {
     matches!(byte, b'\t'..=b'\r' | b' '..=b'~')
 }
@@ -42,7 +42,7 @@ pub(super) fn continues_name(c: char) -> bool {
     }
 }
 
-/// What begins an identifier of Unicode but not one that is stable under normalisation.
+/// Whether a character may begin an identifier, but is left out of `XID_Start` for being unstable under normalisation.
 fn only_id_start(c: char) -> bool {
     matches!(
         c,

@@ -1,7 +1,7 @@
-//! From text to tokens.
+//! The lexer, which splits Pkl source into tokens.
 //!
-//! The lexer never fails: what is wrong becomes a diagnostic, and every byte is in some token. It knows
-//! where in a string it is by a stack of its own, so that strings in interpolations in strings may nest
+//! The lexer never fails: each error becomes a diagnostic, and every byte is in some token. It keeps the
+//! open strings on an explicit stack, so that strings in interpolations in strings may nest
 //! as deep as memory allows.
 
 mod chars;
@@ -71,6 +71,7 @@ impl<'s> Lexer<'s> {
         lexer
     }
 
+    /// Consumes and returns the next token. At the end of the text, that is always [`TokenKind::End`].
     pub(crate) fn next_token(&mut self) -> Token {
         let start = self.position;
         let kind = if self.in_string { self.string_piece() } else { self.code() };
@@ -108,6 +109,7 @@ impl<'s> Lexer<'s> {
         }
     }
 
+    /// Records an error for the range from `start` to the current position.
     fn report(&mut self, code: DiagnosticCode, start: usize, text: &str) {
         self.diagnostics.push(Diagnostic::new(code, self.span_from(start), text));
     }
@@ -122,6 +124,7 @@ impl<'s> Lexer<'s> {
         self.diagnostics.push(Diagnostic::new(code, span, &message));
     }
 
+    /// Consumes one token outside the text of a string, chosen by its first byte.
     fn code(&mut self) -> TokenKind {
         use TokenKind as K;
         let Some(byte) = self.peek() else {
@@ -143,7 +146,7 @@ impl<'s> Lexer<'s> {
         }
     }
 
-    /// `\r\n`, or white space without it: outside of strings a lone `\r` ends no line.
+    /// Consumes `\r\n` as a line end, or else a run of white space. Outside strings, a lone `\r` is white space.
     fn white_space(&mut self) -> TokenKind {
         if self.at_line_end() {
             self.position += 2;
@@ -174,12 +177,14 @@ impl<'s> Lexer<'s> {
         self.position += rest.iter().position(|byte| matches!(byte, b'\n' | b'\r')).unwrap_or(rest.len());
     }
 
+    /// Consumes an identifier or a keyword.
     fn word(&mut self) -> TokenKind {
         let start = self.position;
         self.skip_name();
         let Some(keyword) = TokenKind::keyword(&self.source[start..self.position]) else {
             return TokenKind::Identifier;
         };
+        // `import*`, `read?` and `read*` are single tokens.
         let (sign, longer) = match keyword {
             TokenKind::Import => (b'*', TokenKind::ImportGlob),
             TokenKind::Read if self.peek() == Some(b'?') => (b'?', TokenKind::ReadNullable),
@@ -189,9 +194,11 @@ impl<'s> Lexer<'s> {
         if self.eat(sign) { longer } else { keyword }
     }
 
+    /// Moves past the characters of an identifier.
     fn skip_name(&mut self) {
         loop {
             let rest = &self.bytes[self.position..];
+            // Skip ASCII by bytes, and decode a character only where it might continue the name.
             let length = rest.iter().position(|byte| !chars::is_plain(*byte)).unwrap_or(rest.len());
             self.position += length;
             if rest.get(length).is_none_or(|byte| chars::ends_name(*byte)) {
@@ -204,6 +211,7 @@ impl<'s> Lexer<'s> {
         }
     }
 
+    /// Consumes an identifier in back-quotes, which must close on the same line.
     fn quoted_name(&mut self) -> TokenKind {
         self.position += 1;
         self.skip_while(|byte| !matches!(byte, b'`' | b'\n' | b'\r'));
@@ -214,6 +222,7 @@ impl<'s> Lexer<'s> {
         TokenKind::Unknown
     }
 
+    /// Consumes a token that begins with `/`: a comment or the division operator.
     fn slash(&mut self) -> TokenKind {
         self.position += 1;
         if self.eat(b'/') {
@@ -234,12 +243,14 @@ impl<'s> Lexer<'s> {
         TokenKind::BlockComment
     }
 
+    /// Consumes a token that begins with `#`: a shebang, or the start of a string such as `#"…"#`.
     fn pound(&mut self) -> TokenKind {
         if self.peek_at(1) == Some(b'!') && self.may_be_shebang {
             self.may_be_shebang = false;
             self.skip_to_line_end();
             return TokenKind::Shebang;
         }
+        // A shebang line after the first token is one error for the whole line.
         if self.peek_at(1) == Some(b'!') && self.bytes[..self.position].ends_with(b"\n") {
             let start = self.position;
             self.skip_to_line_end();
@@ -260,6 +271,7 @@ impl<'s> Lexer<'s> {
         TokenKind::Unknown
     }
 
+    /// Consumes an operator or punctuation, taking the longest match.
     fn sign(&mut self, byte: u8) -> TokenKind {
         use TokenKind as K;
         if byte == b'.' && self.peek_at(1).is_some_and(|next| next.is_ascii_digit()) {
@@ -313,6 +325,7 @@ impl<'s> Lexer<'s> {
         kind
     }
 
+    /// Consumes `(`. In an interpolation it is counted, so that its `)` does not end the interpolation.
     fn left_paren(&mut self) -> TokenKind {
         self.position += 1;
         if let Some(string) = self.strings.last_mut() {
@@ -321,6 +334,7 @@ impl<'s> Lexer<'s> {
         TokenKind::LeftParen
     }
 
+    /// Consumes `)`. An unmatched one in an interpolation ends that, and the lexer resumes the string.
     fn right_paren(&mut self) -> TokenKind {
         self.position += 1;
         let Some(string) = self.strings.last_mut() else {
@@ -334,6 +348,7 @@ impl<'s> Lexer<'s> {
         TokenKind::InterpolationEnd
     }
 
+    /// Consumes and reports an incomplete operator, such as `&`. `meant` is the suggestion in the message.
     fn wrong_sign(&mut self, length: usize, meant: &str) -> TokenKind {
         let start = self.position;
         self.position += length;
@@ -343,7 +358,7 @@ impl<'s> Lexer<'s> {
         TokenKind::Unknown
     }
 
-    /// A name of other letters than ASCII's, or characters that begin nothing, a whole run of them.
+    /// Consumes a name that begins with a non-ASCII letter, or else a run of characters that cannot begin a token.
     fn other_character(&mut self) -> TokenKind {
         let start = self.position;
         let Some(first) = self.peek_char() else {
@@ -354,6 +369,7 @@ impl<'s> Lexer<'s> {
             return TokenKind::Identifier;
         }
         self.position += first.len_utf8();
+        // One error covers repetitions of the character, and any non-ASCII characters that cannot begin a name.
         while let Some(c) = self.peek_char() {
             if (c.is_ascii() && c != first) || chars::starts_name(c) {
                 break;

@@ -1,9 +1,9 @@
-//! Numbers.
+//! Finds the extent of integer and floating-point literals. The parser computes their values.
 
 use super::Lexer;
 use crate::{DiagnosticCode, TokenKind};
 
-/// What may stand for a digit's place in one base.
+/// The digits of one base, and the name of its numbers in error messages.
 struct Digits {
     name: &'static str,
     is_digit: fn(u8) -> bool,
@@ -15,7 +15,7 @@ const BINARY: Digits = Digits { name: "binary number", is_digit: |byte| matches!
 const OCTAL: Digits = Digits { name: "octal number", is_digit: |byte| matches!(byte, b'0'..=b'7') };
 
 impl Lexer<'_> {
-    /// A number, which begins with a digit or with a point and a digit.
+    /// Consumes a number, which begins with a digit or with a point and a digit.
     pub(super) fn number(&mut self) -> TokenKind {
         if self.peek() == Some(b'0') {
             let base = match self.peek_at(1) {
@@ -36,6 +36,7 @@ impl Lexer<'_> {
         if fraction || exponent { TokenKind::Float } else { TokenKind::Int }
     }
 
+    /// Consumes a point and its digits, and returns whether there were any. In `5.min` the point is a member access.
     fn fraction(&mut self) -> bool {
         let follows = self.peek() == Some(b'.') && matches!(self.peek_at(1), Some(b'0'..=b'9' | b'_'));
         if follows {
@@ -45,6 +46,7 @@ impl Lexer<'_> {
         follows
     }
 
+    /// Consumes an exponent such as `e-3`, and returns whether there was one.
     fn exponent(&mut self) -> bool {
         let follows = matches!(self.peek(), Some(b'e' | b'E'));
         if follows {
@@ -55,7 +57,7 @@ impl Lexer<'_> {
         follows
     }
 
-    /// At least one digit, then digits and underscores.
+    /// Consumes digits and underscores, and reports an error unless they begin with a digit.
     fn digits(&mut self, digits: &Digits) {
         match self.peek() {
             Some(b'_') => {

@@ -1,10 +1,12 @@
-//! Strings, piece by piece.
+//! Splits string literals into tokens (*pieces*): delimiters, runs of text, line ends, escapes and interpolations.
+//!
+//! `pounds` is the number of `#` around a string, as in `#"…"#`. Its escapes need as many after the backslash: `\#n`.
 
 use super::{Lexer, OpenString};
 use crate::{DiagnosticCode, TokenKind};
 
 impl Lexer<'_> {
-    /// The opening delimiter of a string.
+    /// Consumes the opening delimiter of a string, and enters the string.
     pub(super) fn string_start(&mut self) -> TokenKind {
         let start = self.position;
         self.skip_while(|byte| byte == b'#');
@@ -19,7 +21,7 @@ impl Lexer<'_> {
         TokenKind::StringStart
     }
 
-    /// The next piece of the innermost string.
+    /// Consumes the next piece of the innermost string.
     pub(super) fn string_piece(&mut self) -> TokenKind {
         let Some(&OpenString { pounds, multiline, .. }) = self.strings.last() else {
             unreachable!("the lexer is in a string only while one is open")
@@ -29,14 +31,16 @@ impl Lexer<'_> {
             self.skip_while(|byte| !matches!(byte, b'"' | b'\\' | b'\n' | b'\r'));
             let kind = match self.peek() {
                 None => TokenKind::End,
-                Some(b'"') if self.closes(pounds, multiline) => TokenKind::StringEnd,
-                Some(b'\\') if self.follow(1, pounds) => TokenKind::StringEscape,
+                Some(b'"') if self.at_closing_delimiter(pounds, multiline) => TokenKind::StringEnd,
+                Some(b'\\') if self.pounds_follow(1, pounds) => TokenKind::StringEscape,
                 Some(b'\n' | b'\r') => TokenKind::StringNewline,
+                // A quote or backslash that is not part of a delimiter or an escape is ordinary text.
                 Some(_) => {
                     self.position += 1;
                     continue;
                 }
             };
+            // The text before the special piece is a token of its own. The next call finds that piece again.
             if self.position > start {
                 return TokenKind::StringText;
             }
@@ -52,19 +56,21 @@ impl Lexer<'_> {
         }
     }
 
-    fn closes(&self, pounds: usize, multiline: bool) -> bool {
+    /// Whether the quote at the current position begins the string's closing delimiter.
+    fn at_closing_delimiter(&self, pounds: usize, multiline: bool) -> bool {
         if multiline {
-            self.bytes[self.position..].starts_with(b"\"\"\"") && self.follow(3, pounds)
+            self.bytes[self.position..].starts_with(b"\"\"\"") && self.pounds_follow(3, pounds)
         } else {
-            self.follow(1, pounds)
+            self.pounds_follow(1, pounds)
         }
     }
 
-    /// Whether `pounds` signs `#` stand at a distance from here.
-    fn follow(&self, distance: usize, pounds: usize) -> bool {
+    /// Whether `pounds` characters `#` begin `distance` bytes after the current position.
+    fn pounds_follow(&self, distance: usize, pounds: usize) -> bool {
         (0..pounds).all(|index| self.peek_at(distance + index) == Some(b'#'))
     }
 
+    /// Consumes the closing delimiter, and leaves the string.
     fn string_end(&mut self, pounds: usize, multiline: bool) -> TokenKind {
         self.position += pounds + if multiline { 3 } else { 1 };
         self.leave_string();
@@ -76,7 +82,7 @@ impl Lexer<'_> {
         self.in_string = false;
     }
 
-    /// Gives the string up where its line or the text ends.
+    /// Reports a string that is still open at the end of its line or of the text, leaves it, and lexes on as code.
     fn unterminated_string(&mut self) -> TokenKind {
         if let Some(string) = self.strings.last() {
             let quotes = if string.multiline { "\"\"\"" } else { "\"" };
@@ -88,6 +94,7 @@ impl Lexer<'_> {
         self.code()
     }
 
+    /// Consumes an escape, from its backslash on. `\(` begins an interpolation, whose contents are lexed as code.
     fn escape(&mut self, pounds: usize) -> TokenKind {
         let start = self.position;
         self.position += 1 + pounds;
@@ -118,7 +125,8 @@ impl Lexer<'_> {
         }
     }
 
-    /// An escape at the end of a line, if it is one. The line end stays a piece of its own.
+    /// Consumes a line continuation, a backslash at the end of a line, or returns `None` if this escape is not one. The
+    /// line end stays a piece of its own.
     fn continuation(&mut self, start: usize) -> Option<TokenKind> {
         let blanks =
             self.bytes[self.position..].iter().take_while(|byte| matches!(byte, b' ' | b'\t')).count();
@@ -137,6 +145,7 @@ impl Lexer<'_> {
         Some(TokenKind::StringEscape)
     }
 
+    /// Consumes and reports an unknown escape, whose backslash is at `start`.
     fn invalid_escape(&mut self, start: usize, pounds: usize) -> TokenKind {
         let found = self.peek_char();
         self.position += found.map_or(0, char::len_utf8);
@@ -150,7 +159,7 @@ impl Lexer<'_> {
         TokenKind::StringEscape
     }
 
-    /// `{digits}`, after `\u`.
+    /// Consumes the `{digits}` after `\u`, and reports them unless they name a code point.
     fn unicode_escape(&mut self, start: usize, pounds: usize) -> TokenKind {
         if !self.eat(b'{') {
             self.report_next_character(DiagnosticCode::InvalidUnicodeEscape, "{");

@@ -1,4 +1,4 @@
-//! The tokens that mean something, with what stands between them folded into flags.
+//! Prepares the parser's input: the tokens without white space and comments (*trivia*), which are reduced to flags.
 
 use crate::lexer::Lexer;
 use crate::{Diagnostic, Span, TokenKind};
@@ -11,7 +11,7 @@ pub(super) struct Significant {
     pub(super) before: Gap,
 }
 
-/// What stands between a token and the one before.
+/// Flags that summarise the trivia between a token and the one before.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Gap(u8);
 
@@ -40,7 +40,7 @@ impl Gap {
         self.0 & Self::UNKNOWN != 0
     }
 
-    /// Adds what comes next; `newlines` counts line ends since the last comment.
+    /// Records one token of trivia. `newlines` counts the line ends since the last comment or significant token.
     fn add(&mut self, trivia: TokenKind, newlines: &mut u32) {
         self.0 |= Self::ANYTHING;
         match trivia {
@@ -56,8 +56,8 @@ impl Gap {
     }
 }
 
-/// Reads all tokens that mean something; the last is [`TokenKind::End`]. What begins nothing was
-/// reported and is left out.
+/// Lexes a text, and returns its significant tokens with the lexer's errors. The last token is [`TokenKind::End`].
+/// Invalid characters have been reported, and are left out.
 pub(super) fn significant_tokens(source: &str) -> (Vec<Significant>, Vec<Diagnostic>) {
     let mut lexer = Lexer::new(source);
     let mut tokens = Vec::with_capacity(source.len() / 6 + 1);

@@ -1,12 +1,12 @@
-//! The text that the pieces of a string stand for.
+//! Decodes the text and the escapes of a string literal into the characters that they stand for.
 
 use crate::Span;
 use crate::lexer::code_point;
 
-/// What half of a surrogate pair becomes: what the official evaluator writes for it.
+/// The replacement for half of a surrogate pair, as in the official evaluator's output.
 const LONE_SURROGATE: char = '?';
 
-/// Text being put together, with the place of what it comes from.
+/// A buffer of decoded text, with the source range that it comes from.
 #[derive(Debug, Default)]
 pub(super) struct Decoded {
     text: String,
@@ -18,7 +18,7 @@ pub(super) struct Decoded {
 impl Decoded {
     /// Adds characters that stand for themselves.
     pub(super) fn push_text(&mut self, span: Span, text: &str) {
-        self.add(span);
+        self.extend_span(span);
         self.text.push_str(text);
     }
 
@@ -26,9 +26,9 @@ impl Decoded {
         self.push_text(span, "\n");
     }
 
-    /// Adds an escape of one character. One that doesn't exist, which was reported, adds nothing.
+    /// Adds an escape of one character. An invalid one, which the lexer has reported, adds nothing.
     pub(super) fn push_escape(&mut self, span: Span, written: &str) {
-        self.add(span);
+        self.extend_span(span);
         match written.as_bytes().last() {
             Some(b'n') => self.text.push('\n'),
             Some(b'r') => self.text.push('\r'),
@@ -44,17 +44,18 @@ impl Decoded {
     pub(super) fn push_unicode_escape(&mut self, span: Span, written: &str) {
         let digits = written.split_once('{').and_then(|(_, rest)| rest.strip_suffix('}'));
         let Some(value) = digits.and_then(code_point) else {
-            return self.add(span);
+            return self.extend_span(span);
         };
         match (self.high_surrogate.take(), value) {
             (Some(high), 0xDC00..=0xDFFF) => {
-                self.add(span);
+                self.extend_span(span);
                 let pair = 0x1_0000 + ((high - 0xD800) << 10) + (value - 0xDC00);
                 self.text.extend(char::from_u32(pair));
             }
             (high, _) => {
+                // Put a waiting first half back, so that `extend_span` writes its replacement.
                 self.high_surrogate = high;
-                self.add(span);
+                self.extend_span(span);
                 match value {
                     0xD800..=0xDBFF => self.high_surrogate = Some(value),
                     _ => self.text.push(char::from_u32(value).unwrap_or(LONE_SURROGATE)),
@@ -63,21 +64,22 @@ impl Decoded {
         }
     }
 
-    /// The text so far with its place, if there is any; then begins anew.
+    /// Empties the buffer, and returns its source range and text unless the text is empty.
     pub(super) fn take(&mut self) -> Option<(Span, String)> {
-        self.settle();
+        self.flush_surrogate();
         let span = self.span.take()?;
         let text = std::mem::take(&mut self.text);
         (!text.is_empty()).then_some((span, text))
     }
 
-    fn add(&mut self, span: Span) {
-        self.settle();
+    /// Extends the source range over the next piece, after replacing an unpaired surrogate before it.
+    fn extend_span(&mut self, span: Span) {
+        self.flush_surrogate();
         self.span = Some(self.span.map_or(span, |before| before.to(span)));
     }
 
-    /// Gives up waiting for the second half of a surrogate pair.
-    fn settle(&mut self) {
+    /// Writes the replacement character for a first half of a surrogate pair that got no second half.
+    fn flush_surrogate(&mut self) {
         if self.high_surrogate.take().is_some() {
             self.text.push(LONE_SURROGATE);
         }

@@ -1,4 +1,6 @@
-//! Expressions: operators and what follows an operand.
+//! Parses infix, prefix and postfix operations, by precedence climbing.
+//!
+//! After an error the parser is `panicking`: it consumes and reports nothing until it has recovered.
 
 use super::Parser;
 use super::operator::{Infix, infix};
@@ -6,7 +8,7 @@ use crate::ast::{BinaryOp, ExprId, ExprKind, List, MemberAccess, UnaryOp};
 use crate::{DiagnosticCode, SyntaxDetail, TokenKind};
 
 impl Parser<'_> {
-    /// An expression. If none begins here, `expected` is named in the report.
+    /// Parses an expression. If none begins here, the error names `expected` as the token that was expected.
     pub(super) fn expr(&mut self, expected: Option<&str>) -> ExprId {
         if self.panicking {
             return self.error_expr();
@@ -17,7 +19,7 @@ impl Parser<'_> {
         }
     }
 
-    /// Operands joined by operators that bind at least as strongly as `weakest`.
+    /// Parses operands joined by operators whose precedence is at least `weakest`.
     fn infix_expr(&mut self, weakest: u8, expected: Option<&str>) -> ExprId {
         let start = self.start();
         let mut left = self.prefix_expr(expected);
@@ -42,6 +44,8 @@ impl Parser<'_> {
         left
     }
 
+    /// Parses the right operand of `op`. `**` associates to the right, so it counts towards the nesting limit; all
+    /// other operators associate to the left.
     fn right_operand(&mut self, op: BinaryOp, strength: u8, expected: Option<&str>) -> ExprId {
         if op != BinaryOp::Power {
             return self.infix_expr(strength + 1, expected);
@@ -52,14 +56,16 @@ impl Parser<'_> {
         }
     }
 
-    /// An operand with the operators before it, of which there may be any number.
+    /// Parses an operand with any number of `-` and `!` before it.
     fn prefix_expr(&mut self, expected: Option<&str>) -> ExprId {
+        // Skip the operators first and apply them afterwards, innermost first, so that a long run needs no recursion.
         let first = self.index;
         while matches!(self.kind(), TokenKind::Minus | TokenKind::Bang) {
             self.bump();
         }
         let smallest = if self.index > first { self.smallest_int() } else { None };
         let (mut operand, operators) = if let Some(literal) = smallest {
+            // The literal has taken the last minus sign and the digits.
             (literal, first..self.index - 2)
         } else {
             let operators = first..self.index;
@@ -73,9 +79,10 @@ impl Parser<'_> {
         operand
     }
 
-    /// `-9223372036854775808`, whose minus sign was consumed: its digits alone are out of range.
+    /// Parses `-9223372036854775808`, whose minus sign was consumed, as one literal: its digits alone are out of range.
     fn smallest_int(&mut self) -> Option<ExprId> {
         let minus = self.tokens[self.index - 1];
+        // A postfix operator binds more tightly than the minus sign, and so applies to the digits alone.
         let has_suffix = match self.kind_at(1) {
             TokenKind::Dot | TokenKind::QuestionDot | TokenKind::BangBang => true,
             TokenKind::LeftBracket => !self.tokens[self.index + 1].before.has_newline(),
@@ -84,7 +91,7 @@ impl Parser<'_> {
         if minus.kind != TokenKind::Minus || !self.at(TokenKind::Int) || has_suffix {
             return None;
         }
-        let magnitude = super::primary::int_magnitude(self.shown())?;
+        let magnitude = super::primary::int_magnitude(self.token_text())?;
         if magnitude != i64::MIN.unsigned_abs() {
             return None;
         }
@@ -92,7 +99,7 @@ impl Parser<'_> {
         Some(self.add_expr(minus.span.start, ExprKind::Int(i64::MIN)))
     }
 
-    /// An operand with member accesses, calls, subscripts, `!!` and amending bodies after it.
+    /// Parses an operand with the member accesses, calls, subscripts, `!!` and amending bodies after it.
     fn postfix_expr(&mut self, expected: Option<&str>) -> ExprId {
         let start = self.start();
         let mut expr = self.primary_expr(expected);
@@ -100,6 +107,7 @@ impl Parser<'_> {
             let kind = match self.kind() {
                 TokenKind::Dot => self.member_access(expr, MemberAccess::Plain),
                 TokenKind::QuestionDot => self.member_access(expr, MemberAccess::NullSafe),
+                // A bracket on a new line begins an entry instead.
                 TokenKind::LeftBracket if self.at_on_line(TokenKind::LeftBracket) => {
                     self.bump();
                     let index = self.subscript();
@@ -120,6 +128,7 @@ impl Parser<'_> {
         expr
     }
 
+    /// Parses `.name` or `?.name`, with arguments if it is a call.
     fn member_access(&mut self, receiver: ExprId, access: MemberAccess) -> ExprKind {
         self.bump();
         match self.name() {

@@ -1,4 +1,6 @@
-//! Members of modules and classes, and what stands before them.
+//! Parses the properties and methods of modules and classes, with their doc comments, annotations and modifiers.
+//!
+//! After an error the parser is `panicking`: it consumes and reports nothing until it has recovered.
 
 use super::Parser;
 use crate::ast::{
@@ -10,7 +12,7 @@ use crate::{DiagnosticCode, SyntaxDetail, TokenKind};
 pub(super) const DANGLING_DOC_COMMENT: &str = "Dangling documentation comment.\n\nDocumentation comments must be \
     attached to modules, classes, typealiases, methods, or properties.";
 
-/// What stands before a declaration.
+/// The doc comment, annotations and modifiers before a declaration.
 #[derive(Clone, Copy)]
 pub(super) struct Preamble {
     pub(super) start: u32,
@@ -26,6 +28,7 @@ impl Preamble {
 }
 
 impl Parser<'_> {
+    /// Parses the doc comment, annotations and modifiers before a declaration. All are optional.
     pub(super) fn preamble(&mut self) -> Preamble {
         let start = self.start();
         let mut doc: Option<DocComment> = None;
@@ -34,6 +37,7 @@ impl Parser<'_> {
             match self.kind() {
                 TokenKind::DocComment => {
                     let comment = self.doc_comment();
+                    // A declaration has one doc comment, which must precede its annotations.
                     if doc.is_some() || !annotations.is_empty() {
                         self.report(DiagnosticCode::DanglingDocComment, comment.span, DANGLING_DOC_COMMENT);
                     } else {
@@ -58,6 +62,7 @@ impl Parser<'_> {
         DocComment { span: self.span_from(start) }
     }
 
+    /// Parses `@Type` or `@Type { … }`.
     fn annotation(&mut self) -> Annotation {
         let start = self.bump().span.start;
         let ty = self.ty("a type");
@@ -81,6 +86,7 @@ impl Parser<'_> {
             let from = self.index;
             members.extend(self.class_member());
             if self.panicking {
+                // Recovery fails at the end of the text, or at a declaration that only a module can hold.
                 self.recover_in_body(from);
                 if self.panicking {
                     break;
@@ -91,6 +97,7 @@ impl Parser<'_> {
         ClassBody { span: self.span_from(start), members: self.ast.list(members) }
     }
 
+    /// Parses a property or a method of a class. Returns `None` after an error that leaves no node.
     fn class_member(&mut self) -> Option<ClassMember> {
         if self.at(TokenKind::End) {
             self.missing_brace();
@@ -103,6 +110,7 @@ impl Parser<'_> {
         self.property(preamble).map(ClassMember::Property)
     }
 
+    /// Reports a missing `}` after the last consumed token, and starts panicking.
     pub(super) fn missing_brace(&mut self) {
         let span = self.here();
         self.fail(DiagnosticCode::UnexpectedEnd, span, "Missing `}` delimiter.");
@@ -119,6 +127,7 @@ impl Parser<'_> {
                 PropertyValue::Expr(self.expr(None))
             }
             TokenKind::LeftBrace => {
+                // The type is dropped, because the tree never has both a type and bodies.
                 if ty.take().is_some() {
                     self.report(
                         DiagnosticCode::TypeWithBody,
@@ -131,6 +140,7 @@ impl Parser<'_> {
                 PropertyValue::Bodies(self.bodies())
             }
             _ => {
+                // A name needs a type or a value. If the lexer has already reported the cause, add no second error.
                 if ty.is_none() && self.is_lexed_wrongly() {
                     self.panicking = true;
                 } else if ty.is_none() {
@@ -157,7 +167,7 @@ impl Parser<'_> {
         self.ast.add(Property { span, doc, annotations, modifiers, name, ty, value })
     }
 
-    /// `{ … } { … }`; the caller has looked at the first brace.
+    /// Parses `{ … } { … }`. The next token must be a brace.
     pub(super) fn bodies(&mut self) -> List<BodyId> {
         let mut bodies = Vec::new();
         while !self.panicking && self.at(TokenKind::LeftBrace) {
@@ -166,8 +176,8 @@ impl Parser<'_> {
         self.ast.list(bodies)
     }
 
-    /// A method; the caller has looked at `function`. If no expression is where its body should begin,
-    /// `expected` is named in the report.
+    /// Parses a method. The next token must be `function`. If no expression follows its `=`, the error names `expected`
+    /// as the token that was expected.
     pub(super) fn method(&mut self, preamble: Preamble, expected: Option<&str>) -> Option<MethodId> {
         self.bump();
         let name = self.name()?;

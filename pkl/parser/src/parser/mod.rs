@@ -1,4 +1,4 @@
-//! From tokens to the tree: recursive descent, with precedence climbing for operators.
+//! The parser's entry points and shared state. It uses recursive descent, with precedence climbing for operators.
 //!
 //! After an error the parser is *panicking*: it reports nothing more and consumes nothing until the loop
 //! over the members of a body or module, or an interpolation, finds a place to go on from.
@@ -57,6 +57,7 @@ struct Parser<'s> {
     index: usize,
     ast: Ast,
     interner: &'s Interner,
+    /// A cache of the names in this text, which saves locking the interner for each use of a name.
     symbols: FxHashMap<&'s str, Symbol>,
     diagnostics: Vec<Diagnostic>,
     /// Where the lexer's errors begin, in order.
@@ -133,6 +134,7 @@ impl<'s> Parser<'s> {
 
     // Consuming tokens.
 
+    /// Consumes and returns the next token, but never moves past the end.
     fn bump(&mut self) -> Significant {
         let token = self.token();
         if token.kind != TokenKind::End {
@@ -141,6 +143,7 @@ impl<'s> Parser<'s> {
         token
     }
 
+    /// Consumes the next token if it is of this kind and the parser is not panicking, and returns whether it did.
     fn eat(&mut self, kind: TokenKind) -> bool {
         let found = !self.panicking && self.at(kind);
         if found {
@@ -166,42 +169,43 @@ impl<'s> Parser<'s> {
 
     // Reporting.
 
-    /// Reports something that doesn't keep the parser from going on.
+    /// Reports an error after which parsing can continue. While the parser is panicking, the error is dropped.
     fn report(&mut self, code: DiagnosticCode, span: Span, text: &str) {
         if !self.panicking {
             self.diagnostics.push(Diagnostic::new(code, span, text));
         }
     }
 
-    /// Reports something, and panics.
+    /// Reports an error, and starts panicking.
     fn fail(&mut self, code: DiagnosticCode, span: Span, text: &str) {
         self.report(code, span, text);
         self.panicking = true;
     }
 
-    /// Reports that the next token is not what was expected, and panics.
+    /// Reports that the next token is not the expected one, and starts panicking.
     ///
-    /// What is missing is missing after the last token: that is the place if the next one is on another line.
+    /// If that token is on a later line, the error points at the end of the last token, where something is missing.
     fn unexpected(&mut self, expected: &str) {
         let token = self.token();
-        let shown = if token.kind == TokenKind::End { "EOF" } else { self.shown() };
+        let shown = if token.kind == TokenKind::End { "EOF" } else { self.token_text() };
         let elsewhere = token.kind == TokenKind::End || token.before.has_newline();
         let place = if elsewhere { self.here() } else { token.span };
         self.unexpected_token(place, shown, Some(expected));
     }
 
-    /// Reports a token, and panics. `expected` has the tokens that belong there, each in backticks.
+    /// Reports a token, and starts panicking. `expected` lists the tokens that belong there, each in backticks.
     fn unexpected_token(&mut self, place: Span, shown: &str, expected: Option<&str>) {
         let text = match expected {
             Some(expected) => format!("Unexpected token `{shown}`. Expected {expected}."),
             None => format!("Unexpected token `{shown}`."),
         };
+        // The detail names the expected token only if there is exactly one.
         let tokens = expected.and_then(|tokens| tokens.strip_prefix('`')?.strip_suffix('`'));
         let expected = tokens.filter(|tokens| !tokens.contains('`')).map(Box::from);
         self.with_detail(SyntaxDetail::UnexpectedToken { expected }, |parser| parser.fail_at(place, &text));
     }
 
-    /// Adds a detail to the diagnostic that `report` makes. While the parser panics, it makes none.
+    /// Runs `report`, and adds a detail to the diagnostic that it records, if any. A panicking parser records none.
     fn with_detail(&mut self, detail: SyntaxDetail, report: impl FnOnce(&mut Self)) {
         let position = self.diagnostics.len();
         report(self);
@@ -210,8 +214,8 @@ impl<'s> Parser<'s> {
         }
     }
 
-    /// Whether the lexer reported the next token, a number, or characters before it. Then that is why it doesn't
-    /// belong where it is.
+    /// Whether the lexer has reported characters directly before the next token, or that token as a malformed number.
+    /// That error then explains why the token is unexpected.
     fn is_lexed_wrongly(&self) -> bool {
         let token = self.token();
         let first = self.lexer_errors.partition_point(|start| *start < token.span.start);
@@ -220,12 +224,14 @@ impl<'s> Parser<'s> {
         token.before.has_unknown() || (inside && is_number)
     }
 
-    /// Reports that the next token doesn't belong here, and panics.
+    /// Reports an error at the next token, and starts panicking.
     fn fail_here(&mut self, text: &str) {
         self.fail_at(self.token().span, text);
     }
 
+    /// Reports an error that the next token causes at `place`, and starts panicking.
     fn fail_at(&mut self, place: Span, text: &str) {
+        // Panicking early suppresses this error if the lexer has already reported its cause.
         self.panicking |= self.is_lexed_wrongly();
         let at_end = self.at(TokenKind::End);
         let code = if at_end { DiagnosticCode::UnexpectedEnd } else { DiagnosticCode::UnexpectedToken };
@@ -233,19 +239,19 @@ impl<'s> Parser<'s> {
     }
 
     /// The text of the next token.
-    fn shown(&self) -> &'s str {
+    fn token_text(&self) -> &'s str {
         self.token().span.text(self.source)
     }
 
-    /// Reports that the text ends too early, and panics.
+    /// Reports that the text ends too early, and starts panicking.
     fn unexpected_end(&mut self, place: Span) {
         self.fail_at(place, "Unexpected end of file.");
     }
 
     // Nesting.
 
-    /// Parses something that nests to the right; `None` if the nesting is too deep, in which case nothing
-    /// more is read.
+    /// Runs `parse` one level deeper. Beyond [`MAX_DEPTH`], reports an error, skips the rest of the text
+    /// and returns `None`.
     fn nested<T>(&mut self, parse: impl FnOnce(&mut Self) -> T) -> Option<T> {
         if self.depth == MAX_DEPTH {
             self.fail(
@@ -264,21 +270,25 @@ impl<'s> Parser<'s> {
 
     // Making nodes.
 
+    /// Stores an expression that spans from `start` to the last consumed token.
     fn add_expr(&mut self, start: u32, kind: ExprKind) -> ExprId {
         let span = self.span_from(start);
         self.ast.add(Expr { span, kind })
     }
 
+    /// Stores an empty placeholder for a missing expression. The caller reports the error.
     fn error_expr(&mut self) -> ExprId {
         let span = Span::empty(self.start());
         self.ast.add(Expr { span, kind: ExprKind::Error })
     }
 
+    /// Stores a type that spans from `start` to the last consumed token.
     fn add_type(&mut self, start: u32, kind: TypeKind) -> TypeId {
         let span = self.span_from(start);
         self.ast.add(Type { span, kind })
     }
 
+    /// Stores an empty placeholder for a missing type. The caller reports the error.
     fn error_type(&mut self) -> TypeId {
         let span = Span::empty(self.start());
         self.ast.add(Type { span, kind: TypeKind::Error })
@@ -286,7 +296,7 @@ impl<'s> Parser<'s> {
 
     // Names.
 
-    /// A name, or a report that one was expected.
+    /// Parses a name, or reports that one was expected.
     fn name(&mut self) -> Option<Name> {
         if self.panicking {
             return None;
@@ -297,12 +307,12 @@ impl<'s> Parser<'s> {
         if self.at_keyword() {
             self.keyword_as_name();
         } else {
-            self.unexpected_token(self.token().span, self.shown(), Some("`identifier`"));
+            self.unexpected_token(self.token().span, self.token_text(), Some("`identifier`"));
         }
         None
     }
 
-    /// The name that comes next; the caller has looked.
+    /// Consumes the next token, which must be an identifier, and interns it without its back-quotes.
     fn identifier(&mut self) -> Name {
         let span = self.bump().span;
         let text = span.text(self.source);
@@ -314,7 +324,7 @@ impl<'s> Parser<'s> {
         Name { symbol, span }
     }
 
-    /// Whether a word comes next that can't be a name, with the mark after it if it has one.
+    /// Whether the next token is a keyword, including `import*`, `read*` and `read?`.
     fn at_keyword(&self) -> bool {
         use TokenKind::{ImportGlob, ReadGlob, ReadNullable};
         self.kind().is_keyword() || matches!(self.kind(), ImportGlob | ReadGlob | ReadNullable)
@@ -327,10 +337,11 @@ impl<'s> Parser<'s> {
             TokenKind::ImportGlob => "import_star",
             TokenKind::ReadGlob => "read_star",
             TokenKind::ReadNullable => "read_question",
-            _ => self.shown(),
+            _ => self.token_text(),
         }
     }
 
+    /// Reports the next token as a keyword in place of a name, and starts panicking.
     fn keyword_as_name(&mut self) {
         let text = format!(
             "Keyword `{}` is not allowed here.\n\nIf you must use this name as identifier, enclose it in backticks.",

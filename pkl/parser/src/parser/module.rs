@@ -1,4 +1,7 @@
-//! Modules, imports, classes and type aliases.
+//! Parses modules, imports, classes and type aliases.
+//!
+//! A *preamble* is the doc comment, annotations and modifiers before a declaration. After an error the parser is
+//! `panicking`: it consumes and reports nothing until it has recovered.
 
 use super::Parser;
 use super::member::{DANGLING_DOC_COMMENT, Preamble};
@@ -9,9 +12,11 @@ use crate::ast::{
 use crate::{DiagnosticCode, Span, TokenKind};
 
 impl Parser<'_> {
+    /// Parses a whole file: an optional header, the imports, and the members.
     pub(super) fn module(&mut self) -> Module {
         let from = self.index;
         let preamble = self.preamble();
+        // The first preamble belongs to the header if there is one, and is otherwise kept for the first member.
         let begins_decl = matches!(self.kind(), TokenKind::Module | TokenKind::Amends | TokenKind::Extends);
         let (decl, mut preamble) = if begins_decl && !self.panicking {
             (Some(self.module_decl(preamble)), None)
@@ -28,6 +33,7 @@ impl Parser<'_> {
         Module { span, decl, imports, members }
     }
 
+    /// Parses the header: `module a.b`, an `amends` or `extends` clause, or both.
     fn module_decl(&mut self, preamble: Preamble) -> ModuleDecl {
         let name = if self.eat(TokenKind::Module) { self.qualified_name() } else { List::EMPTY };
         let start = self.start();
@@ -46,7 +52,7 @@ impl Parser<'_> {
         ModuleDecl { span: self.span_from(start), doc, annotations, modifiers, name, base }
     }
 
-    /// The imports, in front of which `preamble` may stand wrongly.
+    /// Parses the import clauses. A `preamble` that was read before the first of them is reported and taken away.
     fn imports(&mut self, preamble: &mut Option<Preamble>) -> List<Import> {
         let mut imports = Vec::new();
         while !self.panicking && matches!(self.kind(), TokenKind::Import | TokenKind::ImportGlob) {
@@ -74,7 +80,8 @@ impl Parser<'_> {
         Import { span: self.span_from(start), glob, uri, alias }
     }
 
-    /// The members up to the end of the text; `preamble` was read already.
+    /// Parses the members up to the end of the text. `preamble` is that of the first member, if it has been
+    /// read already.
     fn module_members(&mut self, mut preamble: Option<Preamble>) -> List<ModuleMember> {
         let mut members = Vec::new();
         while preamble.is_some() || !self.at(TokenKind::End) {
@@ -98,13 +105,14 @@ impl Parser<'_> {
             TokenKind::Class => self.class(preamble).map(ModuleMember::Class),
             TokenKind::TypeAlias => self.type_alias(preamble).map(ModuleMember::TypeAlias),
             kind => {
-                self.no_member(kind, &preamble);
+                self.report_invalid_member(kind, &preamble);
                 None
             }
         }
     }
 
-    fn no_member(&mut self, kind: TokenKind, preamble: &Preamble) {
+    /// Reports a token that cannot begin a member of a module, with the most specific message that applies.
+    fn report_invalid_member(&mut self, kind: TokenKind, preamble: &Preamble) {
         let span = self.token().span;
         match kind {
             TokenKind::End => self.unexpected_end(span),
@@ -121,6 +129,7 @@ impl Parser<'_> {
         }
     }
 
+    /// Parses a class. The next token must be `class`. Returns `None` if the name is missing.
     fn class(&mut self, preamble: Preamble) -> Option<ClassId> {
         self.bump();
         let name = self.name()?;
@@ -133,6 +142,7 @@ impl Parser<'_> {
         Some(self.ast.add(class))
     }
 
+    /// Parses a type alias. The next token must be `typealias`. Returns `None` if the name is missing.
     fn type_alias(&mut self, preamble: Preamble) -> Option<TypeAliasId> {
         self.bump();
         let name = self.name()?;

@@ -1,4 +1,6 @@
-//! Object bodies and their members.
+//! Parses object bodies, `{ … }`, and their members.
+//!
+//! After an error the parser is `panicking`: it consumes and reports nothing until it has recovered.
 
 use super::Parser;
 use super::member::{Preamble, modifier_kind};
@@ -9,7 +11,7 @@ use crate::ast::{
 use crate::{DiagnosticCode, SyntaxDetail, TokenKind};
 
 impl Parser<'_> {
-    /// `{ … }`, or a report that it was expected.
+    /// Parses `{ … }`, or reports that it was expected.
     pub(super) fn body(&mut self) -> BodyId {
         let start = self.start();
         self.expect(TokenKind::LeftBrace);
@@ -19,16 +21,18 @@ impl Parser<'_> {
         self.ast.add(Body { span, params, members })
     }
 
+    /// Parses the contents of a body, up to its closing brace.
     fn params_and_members(&mut self) -> (List<Parameter>, List<ObjectMember>) {
         let mut members = Vec::new();
         let from = self.index;
         let params = match self.body_parameters() {
             Start::Parameters(params) => params,
+            // The `name: T` that looked like a parameter begins the first member.
             Start::TypedProperty(name, ty) => {
                 let kind = self.typed_property(name, ty);
                 let span = self.span_from(name.span.start);
                 members.push(ObjectMember { span, kind });
-                self.after_member(from);
+                self.recover_after_member(from);
                 List::EMPTY
             }
             Start::Member => List::EMPTY,
@@ -39,19 +43,20 @@ impl Parser<'_> {
             if let Some(kind) = self.object_member() {
                 members.push(ObjectMember { span: self.span_from(start), kind });
             }
-            self.after_member(from);
+            self.recover_after_member(from);
         }
         (params, self.ast.list(members))
     }
 
-    /// After a member that began at `from`: goes on behind an error.
-    fn after_member(&mut self, from: usize) {
+    /// If the member that began at the token `from` had an error, skips to where parsing can resume.
+    fn recover_after_member(&mut self, from: usize) {
         if self.panicking {
             self.recover_in_body(from);
         }
     }
 
-    /// What a body begins with: parameters and `->`, or a member. `name: T` may begin either.
+    /// Parses a body's parameters and `->`, if it has any. `name: T` may also begin a property, which only the token
+    /// after the type tells.
     fn body_parameters(&mut self) -> Start {
         let begins_parameters = match self.kind() {
             TokenKind::Underscore => true,
@@ -79,6 +84,7 @@ impl Parser<'_> {
         Start::Parameters(self.ast.list(params))
     }
 
+    /// Parses one member of a body. Returns `None` after an error that leaves no node.
     fn object_member(&mut self) -> Option<ObjectMemberKind> {
         use TokenKind as K;
         match self.kind() {
@@ -102,11 +108,12 @@ impl Parser<'_> {
         }
     }
 
-    /// Whether the text goes on with what can't be in an object body, so that a brace is missing.
+    /// Whether the next token cannot occur in an object body, which means that a closing brace is missing.
     fn ends_without_brace(&self) -> bool {
         matches!(self.kind(), TokenKind::End | TokenKind::Class | TokenKind::TypeAlias)
     }
 
+    /// Parses the expression of an element or of a member's value. If there is none, the error suggests `}`.
     fn element(&mut self) -> ExprId {
         self.expr(Some("`}`"))
     }
@@ -140,6 +147,7 @@ impl Parser<'_> {
         ObjectMemberKind::Property(self.add_property(preamble, name, Some(ty), value))
     }
 
+    /// Parses a method in an object body, where it must have a body of its own.
     fn object_method(&mut self, preamble: Preamble) -> Option<MethodId> {
         let method = self.method(preamble, Some("`}`"))?;
         if self.ast[method].body.is_none() {
@@ -160,12 +168,14 @@ impl Parser<'_> {
         MemberValue::Bodies(self.bodies())
     }
 
+    /// Parses `[key]` and its value.
     fn entry(&mut self) -> ObjectMemberKind {
         self.bump();
         let key = self.subscript();
         ObjectMemberKind::Entry { key, value: self.member_value() }
     }
 
+    /// Parses `[[condition]]` and its value.
     fn predicate(&mut self) -> ObjectMemberKind {
         self.bump();
         let condition = self.expr(Some("`]]`"));
@@ -192,11 +202,13 @@ impl Parser<'_> {
         }
     }
 
+    /// Parses `...value`, or `...?value` if `nullable`.
     fn spread(&mut self, nullable: bool) -> ObjectMemberKind {
         self.bump();
         ObjectMemberKind::Spread { value: self.element(), nullable }
     }
 
+    /// Parses `when (condition) { … }`, with an optional `else { … }`.
     fn when(&mut self) -> ObjectMemberKind {
         self.bump();
         self.expect(TokenKind::LeftParen);
@@ -207,6 +219,7 @@ impl Parser<'_> {
         ObjectMemberKind::When { condition, then, otherwise }
     }
 
+    /// Parses `for (value in iterable) { … }` or `for (key, value in iterable) { … }`.
     fn for_each(&mut self) -> ObjectMemberKind {
         self.bump();
         self.expect(TokenKind::LeftParen);
@@ -221,7 +234,7 @@ impl Parser<'_> {
         ObjectMemberKind::For { variables: self.ast.list(variables), iterable, body }
     }
 
-    /// A body without parameters.
+    /// Parses the body of `for` or `when`, and reports any parameters in it.
     fn generator_body(&mut self) -> BodyId {
         let body = self.body();
         if let Some(parameter) = self.ast[self.ast[body].params].first() {
@@ -233,9 +246,10 @@ impl Parser<'_> {
     }
 }
 
-/// What an object body begins with.
+/// The beginning of an object body, as far as `body_parameters` has consumed it.
 enum Start {
     Parameters(List<Parameter>),
+    /// The name and type of the first property.
     TypedProperty(Name, crate::ast::TypeId),
     Member,
 }

@@ -1,9 +1,9 @@
-//! Operators and how strongly they bind.
+//! Maps tokens to infix operators and their precedence.
 
 use crate::TokenKind;
 use crate::ast::{BinaryOp, TYPE_TEST_PRECEDENCE};
 
-/// What a token between two operands does.
+/// An infix operator. `is` and `as` differ from the others in having a type on their right.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Infix {
     Binary(BinaryOp),

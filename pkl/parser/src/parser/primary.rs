@@ -1,10 +1,12 @@
-//! Expressions that are no operation on others.
+//! Parses primary expressions, the operands of operators: literals, names, calls, lambdas, `new`, `if`,
+//! `let` and so on.
 
 use super::Parser;
 use crate::ast::{ExprId, ExprKind, List, Parameter, ReadKind};
 use crate::{DiagnosticCode, TokenKind};
 
 impl Parser<'_> {
+    /// Parses a primary expression. If none begins here, the error names `expected` as the token that was expected.
     pub(super) fn primary_expr(&mut self, expected: Option<&str>) -> ExprId {
         use TokenKind as K;
         let start = self.start();
@@ -39,25 +41,28 @@ impl Parser<'_> {
             K::Import => self.import_expr(false),
             K::ImportGlob => self.import_expr(true),
             _ => {
-                self.no_expression(expected);
+                self.report_missing_expression(expected);
                 return self.error_expr();
             }
         };
         self.add_expr(start, kind)
     }
 
-    fn no_expression(&mut self, expected: Option<&str>) {
+    /// Reports that the next token cannot begin an expression.
+    fn report_missing_expression(&mut self, expected: Option<&str>) {
         if self.at(TokenKind::End) {
             return self.unexpected_end(self.here());
         }
-        self.unexpected_token(self.token().span, self.shown(), expected);
+        self.unexpected_token(self.token().span, self.token_text(), expected);
     }
 
+    /// Consumes a keyword that is a whole expression, and returns `kind`.
     fn keyword(&mut self, kind: ExprKind) -> ExprKind {
         self.bump();
         kind
     }
 
+    /// Parses an integer literal, and reports one that does not fit in an `i64`.
     fn int(&mut self) -> ExprKind {
         let token = self.bump();
         let text = token.span.text(self.source);
@@ -81,6 +86,7 @@ impl Parser<'_> {
         value.map_or(ExprKind::Error, ExprKind::Float)
     }
 
+    /// Parses `super.name`, `super.name(args)` or `super[index]`.
     fn super_access(&mut self) -> ExprKind {
         self.bump();
         if self.eat(TokenKind::Dot) {
@@ -107,6 +113,7 @@ impl Parser<'_> {
         self.in_parens(kind)
     }
 
+    /// Parses `import("uri")`, or `import*("pattern")` if `glob`.
     fn import_expr(&mut self, glob: bool) -> ExprKind {
         self.bump();
         self.expect(TokenKind::LeftParen);
@@ -115,6 +122,7 @@ impl Parser<'_> {
         ExprKind::Import { glob, uri }
     }
 
+    /// Parses `new { … }` or `new Type { … }`.
     fn new_object(&mut self) -> ExprKind {
         self.bump();
         let ty = (!self.at(TokenKind::LeftBrace)).then(|| self.ty("a type or `{`"));
@@ -149,6 +157,7 @@ impl Parser<'_> {
             TokenKind::RightParen | TokenKind::Underscore => true,
             TokenKind::Identifier => match self.kind_at(2) {
                 TokenKind::Comma | TokenKind::Colon => true,
+                // `(name)` is an expression in parentheses unless an arrow follows.
                 TokenKind::RightParen => self.kind_at(3) == TokenKind::Arrow,
                 _ => false,
             },
@@ -156,6 +165,7 @@ impl Parser<'_> {
         }
     }
 
+    /// Parses a lambda, `(params) -> body`.
     fn function(&mut self) -> ExprKind {
         let params = self.parameters_in_parens();
         self.expect(TokenKind::Arrow);
@@ -204,6 +214,7 @@ pub(super) fn int_magnitude(text: &str) -> Option<u64> {
     }
 }
 
+/// Splits the prefix `0x`, `0b` or `0o` off an integer literal, and returns the digits with their base.
 fn digits_and_radix(text: &str) -> (&str, u32) {
     match text.as_bytes() {
         [b'0', b'x', ..] => (&text[2..], 16),

@@ -1,11 +1,14 @@
-//! Where to go on after an error.
+//! Error recovery: skips tokens after a syntax error, up to a place where parsing can resume.
+//!
+//! The parser is `panicking`, and reports nothing, from the error until such a place is found. A parameter named `from`
+//! is the index of the token at which the failed member began.
 
 use super::Parser;
 use crate::TokenKind;
 
 impl Parser<'_> {
-    /// After an error in a body, moves to its closing brace or to a line that may begin a member, over
-    /// brackets as a whole. Stays panicking at a line that ends all bodies, or at the end.
+    /// After an error in a body, moves to its closing brace or to the next line, skipping balanced brackets. The parser
+    /// keeps panicking at the end of the text, or at a class or type alias, which ends all open bodies.
     pub(super) fn recover_in_body(&mut self, from: usize) {
         self.skip_until(from, |parser, depth| {
             depth == 0 && (parser.at(TokenKind::RightBrace) || parser.token().before.has_newline())
@@ -23,6 +26,7 @@ impl Parser<'_> {
 
     /// After an error in an interpolation, moves to its end.
     pub(super) fn recover_in_interpolation(&mut self) {
+        // No token has this index, so the end of the interpolation may be the very next token.
         let nowhere = usize::MAX;
         self.skip_until(nowhere, |parser, depth| depth == 0 && parser.at(TokenKind::InterpolationEnd));
         self.panicking = !self.at(TokenKind::InterpolationEnd);
@@ -32,6 +36,7 @@ impl Parser<'_> {
     /// line begins a class or type alias. Skips at least one if nothing was consumed since `from`.
     fn skip_until(&mut self, from: usize, stop: impl Fn(&Self, u32) -> bool) {
         let mut depth = 0_u32;
+        // Without progress, the caller's loop would fail at the same token for ever.
         let mut must_move = self.index == from;
         while !self.at(TokenKind::End) && !self.at_module_member_only() {
             if !must_move && stop(self, depth) {
@@ -53,9 +58,11 @@ impl Parser<'_> {
         }
     }
 
-    /// Whether a line begins here with what only a module can hold.
+    /// Whether the next token is in the modifiers or the keyword of a class or type alias that begins a line. Only a
+    /// module can contain those.
     pub(super) fn at_module_member_only(&self) -> bool {
         let is_first = |parser: &Self, index: usize| parser.tokens[index].before.has_newline();
+        // Go back to the first modifier on this line, then forward to the token after the last.
         let mut first = self.index;
         while first > 0 && is_modifier(self.tokens[first - 1].kind) && !is_first(self, first) {
             first -= 1;
@@ -67,6 +74,7 @@ impl Parser<'_> {
         is_first(self, first) && matches!(self.tokens[index].kind, TokenKind::Class | TokenKind::TypeAlias)
     }
 
+    /// Whether the next tokens look like the start of a property, a method or an import, or of their preamble.
     fn may_begin_module_member(&self) -> bool {
         match self.kind() {
             TokenKind::Identifier => {

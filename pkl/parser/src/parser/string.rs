@@ -1,4 +1,7 @@
-//! String literals: their pieces decoded, the indentation of multi-line ones taken off.
+//! Parses string literals: decodes their escapes, and removes the indentation of multi-line ones.
+//!
+//! A *piece* is a token of the literal as written, or a whole interpolation. A *part* is a node of the tree: a run of
+//! decoded text, or an interpolation.
 
 use super::Parser;
 use super::decode::Decoded;
@@ -22,7 +25,7 @@ enum PieceKind {
 }
 
 impl Parser<'_> {
-    /// A string; the caller has looked.
+    /// Parses a string literal. The next token must be its opening delimiter.
     pub(super) fn string(&mut self) -> StringId {
         let open = self.bump().span;
         let quotes = open.text(self.source).trim_start_matches('#');
@@ -37,7 +40,7 @@ impl Parser<'_> {
             self.bump();
         }
         let span = self.span_from(open.start);
-        // What was not closed was reported by the lexer.
+        // The lexer has already reported a string that is not closed.
         let parts = if delimiter.multiline && is_closed {
             self.multiline_parts(pieces, open, Span::new(open.end, content_end))
         } else {
@@ -69,9 +72,10 @@ impl Parser<'_> {
 
     /// Whether a string with quotes of one line comes next.
     pub(super) fn at_single_line_string(&self) -> bool {
-        self.at(TokenKind::StringStart) && !self.shown().ends_with("\"\"\"")
+        self.at(TokenKind::StringStart) && !self.token_text().ends_with("\"\"\"")
     }
 
+    /// Consumes the pieces up to the closing delimiter, or up to where an unclosed string was given up.
     fn pieces(&mut self) -> Vec<Piece> {
         let mut pieces = Vec::new();
         loop {
@@ -92,6 +96,7 @@ impl Parser<'_> {
         }
     }
 
+    /// Parses `\(expr)`. After an error in it, parsing resumes at its closing parenthesis.
     fn interpolation(&mut self) -> Piece {
         let start = self.bump().span.start;
         let expr = self.expr(Some("`)`"));
@@ -107,6 +112,7 @@ impl Parser<'_> {
 
     /// Decodes pieces and joins neighbouring texts.
     fn parts(&mut self, pieces: &[Piece]) -> List<StringPart> {
+        // A string of plain text needs no decoding.
         if let [Piece { span, kind: PieceKind::Text }] = *pieces {
             return self
                 .text_part(span, span.text(self.source))
@@ -119,6 +125,7 @@ impl Parser<'_> {
             let written = span.text(self.source);
             let after_continuation = std::mem::take(&mut is_continued);
             match kind {
+                // A bare backslash is a line continuation: it and the line end after it are dropped.
                 PieceKind::Escape if written[1..].bytes().all(|byte| byte == b'#') => is_continued = true,
                 PieceKind::Newline if after_continuation => {}
                 PieceKind::Text => decoded.push_text(span, written),
@@ -135,11 +142,13 @@ impl Parser<'_> {
         self.ast.list(parts)
     }
 
+    /// Empties the buffer into a part, unless it has no text.
     fn decoded_part(&mut self, decoded: &mut Decoded) -> Option<StringPart> {
         let (span, text) = decoded.take()?;
         self.text_part(span, &text)
     }
 
+    /// Stores decoded text in the tree and returns its part, unless the text is empty.
     fn text_part(&mut self, span: Span, text: &str) -> Option<StringPart> {
         let part = || StringPart { span, kind: StringPartKind::Text(self.ast.add_text(text)) };
         (!text.is_empty()).then(part)
@@ -156,6 +165,7 @@ impl Parser<'_> {
         let Some(last) = pieces.iter().rposition(Piece::is_newline) else {
             return List::EMPTY;
         };
+        // Only blanks may precede the closing quotes on their line. Those are the indentation.
         let indentation = match pieces[last + 1..] {
             [] => "",
             [Piece { span, kind: PieceKind::Text }] if is_blank(span.text(self.source)) => {
@@ -167,13 +177,14 @@ impl Parser<'_> {
                 return self.parts(&pieces[1..]);
             }
         };
+        // The first line end is kept until the indentation is gone, because it marks where the first line begins.
         pieces.truncate(last);
-        self.take_off(indentation, &mut pieces);
+        self.strip_indentation(indentation, &mut pieces);
         self.parts(pieces.get(1..).unwrap_or_default())
     }
 
-    /// Takes the indentation off each line; a line begins after each newline.
-    fn take_off(&mut self, indentation: &str, pieces: &mut [Piece]) {
+    /// Removes the indentation from the start of each line, and reports lines that lack it. Empty lines are exempt.
+    fn strip_indentation(&mut self, indentation: &str, pieces: &mut [Piece]) {
         let newlines: Vec<usize> = (0..pieces.len()).filter(|&index| pieces[index].is_newline()).collect();
         for newline in newlines {
             let Some(first) = pieces.get_mut(newline + 1) else { return };

@@ -1,11 +1,13 @@
-//! Types.
+//! Parses type annotations.
+//!
+//! After an error the parser is `panicking`: it consumes and reports nothing until it has recovered.
 
 use super::Parser;
 use crate::ast::{List, Name, TypeId, TypeKind};
 use crate::{DiagnosticCode, TokenKind};
 
 impl Parser<'_> {
-    /// A type, perhaps a union. If none begins here, `expected` is named in the report.
+    /// Parses a type, which may be a union. If none begins here, the error says that `expected` was expected.
     pub(super) fn ty(&mut self, expected: &str) -> TypeId {
         if self.panicking {
             return self.error_type();
@@ -16,6 +18,7 @@ impl Parser<'_> {
         }
     }
 
+    /// Parses alternatives separated by `|`. A single alternative is returned as it is, not as a union.
     fn union_type(&mut self, expected: &str) -> TypeId {
         let start = self.start();
         let mut default = None;
@@ -44,6 +47,7 @@ impl Parser<'_> {
         self.add_type(start, TypeKind::Union { members, default })
     }
 
+    /// Consumes the `*` before the alternative at position `member`, and records it as the default unless there is one.
     fn default_mark(&mut self, default: &mut Option<u32>, member: usize) {
         let mark = self.bump();
         if default.is_some() {
@@ -105,13 +109,15 @@ impl Parser<'_> {
             }
             TokenKind::LeftParen => self.type_in_parens(),
             _ => {
-                self.unexpected_token(self.token().span, self.shown(), Some(expected));
+                self.unexpected_token(self.token().span, self.token_text(), Some(expected));
                 return (self.error_type(), false);
             }
         };
+        // A suffix after a function type belongs to its result.
         (self.add_type(start, kind), !matches!(kind, TypeKind::Function { .. }))
     }
 
+    /// Consumes a keyword that is a whole type, and returns `kind`.
     fn type_keyword(&mut self, kind: TypeKind) -> TypeKind {
         self.bump();
         kind
@@ -149,6 +155,7 @@ impl Parser<'_> {
     fn type_in_parens(&mut self) -> TypeKind {
         self.bump();
         let mut types = Vec::new();
+        // `()` is valid only as the parameters of a function type.
         let is_empty = self.at(TokenKind::RightParen) && self.kind_at(1) == TokenKind::Arrow;
         let mut expected = if self.at(TokenKind::RightParen) { "a type" } else { "a type or `)`" };
         let mut has_comma = false;
@@ -164,6 +171,7 @@ impl Parser<'_> {
         if !self.eat(TokenKind::RightParen) {
             self.unexpected("`,` or `)`");
         }
+        // One type without a comma or an arrow is merely in parentheses. Anything else must be a function type.
         match types[..] {
             [inner] if !has_comma && !self.at(TokenKind::Arrow) => TypeKind::Parenthesized(inner),
             _ => {
