@@ -1,4 +1,4 @@
-//! The archive of a package: a zip file that is not trusted.
+//! Reads and writes the zip archive of a Pkl package. An archive is untrusted, so its paths and sizes are checked.
 
 use std::collections::BTreeMap;
 use std::io::{Cursor, Read};
@@ -52,7 +52,7 @@ pub struct Archive {
 }
 
 impl Archive {
-    /// Opens an archive, whose directory must be sound.
+    /// Opens an archive, and checks the paths, types and declared sizes in its directory. Nothing is unpacked.
     ///
     /// # Errors
     /// The archive is damaged, too large, or has an unsafe entry.
@@ -81,6 +81,7 @@ impl Archive {
                 let limit = if entry.size() > LARGEST_FILE { LARGEST_FILE } else { LARGEST_CONTENTS };
                 return Err(ArchiveError::TooLarge { limit });
             }
+            // Directories are not indexed: listings are derived from the files' paths.
             if !name.ends_with('/') && files.insert(name.clone(), position).is_some() {
                 return Err(ArchiveError::Twice(name));
             }
@@ -96,6 +97,7 @@ impl Archive {
         self.files.values().try_for_each(|&position| self.unpack(position).map(drop))
     }
 
+    /// Decompresses the entry at a position, and checks that it has its declared size.
     fn unpack(&self, position: usize) -> Result<Vec<u8>, ArchiveError> {
         let mut zip = self.zip.lock().unwrap_or_else(PoisonError::into_inner);
         let entry = zip.by_index(position).map_err(|error| ArchiveError::Damaged(error.to_string()))?;
@@ -111,7 +113,7 @@ impl Archive {
     }
 }
 
-/// Whether an entry's name is a path below the archive's root.
+/// Whether an entry's name is a path below the archive's root: no NUL, no empty, `.` or `..` part, no drive letter.
 fn is_inside(name: &str) -> bool {
     let name = name.strip_suffix('/').unwrap_or(name);
     !name.contains('\0')
@@ -120,6 +122,7 @@ fn is_inside(name: &str) -> bool {
 }
 
 impl Contents for Archive {
+    /// Unpacks a file. For a directory, returns the names of its entries.
     fn read(&self, path: &str) -> Result<Vec<u8>, ReadError> {
         match self.files.get(path.trim_start_matches('/')) {
             Some(&position) => self.unpack(position).map_err(|error| ReadError::Failed(error.to_string())),

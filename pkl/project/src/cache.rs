@@ -38,6 +38,7 @@ impl Cache {
 
     /// Where a file of a package is kept.
     pub fn path(&self, id: &PackageId, part: Part) -> PathBuf {
+        // The colon before a port is written as its hexadecimal code.
         let mut path = self.root.join("package-2").join(id.authority().replace(':', "(3a)"));
         let version = format!("@{}", id.version());
         path.push(format!("{}{version}", id.path().trim_start_matches('/')));
@@ -71,6 +72,7 @@ impl Cache {
         let path = self.path(id, part);
         let directory = path.parent().expect("the path has several parts");
         fs::create_dir_all(directory)?;
+        // Write and sync a temporary file, then rename it, so that readers never see a partial file.
         let unfinished = self.root.join("tmp");
         fs::create_dir_all(&unfinished)?;
         remove_abandoned(&unfinished);

@@ -1,4 +1,4 @@
-//! Requests to the network: a trait that the host implements.
+//! The HTTP client by which packages are downloaded. It is a trait that the embedding program (the host) implements.
 
 use std::sync::Arc;
 
@@ -92,6 +92,7 @@ impl Rewriting {
         Self { inner, rewrites }
     }
 
+    /// Replaces the longest matching prefix of a URL; `None` if no prefix matches.
     fn rewritten(&self, url: &str) -> Option<String> {
         // Schemes and hosts are case-insensitive.
         let after_host = url
@@ -104,6 +105,7 @@ impl Rewriting {
 }
 
 impl Client for Rewriting {
+    /// Requests the rewritten URL, and has the targets of redirects rewritten too.
     fn get(&self, url: &str, limit: u64) -> Result<Vec<u8>, FetchError> {
         let rewrite = |url: &str| self.rewritten(url);
         self.inner.get_rewriting(rewrite(url).as_deref().unwrap_or(url), limit, &rewrite)

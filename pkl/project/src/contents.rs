@@ -37,6 +37,7 @@ pub(crate) fn names(mut listed: Vec<Listed>) -> Vec<u8> {
 pub(crate) fn list_paths<T>(files: &BTreeMap<String, T>, path: &str) -> Result<Vec<Listed>, ReadError> {
     let inside = path.trim_start_matches('/');
     let mut listed = BTreeMap::new();
+    // The map is sorted, so the paths below the directory are consecutive from here on.
     let from = (Bound::Included(inside), Bound::Unbounded);
     let paths = files.range::<str, _>(from).map(|(file, _)| file.as_str());
     for file in paths.map_while(|file| file.strip_prefix(inside)) {
@@ -45,6 +46,7 @@ pub(crate) fn list_paths<T>(files: &BTreeMap<String, T>, path: &str) -> Result<V
             None => listed.insert(file, false),
         };
     }
+    // A directory exists only through the files in it. The root always exists.
     if listed.is_empty() && !inside.is_empty() {
         return Err(ReadError::NotFound);
     }
@@ -90,6 +92,8 @@ impl DirectoryContents {
         Self { root: root.into() }
     }
 
+    /// Resolves a path of the package to the real path of a file. Fails if `..` or a symbolic link leads
+    /// out of the root.
     fn locate(&self, path: &str) -> Result<PathBuf, ReadError> {
         let relative = Path::new(path.trim_start_matches('/'));
         if relative.components().any(|part| !matches!(part, std::path::Component::Normal(_))) {
@@ -120,6 +124,7 @@ impl Contents for DirectoryContents {
         for entry in directory {
             let entry = entry.map_err(|error| read_error(&error))?;
             let kind = entry.file_type().map_err(|error| read_error(&error))?;
+            // Symbolic links, and names that are not UTF-8, are not listed.
             if let (false, Ok(name)) = (kind.is_symlink(), entry.file_name().into_string()) {
                 listed.push(Listed { name, is_directory: kind.is_dir() });
             }
@@ -128,6 +133,7 @@ impl Contents for DirectoryContents {
     }
 }
 
+/// Converts an I/O error. A path that passes through a file counts as not found.
 pub(crate) fn read_error(error: &io::Error) -> ReadError {
     match error.kind() {
         io::ErrorKind::NotFound | io::ErrorKind::NotADirectory => ReadError::NotFound,

@@ -70,7 +70,7 @@ impl ProjectDependencies {
         }
     }
 
-    /// Tells `sink` which local dependencies a mirror answers for.
+    /// Sets the callback that is told of each local dependency that a mirror replaces.
     #[must_use]
     pub fn warnings(mut self, sink: WarningSink) -> Self {
         self.warnings = Some(sink);
@@ -99,6 +99,8 @@ impl ProjectDependencies {
         self.lockfile.get_or_init(|| self.read_lockfile(project)).as_ref().map_err(Clone::clone)
     }
 
+    /// Reads the lockfile, and checks that it covers each declared dependency. If `self.resolves`, a missing or
+    /// outdated file is replaced by a resolution in memory.
     fn read_lockfile(&self, project: &Project) -> Result<Lockfile, ReadError> {
         let path = project.directory().ok_or_else(ReadError::no_project)?.join(LOCKFILE);
         let is_needed = |declared: &DeclaredDependency| match declared {
@@ -106,7 +108,7 @@ impl ProjectDependencies {
             DeclaredDependency::Local(_) => true,
         };
         let text = match std::fs::read_to_string(&path) {
-            // If mirrors answer for everything there is nothing to resolve.
+            // No lockfile is needed if mirrors supply every dependency.
             Err(_) if !project.dependencies.values().any(is_needed) => return Ok(Lockfile::default()),
             Err(error) if self.resolves && error.kind() == std::io::ErrorKind::NotFound => {
                 return self.resolve(project, &Lockfile::default());
@@ -126,7 +128,7 @@ impl ProjectDependencies {
         }
     }
 
-    /// A fresh resolution, with the checksums that `pinned` has for the same packages.
+    /// Resolves the dependencies afresh. Where the same version is chosen again, its checksum from `pinned` is kept.
     fn resolve(&self, project: &Project, pinned: &Lockfile) -> Result<Lockfile, ReadError> {
         let mut lockfile = crate::resolve_with(&self.packages, project).map_err(|error| {
             let message = format!("Cannot resolve the dependencies of `{}`.\n{error}", project.file_uri);
@@ -153,6 +155,7 @@ impl ProjectDependencies {
         declared: &DeclaredDependency,
         lockfile: &Lockfile,
     ) -> Result<(), ReadError> {
+        // A local project without a `package` has no entry. That is reported when a module imports from it.
         let Some(id) = declared_id(declared) else { return Ok(()) };
         if self.packages.is_mirrored(&id) || self.packages.replaces_local(name, &id) {
             return Ok(());
@@ -166,7 +169,8 @@ impl ProjectDependencies {
         }
     }
 
-    /// Where the files of a project's dependency are.
+    /// Finds the files of a project's dependency: in a mirror, or else in the version or directory that the
+    /// lockfile gives.
     pub(crate) fn place(&self, id: &PackageId) -> Result<DependencyLocation, ReadError> {
         let package = |id: &PackageId, checksum| {
             self.packages
@@ -204,9 +208,10 @@ impl ProjectDependencies {
             self.warn(name);
             return Ok(format!("{id}#"));
         }
-        self.resolved(&id)
+        self.resolved_base_uri(&id)
     }
 
+    /// Tells the warning sink that a mirror replaces a local dependency, once for each name.
     fn warn(&self, name: &str) {
         let mut warned = self.warned.lock().unwrap_or_else(PoisonError::into_inner);
         if let (Some(warn), true) = (&self.warnings, warned.insert(name.to_owned())) {
@@ -214,7 +219,9 @@ impl ProjectDependencies {
         }
     }
 
-    fn resolved(&self, id: &PackageId) -> Result<String, ReadError> {
+    /// The base URI of a dependency: its own `package:` URI if it is mirrored, and otherwise the `projectpackage:` URI
+    /// of the version in the lockfile.
+    fn resolved_base_uri(&self, id: &PackageId) -> Result<String, ReadError> {
         if self.packages.is_mirrored(id) {
             return Ok(format!("{id}#"));
         }
@@ -226,6 +233,7 @@ impl ProjectDependencies {
 }
 
 impl Dependencies for ProjectDependencies {
+    /// Returns the base URI that `@name` stands for in the module at `base`.
     fn locate(&self, base: &str, name: &str) -> Result<String, ReadError> {
         let (scheme, _) = base.split_once(':').unwrap_or_default();
         let of_package = || {
@@ -233,19 +241,23 @@ impl Dependencies for ProjectDependencies {
             PackageUri::parse(package).map_err(|error| ReadError::InvalidUri(error.to_string()))
         };
         match scheme {
+            // A package that was imported by its URI gets exactly the versions that its metadata names.
             PACKAGE => {
                 let uri = of_package()?;
                 let package = self.packages.package(&uri.id, uri.checksum.as_ref());
                 let package = package.map_err(|error| read_error(&error))?;
                 let found = in_package(&uri.id, &package, name)?;
-                // Checked here and not by its URI: one package has one URI, whoever names it.
+                // The checksum is verified here and left out of the URI, so that a package has one URI for
+                // all importers.
                 if let Some(hash) = &found.checksum {
                     self.packages.package(&found.id, Some(hash)).map_err(|error| read_error(&error))?;
                 }
                 Ok(format!("{}#", found.id))
             }
+            // A dependency of the project gets the versions in the project's lockfile.
             PROJECT_PACKAGE => {
                 let id = of_package()?.id;
+                // A local project declares its dependencies in its `PklProject`, and a package in its metadata.
                 if let Some(project) = self.locals.get(&id.canonical())
                     && matches!(self.place(&id)?, DependencyLocation::Project(_))
                 {
@@ -256,11 +268,12 @@ impl Dependencies for ProjectDependencies {
                 }
                 match self.place(&id)? {
                     DependencyLocation::Package(package) => {
-                        self.resolved(&in_package(&id, &package, name)?.id)
+                        self.resolved_base_uri(&in_package(&id, &package, name)?.id)
                     }
                     DependencyLocation::Project(_) => Err(lockfile_error::unresolved(&id.to_string())),
                 }
             }
+            // Any other module belongs to the project itself.
             _ => {
                 let project = self.project()?;
                 self.in_project(project, name)
@@ -290,6 +303,7 @@ fn undeclared(id: &PackageId, name: &str) -> ReadError {
     error_with_message(ErrorCode::NotFound, message, None)
 }
 
+/// Adds a project's local dependencies to `locals`, recursively.
 fn collect_locals(project: &Project, locals: &mut HashMap<CanonicalId, Project>) {
     for declared in project.dependencies.values() {
         if let (DeclaredDependency::Local(dependency), Some(id)) = (declared, declared_id(declared)) {

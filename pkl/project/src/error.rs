@@ -30,7 +30,7 @@ pub(crate) fn read_error(error: &PackageError) -> ReadError {
     }
 }
 
-/// A failed request for a module or a resource, for a reader. `action` is such as "loading module".
+/// Converts a failed HTTP request for a module or a resource. `action` is a phrase such as "loading module".
 pub(crate) fn web_error(action: &str, uri: &str, error: &FetchError) -> ReadError {
     let reason = format!("IOException: {error}");
     match error {
@@ -54,7 +54,8 @@ pub(crate) mod lockfile_error {
         "Try running `pkl project resolve` within the project directory to create a new set of dependencies.";
     const RECREATE: &str = "Run `pkl project resolve` to re-generate this file.";
 
-    /// The file's contents, or why there are none.
+    /// Returns the parsed lockfile, or converts the failure to read it (the outer error) or to parse it
+    /// (the inner one).
     pub(crate) fn read<T>(
         path: &Path,
         uri: &str,
@@ -84,13 +85,13 @@ pub(crate) mod lockfile_error {
         }
     }
 
-    /// A package is missing in the file.
+    /// The error for a package that the lockfile lacks.
     pub(crate) fn unresolved(uri: &str) -> ReadError {
         let message = format!("Did not find a resolved dependency for package `{uri}`.\n\n{RESOLVE}");
         error_with_message(ErrorCode::NotFound, message, None)
     }
 
-    /// The project asks for more than is in the file.
+    /// The error for a project that declares a newer version than the lockfile has.
     pub(crate) fn outdated(project: &str, declared: &PackageId, resolved: &PackageId) -> ReadError {
         let message = format!(
             "Project `{project}` declares a dependency on a package that is newer than what is declared in `PklProject.deps.json`.\n\nDeclared: `{declared}`\nResolved: `{resolved}`\n\n{RESOLVE}"

@@ -47,8 +47,8 @@ use pkl_core::EvaluatorBuilder;
 use pkl_core::reader::FileReader;
 use std::sync::Arc;
 
-/// Lets an evaluator read packages, the web, and the dependencies of a project; local ones through
-/// `files`.
+/// Registers the readers for packages, project dependencies and `http(s):` with an evaluator, and the resolution of
+/// `@name` imports. The files of local dependencies are read through `files`.
 #[must_use]
 pub fn attach(
     builder: EvaluatorBuilder,
@@ -72,7 +72,7 @@ pub fn attach(
         .dependencies(dependencies::Shared(dependencies))
 }
 
-/// Resolves a project's dependencies from the packages' metadata. Mirrored packages are left out.
+/// Resolves a project's dependencies from the packages' metadata. Packages that a [`Mirror`] supplies are left out.
 ///
 /// # Errors
 /// A package's metadata cannot be loaded.
@@ -80,11 +80,13 @@ pub fn resolve_with(packages: &Packages, project: &Project) -> Result<Lockfile, 
     resolve(project, &mut FromPackages(packages))
 }
 
+/// Supplies the resolver with metadata from the cache or the network.
 struct FromPackages<'a>(&'a Packages);
 
 impl Source for FromPackages<'_> {
     type Error = PackageError;
 
+    /// Loads a package's dependencies and checksum. Returns `None` for a mirrored package, which is never locked.
     fn dependencies(&mut self, package: &PackageUri) -> Result<Option<PackageSummary>, PackageError> {
         if self.0.is_mirrored(&package.id) {
             return Ok(None);

@@ -15,8 +15,11 @@ use crate::uri::{PackageUri, Sha256};
 /// How deep projects may depend on each other.
 const MAX_DEPTH: usize = 100;
 
+/// A Pkl function from a project to the names of its dependencies.
 const NAMES: &str = "(it) -> it.dependencies.toMap().keys.toList()";
+/// A Pkl function from a project and a name to that dependency.
 const DEPENDENCY: &str = "(it, name) -> it.dependencies[name]";
+/// A Pkl function from a project to its annotations, each paired with the URI of the module that declares its class.
 const ANNOTATIONS: &str = "(it) -> let (reflect = import(\"pkl:reflect\")) it.annotations.map((it) -> Pair(reflect.Class(it.getClass()).enclosingDeclaration.uri, it))";
 
 /// Why a project can't be loaded.
@@ -68,12 +71,14 @@ pub fn load(evaluator: &Evaluator, module: &ModuleSource) -> Result<Project, Loa
     let loaded = evaluator.detailed_session(module, |session| {
         let output = session.property(session.module(), "output")?;
         let project = session.property(output, "value")?;
+        // The session's closure can only fail with an evaluation error, so a `LoadError` is returned as its value.
         Ok(ProjectLoader::new(session).and_then(|mut loader| loader.project(session, project)))
     });
     loaded?
 }
 
-/// Loads projects recursively. `path` holds the URIs of those being loaded, to detect cycles.
+/// Loads projects recursively. The handles are the evaluated helper functions above. `path` holds the URIs of the
+/// projects being loaded, to detect cycles.
 struct ProjectLoader {
     names: Handle,
     dependency: Handle,
@@ -91,6 +96,7 @@ impl ProjectLoader {
         })
     }
 
+    /// Converts an evaluated `pkl:Project` object, and recursively its local dependencies, to a [`Project`].
     fn project(
         &mut self,
         session: &mut DetailedSession<'_, '_>,
@@ -102,6 +108,7 @@ impl ProjectLoader {
             Some(uri) if &*class.module == "pkl.Project" => uri,
             _ => return Err(no_project(session.uri(), &class.module).into()),
         };
+        // The file's URI identifies the project in the check for cycles.
         let file_uri: String = exported(session, uri)?;
         if let Some(start) = self.path.iter().position(|seen| *seen == file_uri) {
             return Err(LoadError::Cycle(self.path[start..].to_vec()));
@@ -120,6 +127,7 @@ impl ProjectLoader {
         Ok(Project { file_uri, package, tests, settings, dependencies, annotations })
     }
 
+    /// Loads a project's dependencies one by one. Each is a remote package, or else another project.
     fn dependencies(
         &mut self,
         session: &mut DetailedSession<'_, '_>,
@@ -143,6 +151,7 @@ impl ProjectLoader {
     }
 }
 
+/// Converts a `RemoteDependency` to its URI. Its `checksums` property overrides a checksum in the URI.
 fn remote(session: &mut DetailedSession<'_, '_>, dependency: Handle) -> Result<PackageUri, LoadError> {
     let uri: String = property(session, dependency, "uri")?;
     let mut uri = PackageUri::parse(&uri).map_err(|error| invalid(&error))?;
@@ -153,6 +162,7 @@ fn remote(session: &mut DetailedSession<'_, '_>, dependency: Handle) -> Result<P
     Ok(uri)
 }
 
+/// Evaluates a property of an object, and deserialises it.
 fn property<T: DeserializeOwned>(
     session: &mut DetailedSession<'_, '_>,
     of: Handle,
@@ -162,6 +172,7 @@ fn property<T: DeserializeOwned>(
     exported(session, value)
 }
 
+/// Evaluates a value completely, and deserialises it.
 fn exported<T: DeserializeOwned>(
     session: &mut DetailedSession<'_, '_>,
     value: Handle,
@@ -170,6 +181,7 @@ fn exported<T: DeserializeOwned>(
     from_tree(&tree).map_err(|error| invalid(&error))
 }
 
+/// Wraps an invalid URI, or a value that cannot be deserialised, as an evaluation error.
 fn invalid(error: &dyn std::fmt::Display) -> LoadError {
     let code = ErrorCode::InvalidUri;
     let message = error.to_string();
@@ -215,6 +227,7 @@ fn metadata_json(tree: &Tree, module_uri: &str) -> serde_json::Value {
         }
         Tree::Dynamic(members) => {
             let class = ClassName::new("pkl.base", "Dynamic");
+            // All members become properties: an entry is named by its key, and an element by its index.
             let mut elements = 0..;
             let named = |member: &Member| match member {
                 Member::Property(name, value) => (name.to_string(), nested(value)),
@@ -241,6 +254,7 @@ fn metadata_json(tree: &Tree, module_uri: &str) -> serde_json::Value {
     }
 }
 
+/// The JSON form of an object. A class of the standard library gets its own module's URI in place of `module_uri`.
 fn object(
     class: &ClassName,
     module_uri: &str,

@@ -15,7 +15,7 @@ const SCHEMA_VERSION: u64 = 1;
 /// The version that was chosen for each of a project's dependencies.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Lockfile {
-    /// The choices, in the order in which they were met.
+    /// The choices by package and major version, in the order in which resolution met them.
     pub resolved: IndexMap<String, Resolved>,
 }
 
@@ -49,12 +49,14 @@ pub enum LockfileError {
     UnknownVersion(u64),
 }
 
+/// The one field that every version of the format has.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Version {
     schema_version: u64,
 }
 
+/// The file's JSON form.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Document {
@@ -92,6 +94,7 @@ impl Lockfile {
     /// It isn't well formed.
     pub fn parse(text: &str) -> Result<Self, LockfileError> {
         let malformed = |error: &dyn std::fmt::Display| LockfileError::Malformed(error.to_string());
+        // Read the version alone first, so that an unknown format is not reported as malformed.
         let Version { schema_version } = serde_json::from_str(text).map_err(|error| malformed(&error))?;
         if schema_version != SCHEMA_VERSION {
             return Err(LockfileError::UnknownVersion(schema_version));

@@ -69,12 +69,14 @@ pub struct Dependency {
 }
 
 impl Metadata {
-    /// Reads a package's metadata. Its `packageUri` need not be the URI that it was fetched by: a package may have several.
+    /// Reads a package's metadata. Its `packageUri` need not be the URI that it was fetched by: a package
+    /// may have several.
     ///
     /// # Errors
     /// It isn't well formed.
     pub fn parse(bytes: &[u8]) -> Result<Self, String> {
         let metadata: Self = serde_json::from_slice(bytes).map_err(|error| error.to_string())?;
+        // The URIs stay strings, and are parsed here only to validate them.
         PackageUri::parse(&metadata.package_uri).map_err(|error| error.to_string())?;
         for dependency in metadata.dependencies.values() {
             PackageUri::parse(&dependency.uri).map_err(|error| error.to_string())?;

@@ -1,4 +1,4 @@
-//! Mirrors, through which the host supplies packages that would otherwise be downloaded.
+//! Mirrors, through which the embedding program (the host) supplies packages that would otherwise be downloaded.
 
 use indexmap::IndexMap;
 use std::sync::Arc;
@@ -10,11 +10,11 @@ use crate::uri::PackageId;
 /// Supplies some packages. They are trusted: no checksum is compared, and they are neither cached nor recorded in
 /// `PklProject.deps.json`.
 pub trait Mirror: Send + Sync {
-    /// The package, if this mirror answers for it.
+    /// The package, if this mirror supplies it.
     fn find(&self, id: &PackageId) -> Option<Mirrored>;
 
-    /// Whether it also answers for a local dependency, given by its name and what it would be
-    /// published as.
+    /// Whether this mirror's package is used in place of a local dependency (another project on this machine), which is
+    /// given by its name and the id that it would be published under.
     fn replaces_local(&self, _name: &str, _id: &PackageId) -> bool {
         false
     }

@@ -64,7 +64,7 @@ impl ModulePath {
     }
 }
 
-/// The archive in a file.
+/// Reads and opens a zip file, unless it is too large.
 fn archive(path: &Path) -> Result<Archive, Reason> {
     if fs::metadata(path)?.len() > LARGEST_ARCHIVE {
         return Err(ArchiveError::TooLarge { limit: LARGEST_ARCHIVE }.into());
@@ -102,6 +102,7 @@ impl ResourceReader for ModulePath {
         })
     }
 
+    /// Merges the directory's entries from all roots. A root that cannot list the directory is skipped.
     fn list(&self, uri: &str) -> Result<Vec<Listed>, ReadError> {
         let mut listed: BTreeMap<String, bool> = BTreeMap::new();
         for root in &*self.roots {

@@ -131,14 +131,14 @@ impl Packages {
         }
     }
 
-    /// Asks `mirror` before anything else; the one that was added first counts.
+    /// Adds a mirror, which is asked before the cache and the network. Earlier mirrors take precedence.
     #[must_use]
     pub fn mirror(mut self, mirror: Arc<dyn Mirror>) -> Self {
         self.mirrors.push(mirror);
         self
     }
 
-    /// Tells `sink` what happens.
+    /// Sets the callback that receives each [`Note`].
     #[must_use]
     pub fn notes(mut self, sink: NoteSink) -> Self {
         self.notes = Some(sink);
@@ -161,7 +161,7 @@ impl Packages {
         self.cache.is_some()
     }
 
-    /// Whether a mirror answers for a package.
+    /// Whether a mirror supplies a package.
     pub fn is_mirrored(&self, id: &PackageId) -> bool {
         self.mirrors.iter().any(|mirror| mirror.find(id).is_some())
     }
@@ -171,7 +171,7 @@ impl Packages {
         self.mirrors.iter().find_map(|mirror| mirror.canonical_uri(&module.package.id, &module.path))
     }
 
-    /// Whether a mirror answers for a local dependency.
+    /// Whether a mirror's package is used in place of a local dependency, which is another project on this machine.
     pub fn replaces_local(&self, name: &str, id: &PackageId) -> bool {
         self.mirrors.iter().any(|mirror| mirror.replaces_local(name, id))
     }
@@ -199,6 +199,7 @@ impl Packages {
     /// # Errors
     /// It cannot be downloaded or read, is invalid, or has another checksum.
     pub fn package(&self, id: &PackageId, expected: Option<&Sha256>) -> Result<Arc<Package>, PackageError> {
+        // The lock is not held while loading. If two threads load one package, the first to finish is kept.
         let known = self.loaded.lock().unwrap_or_else(PoisonError::into_inner).get(id).cloned();
         let loaded = if let Some(loaded) = known {
             loaded
@@ -210,24 +211,27 @@ impl Packages {
             let mut all = self.loaded.lock().unwrap_or_else(PoisonError::into_inner);
             all.entry(id.clone()).or_insert(loaded).clone()
         };
+        // A package in memory is checked too, because each caller may expect a different checksum.
         if let Some(hash) = &loaded.hash {
             check_metadata(id, hash, expected)?;
         }
         Ok(loaded.package)
     }
 
+    /// Takes a package from the first mirror that has it, and tells the note sink.
     fn mirrored(&self, id: &PackageId) -> Option<Package> {
         let mirrored = self.mirrors.iter().find_map(|mirror| mirror.find(id))?;
         self.note(&Note::Mirrored(id.clone()));
         Some(Package { dependencies: mirrored.dependencies, contents: mirrored.contents, mirrored: true })
     }
 
+    /// Loads a package's metadata and archive from the cache or the network, and caches any download.
     fn load(&self, id: &PackageId, expected: Option<&Sha256>) -> Result<Loaded, PackageError> {
         let found = self.find_metadata(id, expected)?;
-        // The archive first: metadata in the cache stands for a package that is there.
+        // The archive is cached before the metadata, because cached metadata marks a package as complete.
         let archive = self.archive(id, &found.metadata)?;
         if let Some(bytes) = &found.downloaded {
-            self.write(id, Part::Metadata, bytes)?;
+            self.write_cached(id, Part::Metadata, bytes)?;
         }
         if found.replaces {
             self.note_replaced(id, Part::Metadata);
@@ -257,13 +261,13 @@ impl Packages {
         Ok(found)
     }
 
-    /// The metadata of the cache if it is sound, or else of the network.
+    /// Takes the metadata from the cache if it is valid and has the expected checksum, and otherwise downloads it.
     fn find_metadata(
         &self,
         id: &PackageId,
         expected: Option<&Sha256>,
     ) -> Result<FetchedMetadata, PackageError> {
-        let cached = self.read(id, Part::Metadata, LONGEST_METADATA)?;
+        let cached = self.read_cached(id, Part::Metadata, LONGEST_METADATA)?;
         let replaces = cached.is_some();
         if let Some(bytes) = cached
             && let hash = Sha256::of(&bytes)
@@ -289,9 +293,10 @@ impl Packages {
         Ok(FetchedMetadata { metadata: Arc::new(metadata), hash, downloaded: Some(bytes), replaces })
     }
 
+    /// Takes the archive from the cache if it has the checksum in the metadata, and otherwise downloads and caches it.
     fn archive(&self, id: &PackageId, metadata: &Metadata) -> Result<Archive, PackageError> {
         let expected = &metadata.package_zip_checksums.sha256;
-        let cached = self.read(id, Part::Archive, LARGEST_ARCHIVE)?;
+        let cached = self.read_cached(id, Part::Archive, LARGEST_ARCHIVE)?;
         let was_there = cached.is_some();
         if let Some(bytes) = cached
             && Sha256::of(&bytes) == *expected
@@ -308,25 +313,28 @@ impl Packages {
             let expected = expected.clone();
             return Err(PackageError::ArchiveChecksum { id, computed, expected, url });
         }
+        // A download is unpacked once in full, so that a damaged archive never enters the cache.
         let opened = Archive::open(Arc::clone(&bytes)).and_then(|archive| {
             archive.verify()?;
             Ok(archive)
         });
         let archive = opened.map_err(|source| PackageError::Archive { id: id.clone(), source })?;
-        self.write(id, Part::Archive, &bytes)?;
+        self.write_cached(id, Part::Archive, &bytes)?;
         if was_there {
             self.note_replaced(id, Part::Archive);
         }
         Ok(archive)
     }
 
+    /// Tells the note sink that a damaged file in the cache was downloaded again.
     fn note_replaced(&self, id: &PackageId, part: Part) {
         if let Some(cache) = &self.cache {
             self.note(&Note::Replaced(cache.path(id, part)));
         }
     }
 
-    fn read(&self, id: &PackageId, part: Part, limit: u64) -> Result<Option<Vec<u8>>, PackageError> {
+    /// Reads a file of a package from the cache; `None` without a cache, or if the file is missing or too long.
+    fn read_cached(&self, id: &PackageId, part: Part, limit: u64) -> Result<Option<Vec<u8>>, PackageError> {
         let Some(cache) = &self.cache else { return Ok(None) };
         cache.read(id, part, limit).map_err(|source| {
             let path = cache.path(id, part);
@@ -334,7 +342,8 @@ impl Packages {
         })
     }
 
-    fn write(&self, id: &PackageId, part: Part, bytes: &[u8]) -> Result<(), PackageError> {
+    /// Writes a file of a package to the cache, if there is one.
+    fn write_cached(&self, id: &PackageId, part: Part, bytes: &[u8]) -> Result<(), PackageError> {
         let Some(cache) = &self.cache else { return Ok(()) };
         cache.write(id, part, bytes).map_err(|source| {
             let path = cache.path(id, part);
@@ -361,6 +370,7 @@ struct FetchedMetadata {
     replaces: bool,
 }
 
+/// Fails if a checksum of the metadata is expected and differs from the computed one.
 fn check_metadata(id: &PackageId, computed: &Sha256, expected: Option<&Sha256>) -> Result<(), PackageError> {
     match expected {
         Some(expected) if expected != computed => Err(PackageError::MetadataChecksum {

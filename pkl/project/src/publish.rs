@@ -137,6 +137,7 @@ pub fn publish(publications: &[Publication]) -> Result<Vec<Artifacts>, PublishEr
     Ok(ids.into_iter().filter_map(prepared).collect())
 }
 
+/// Packages a set of projects in dependency order, because a package's metadata has the checksums of its dependencies.
 struct Publisher<'a> {
     publications: &'a [Publication],
     done: HashMap<CanonicalId, Artifacts>,
@@ -165,18 +166,20 @@ impl Publisher<'_> {
         Ok(id.canonical())
     }
 
+    /// Builds the `dependencies` of a project's metadata, with the versions and checksums that were resolved.
     fn dependencies(&mut self, of: &Publication) -> Result<IndexMap<String, Dependency>, PublishError> {
         let mut dependencies = IndexMap::new();
         for (name, declared) in &of.project.dependencies {
             let dependency = match declared {
-                DeclaredDependency::Remote(uri) => self.locked(of, &uri.id)?,
+                DeclaredDependency::Remote(uri) => self.locked_dependency(of, &uri.id)?,
                 DeclaredDependency::Local(local) => {
                     let package = local.package.as_ref();
                     let package = package.ok_or_else(|| PublishError::NoPackage(local.file_uri.clone()))?;
                     let id = package.id()?;
+                    // Resolution may have chosen a published version in place of the local project.
                     match of.lockfile.get(&id.canonical()) {
-                        Some(Resolved::Local { .. }) => self.local(of, local)?,
-                        _ => self.locked(of, &id)?,
+                        Some(Resolved::Local { .. }) => self.local_dependency(of, local)?,
+                        _ => self.locked_dependency(of, &id)?,
                     }
                 }
             };
@@ -185,26 +188,29 @@ impl Publisher<'_> {
         Ok(dependencies)
     }
 
-    fn locked(&mut self, of: &Publication, id: &PackageId) -> Result<Dependency, PublishError> {
+    /// The metadata's entry for a dependency as the lockfile resolves it: a published version, or a local project.
+    fn locked_dependency(&mut self, of: &Publication, id: &PackageId) -> Result<Dependency, PublishError> {
         match of.lockfile.get(&id.canonical()) {
             Some(Resolved::Remote { id, checksum }) => Ok(dependency(id, checksum.clone())),
             Some(Resolved::Local { path, .. }) => {
                 let root = crate::dependencies::normalise_path(&of.root.join(path));
-                self.included(of, &root)
+                self.publish_dependency(of, &root)
             }
             None => Err(PublishError::Unresolved { project: of.root.clone(), id: id.clone() }),
         }
     }
 
-    fn local(&mut self, of: &Publication, local: &Project) -> Result<Dependency, PublishError> {
+    /// The metadata's entry for a local project, which is packaged first.
+    fn local_dependency(&mut self, of: &Publication, local: &Project) -> Result<Dependency, PublishError> {
         match local.directory() {
-            Some(root) => self.included(of, &root),
+            Some(root) => self.publish_dependency(of, &root),
             None => Err(PublishError::NoPackage(local.file_uri.clone())),
         }
     }
 
-    /// A project that is published along with the one that needs it.
-    fn included(&mut self, of: &Publication, root: &Path) -> Result<Dependency, PublishError> {
+    /// Packages the project in the directory `root`, which must be among the publications, and returns the entry by
+    /// which `of` depends on it.
+    fn publish_dependency(&mut self, of: &Publication, root: &Path) -> Result<Dependency, PublishError> {
         let publications = self.publications;
         let not_included =
             || PublishError::NotIncluded { project: of.root.clone(), dependency: root.to_owned() };
@@ -219,6 +225,7 @@ fn dependency(id: &PackageId, checksum: Option<Sha256>) -> Dependency {
     Dependency { uri: id.to_string(), checksums: checksum.map(|sha256| Checksums { sha256 }) }
 }
 
+/// Builds one package: collects and checks its files, packs the archive, and writes the metadata.
 fn artifacts(
     id: &PackageId,
     package: &Package,
@@ -228,6 +235,7 @@ fn artifacts(
 ) -> Result<Artifacts, PublishError> {
     let files = files::collect_files(root, &package.exclude)?;
     for (path, bytes) in &files {
+        // No module may import or read a path outside the package.
         inside::check(root, path, bytes)?;
     }
     let archive = pack(files.iter().map(|(path, bytes)| (path.as_str(), bytes.as_slice())))?;

@@ -26,6 +26,7 @@ impl PackageReader {
         Self { packages }
     }
 
+    /// Loads the package of a URI, and returns its files with the path that the URI names in it.
     fn open(&self, uri: &str) -> Result<(Arc<dyn Contents>, String), ReadError> {
         let asset = AssetUri::parse(uri).map_err(|error| ReadError::InvalidUri(error.to_string()))?;
         let package = self.packages.package(&asset.package.id, asset.package.checksum.as_ref());
@@ -47,6 +48,7 @@ impl ProjectPackageReader {
         Self { dependencies, files }
     }
 
+    /// Locates the dependency of a URI, and returns it with the path that the URI names in it.
     fn open(&self, uri: &str) -> Result<(DependencyLocation, String), ReadError> {
         let asset = AssetUri::parse(uri).map_err(|error| ReadError::InvalidUri(error.to_string()))?;
         let place = self.dependencies.place(&asset.package.id)?;
@@ -54,13 +56,14 @@ impl ProjectPackageReader {
     }
 }
 
-/// A module's text.
+/// Decodes a module's bytes as UTF-8.
 pub(crate) fn text(bytes: Vec<u8>) -> Result<String, ReadError> {
     String::from_utf8(bytes).map_err(|error| ReadError::Failed(error.to_string()))
 }
 
 /// Reads a module's text, and fails if the path is a directory.
 fn read_module(contents: &dyn Contents, path: &str) -> Result<String, ReadError> {
+    // `Contents::read` would return a directory's listing as if it were a file.
     match contents.list(&format!("{}/", path.trim_end_matches('/'))) {
         Ok(_) => Err(ReadError::Failed("IOException: Is a directory".to_owned())),
         Err(_) => text(contents.read(path)?),
@@ -72,6 +75,7 @@ impl ModuleReader for PackageReader {
         PACKAGE
     }
 
+    /// The canonical URI of a module whose package a mirror (the host's own copy) supplies.
     fn other_uri(&self, uri: &str) -> Option<String> {
         self.packages.canonical_uri(&AssetUri::parse(uri).ok()?)
     }
@@ -102,6 +106,7 @@ impl ResourceReader for PackageReader {
     }
 }
 
+/// Wraps bytes as a resource, and turns "not found" into `None`.
 fn optional_resource(read: Result<Vec<u8>, ReadError>) -> Result<Option<Resource>, ReadError> {
     match read {
         Ok(bytes) => Ok(Some(Resource::Bytes(bytes.into()))),
@@ -115,6 +120,7 @@ impl ModuleReader for ProjectPackageReader {
         PROJECT_PACKAGE
     }
 
+    /// A second URI of the same module: its `file:` URI in a local dependency, or its canonical URI in a mirror.
     fn other_uri(&self, uri: &str) -> Option<String> {
         match self.open(uri).ok()? {
             (DependencyLocation::Project(directory), path) => directory.file_uri(&path),
@@ -154,7 +160,7 @@ impl ResourceReader for ProjectPackageReader {
             (DependencyLocation::Project(directory), path) => {
                 let Some(file) = directory.file_uri(&path) else { return Ok(None) };
                 let resource = ResourceReader::read(&self.files, &file)?;
-                // A program sees where the file is.
+                // The Pkl program sees the `file:` URI of the resource, not the `projectpackage:` one.
                 Ok(resource.map(|resource| match resource {
                     Resource::Bytes(bytes) => {
                         Resource::Found { uri: file.replacen("file://", "file:", 1).into(), bytes }
@@ -178,12 +184,12 @@ pub struct WebReader {
 }
 
 impl WebReader {
-    /// Reads what the client of these packages reaches by `https:`.
+    /// A reader of `https:` URIs, which uses the HTTP client of `packages`.
     pub fn https(packages: Arc<Packages>) -> Self {
         Self { scheme: "https", packages }
     }
 
-    /// Reads what the client of these packages reaches by `http:`.
+    /// A reader of `http:` URIs, which uses the HTTP client of `packages`.
     pub fn http(packages: Arc<Packages>) -> Self {
         Self { scheme: "http", packages }
     }

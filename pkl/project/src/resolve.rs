@@ -1,6 +1,6 @@
 //! Resolution: which version of each package a project uses.
 //!
-//! Of all versions of a package that share a major number the highest that anybody asks for is taken.
+//! Of all versions of a package that share a major number, the highest that any dependant asks for is taken.
 //! Nothing newer is looked for, so the same definitions give the same choice at any time.
 
 use indexmap::IndexMap;
@@ -61,10 +61,11 @@ pub enum ResolveError<E> {
 /// A package's dependencies can't be found out.
 pub fn resolve<S: Source>(project: &Project, source: &mut S) -> Result<Lockfile, ResolveError<S::Error>> {
     let mut resolution = Resolution { project, source, lockfile: Lockfile::default(), seen: HashSet::new() };
-    resolution.local(project)?;
+    resolution.resolve_project(project)?;
     Ok(resolution.lockfile)
 }
 
+/// The state of a walk over the dependency graph. `project` is the root, and `seen` has the visited remote versions.
 struct Resolution<'a, S> {
     project: &'a Project,
     source: &'a mut S,
@@ -73,26 +74,26 @@ struct Resolution<'a, S> {
 }
 
 impl<S: Source> Resolution<'_, S> {
-    /// The dependencies of a project. Projects are nested no deeper than when they were loaded.
-    fn local(&mut self, of: &Project) -> Result<(), ResolveError<S::Error>> {
+    /// Resolves the dependencies of the root project or of a local one. Loading has already bounded this recursion.
+    fn resolve_project(&mut self, of: &Project) -> Result<(), ResolveError<S::Error>> {
         for (_, declared) in in_hash_order(&of.dependencies) {
             match declared {
-                DeclaredDependency::Remote(uri) => self.remote(uri)?,
+                DeclaredDependency::Remote(uri) => self.resolve_package(uri)?,
                 DeclaredDependency::Local(dependency) => {
                     let no_package = || ResolveError::NoPackage(dependency.file_uri.clone());
                     let package = dependency.package.as_ref().ok_or_else(no_package)?;
                     let id = package.id().map_err(ResolveError::Uri)?;
                     let path = self.path_to(dependency)?;
                     self.choose(Resolved::Local { id, path })?;
-                    self.local(dependency)?;
+                    self.resolve_project(dependency)?;
                 }
             }
         }
         Ok(())
     }
 
-    /// A package, and what it depends on in the order of its metadata, each before its own dependencies.
-    fn remote(&mut self, first: &PackageUri) -> Result<(), ResolveError<S::Error>> {
+    /// Resolves a package and its transitive dependencies, depth first in the order of their metadata.
+    fn resolve_package(&mut self, first: &PackageUri) -> Result<(), ResolveError<S::Error>> {
         let mut pending = vec![first.clone()];
         while let Some(uri) = pending.pop() {
             if !self.seen.insert(uri.id.clone()) {
@@ -101,6 +102,7 @@ impl<S: Source> Resolution<'_, S> {
             let known = self.source.dependencies(&uri).map_err(ResolveError::Source)?;
             let Some(PackageSummary { dependencies, checksum }) = known else { continue };
             self.choose(Resolved::Remote { id: uri.id, checksum: Some(checksum) })?;
+            // Pushed in reverse, so that the first is popped first.
             for dependency in dependencies.values().rev() {
                 pending.push(dependency.package().map_err(ResolveError::Uri)?);
             }
@@ -108,6 +110,7 @@ impl<S: Source> Resolution<'_, S> {
         Ok(())
     }
 
+    /// Records a version, unless the lockfile already has an equal or higher one with the same major number.
     fn choose(&mut self, candidate: Resolved) -> Result<(), ResolveError<S::Error>> {
         let key = candidate.id().canonical().to_string();
         let resolved = &mut self.lockfile.resolved;
@@ -127,6 +130,7 @@ impl<S: Source> Resolution<'_, S> {
         Ok(())
     }
 
+    /// The relative path from the root project's directory to that of a local dependency, with `/` as the separator.
     fn path_to(&self, dependency: &Project) -> Result<String, ResolveError<S::Error>> {
         let no_path = |project: &Project| ResolveError::NoPath(project.file_uri.clone());
         let from = self.project.directory().ok_or_else(|| no_path(self.project))?;
@@ -138,14 +142,14 @@ impl<S: Source> Resolution<'_, S> {
     }
 }
 
-/// A project's dependencies in the order in which a hash table of the Java platform goes through their
-/// names.
+/// Sorts a project's dependencies into the order in which a Java `HashMap` iterates over their names.
 ///
-/// That is the order of `PklProject.deps.json` as the official command line writes it; keeping to it,
-/// a file doesn't change because somebody else resolved the same dependencies.
+/// The official command line writes `PklProject.deps.json` in that order. Following it means that the file does not
+/// change when the other tool resolves the same dependencies.
 fn in_hash_order<V>(dependencies: &IndexMap<String, V>) -> Vec<(&String, &V)> {
     // A table grows as soon as it is three quarters full.
     let buckets = (dependencies.len() * 4).div_ceil(3).next_power_of_two().max(16);
+    // Java's `String.hashCode`, with the high bits mixed in as `HashMap` does.
     let bucket = |name: &str| {
         let hash =
             name.encode_utf16().fold(0_u32, |hash, unit| hash.wrapping_mul(31).wrapping_add(unit.into()));

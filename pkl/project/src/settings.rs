@@ -37,7 +37,7 @@ pub struct Http {
     pub headers: Option<IndexMap<String, IndexMap<String, HeaderValues>>>,
 }
 
-/// The values of a header, which are often credentials: they are not shown.
+/// The values of a header. They are often credentials, so `Debug` hides them.
 #[derive(Clone, PartialEq, Eq, Deserialize)]
 #[serde(untagged)]
 pub enum HeaderValues {

@@ -24,7 +24,7 @@ struct Parts {
     version: Version,
 }
 
-/// All versions of a package that stand for each other, as in `package://example.com/birds@1`.
+/// A package and a major version, as in `package://example.com/birds@1`. A project uses one version for each of these.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct CanonicalId {
     base: String,
@@ -122,6 +122,7 @@ impl PackageUri {
     /// # Errors
     /// The URI is invalid.
     pub fn parse(uri: &str) -> Result<Self, UriError> {
+        // The form is `scheme://authority/path@version`, optionally followed by `::sha256:hash`.
         let (scheme, rest) = uri.split_once(':').unwrap_or((PACKAGE, uri));
         if !rest.starts_with('/') {
             return Err(UriError::NoSlash { uri: uri.to_owned(), scheme: scheme.to_owned() });
@@ -143,6 +144,7 @@ impl PackageUri {
         };
         let version = Version::parse(version)
             .ok_or_else(|| UriError::InvalidVersion { version: version.to_owned() })?;
+        // The authority and the path become directories of the cache, and must not lead out of it.
         let leads_out = |part: &str| matches!(part, "" | "." | "..");
         if leads_out(authority) || path.split('/').skip(1).any(leads_out) || path.is_empty() {
             return Err(UriError::Dots);
@@ -152,6 +154,7 @@ impl PackageUri {
     }
 }
 
+/// Parses `sha256:hash`. The hash itself is not validated.
 fn parse_checksum(text: &str) -> Result<Sha256, UriError> {
     match text.split_once(':') {
         Some(("sha256", hash)) => Ok(Sha256(hash.to_owned())),
@@ -162,6 +165,7 @@ fn parse_checksum(text: &str) -> Result<Sha256, UriError> {
     }
 }
 
+/// Whether a character must be percent-encoded in a package's URI or in its fragment.
 fn is_illegal(character: char) -> bool {
     " {}|\\^<>\"`?#".contains(character) || character.is_control()
 }
@@ -173,6 +177,7 @@ impl AssetUri {
     /// The URI is invalid.
     pub fn parse(uri: &str) -> Result<Self, UriError> {
         let Some((package, fragment)) = uri.split_once('#') else {
+            // An invalid package is reported in preference to the missing fragment.
             PackageUri::parse(uri)?;
             return Err(UriError::NoFragment);
         };
@@ -221,17 +226,17 @@ impl PackageId {
         format!("{PACKAGE}://{}{}", self.0.authority, self.0.path)
     }
 
-    /// The versions that this one can stand for.
+    /// The package with its major version only, which is its key in a lockfile.
     pub fn canonical(&self) -> CanonicalId {
         CanonicalId { base: self.base(), major: self.0.version.major() }
     }
 
-    /// Where the metadata is.
+    /// The `https:` URL from which the metadata is downloaded.
     pub fn metadata_url(&self) -> String {
         self.with_scheme("https")
     }
 
-    /// The URI as a project's dependency.
+    /// The URI with the scheme `projectpackage:`, which a project's dependencies have.
     pub fn project_uri(&self) -> String {
         self.with_scheme(PROJECT_PACKAGE)
     }

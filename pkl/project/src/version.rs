@@ -21,6 +21,7 @@ enum Identifier {
 impl Version {
     /// Parses a version; `None` if it is invalid.
     pub fn parse(text: &str) -> Option<Self> {
+        // The form is `major.minor.patch-pre.release+build`. The build is split off first, because it may contain `-`.
         let (rest, build) = match text.split_once('+') {
             Some((rest, build)) => (rest, Some(build)),
             None => (text, None),
@@ -46,13 +47,14 @@ impl Version {
         Some(Self { text: text.to_owned(), numbers, pre_release })
     }
 
-    /// The first number: packages of different ones stand side by side.
+    /// The major version. A project may use several major versions of one package side by side.
     pub fn major(&self) -> u64 {
         self.numbers[0]
     }
 
     /// Compares by semver precedence, which ignores the build metadata after `+`.
     pub fn precedence(&self, other: &Self) -> Ordering {
+        // A release is higher than its pre-releases.
         let released = |version: &Self| version.pre_release.is_empty();
         self.numbers
             .cmp(&other.numbers)
@@ -67,16 +69,19 @@ impl fmt::Display for Version {
     }
 }
 
+/// Whether a part of a pre-release or of build metadata is non-empty, and has only letters, digits and hyphens.
 fn is_identifier(part: &str) -> bool {
     !part.is_empty() && part.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '-')
 }
 
+/// Parses a decimal number without a sign or leading zeros.
 fn number(part: &str) -> Option<u64> {
     let plain =
         part.chars().all(|letter| letter.is_ascii_digit()) && (part.len() == 1 || !part.starts_with('0'));
     if plain { part.parse().ok() } else { None }
 }
 
+/// Parses one dot-separated part of a pre-release.
 fn identifier(part: &str) -> Option<Identifier> {
     if !is_identifier(part) {
         return None;

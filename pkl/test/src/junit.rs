@@ -1,4 +1,5 @@
-//! Results in the XML format of JUnit.
+//! Formats the results of Pkl test modules as JUnit XML. A module is a suite, and each named group of its facts or
+//! examples is a test case.
 
 use std::fmt::Write as _;
 
@@ -32,6 +33,7 @@ fn count_tests(results: &ModuleResults) -> (usize, usize) {
     (results.groups().count(), failed)
 }
 
+/// Appends the `<testsuite>` element of one module.
 fn push_suite(xml: &mut String, results: &ModuleResults, indent: &str) {
     let (tests, failures) = count_tests(results);
     let name = escape(&results.module);
@@ -58,6 +60,7 @@ fn push_suite(xml: &mut String, results: &ModuleResults, indent: &str) {
     let _ = writeln!(xml, "{indent}</testsuite>");
 }
 
+/// The `<failure>` and `<error>` elements of a test case; empty if it passed.
 fn details(group: &Group, indent: &str) -> String {
     let mut xml = String::new();
     for failure in &group.failures {
@@ -75,6 +78,7 @@ fn details(group: &Group, indent: &str) -> String {
         let full = escape(&error.full);
         let _ = writeln!(xml, "{indent}        <error message=\"{message}\">{full}</error>");
     }
+    // Examples that were written without being compared are reported as a failure.
     if let (Some(place), true) = (&group.written, group.has_passed()) {
         let place = escape(place);
         let _ = writeln!(
@@ -86,6 +90,7 @@ fn details(group: &Group, indent: &str) -> String {
     xml
 }
 
+/// Escapes text for an XML attribute or element.
 fn escape(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for letter in text.chars() {

@@ -1,4 +1,7 @@
-//! Results as text, in the form of the official command.
+//! Formats the results of Pkl test modules as text, as the official `pkl test` does.
+//!
+//! A test is a named *group* of facts or examples. A group is *written* if there was no expected output to compare it
+//! with, so that its own output is saved as the expected one.
 
 use std::fmt::Write as _;
 
@@ -18,6 +21,7 @@ pub fn minimal(results: &ModuleResults) -> String {
     report_groups(results, is_reported)
 }
 
+/// The report on one module, with the groups that `is_reported` selects. A section without any has no title.
 fn report_groups(results: &ModuleResults, is_reported: impl Fn(&Group) -> bool) -> String {
     let mut text = format!("module {}\n", results.module);
     if let Some(error) = &results.error {
@@ -35,6 +39,7 @@ fn report_groups(results: &ModuleResults, is_reported: impl Fn(&Group) -> bool) 
     text
 }
 
+/// Appends a group's status line, and its failures and errors.
 fn push_group(text: &mut String, group: &Group) {
     let mark = match (group.has_passed(), &group.written) {
         (false, _) => "✘",
@@ -60,6 +65,7 @@ fn push_group(text: &mut String, group: &Group) {
     }
 }
 
+/// Appends lines, indenting those that are not empty. No line end is added after the last.
 fn push_indented(text: &mut String, lines: &str, indent: usize) {
     for (position, line) in lines.split('\n').enumerate() {
         if position > 0 {
@@ -81,12 +87,14 @@ pub fn summary(all: &[ModuleResults]) -> String {
     let mut tests = Count::default();
     let mut asserts = Count::default();
     for group in all.iter().flat_map(ModuleResults::groups) {
+        // Beside real failures, a written group counts as one failed test and one failed assertion.
         let is_written = usize::from(group.written.is_some() && group.has_passed());
         tests.add(1, usize::from(!group.has_passed()) | is_written);
         asserts.add(group.asserts, group.failed_asserts() + is_written);
     }
     let format_count = |count: Count, what: &str| {
         let passed = count.total - count.failed;
+        // The percentage is rounded down, so it is 100.0 only if everything passed.
         let thousandths = (passed * 1000).checked_div(count.total).unwrap_or(0);
         let share = format!("{}.{}% {what} pass", thousandths / 10, thousandths % 10);
         if failed {

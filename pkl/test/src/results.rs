@@ -26,7 +26,7 @@ pub struct Group {
     pub failures: Vec<Failure>,
     /// The errors of facts or examples that could not be evaluated.
     pub errors: Vec<TestError>,
-    /// Where the group is, if its examples are written because there was nothing to compare with.
+    /// The group's source location, if its examples are saved as the expected output because there was none yet.
     pub written: Option<String>,
 }
 
@@ -48,7 +48,7 @@ pub enum FailureKind {
     Example,
     /// A group has more or fewer examples than expected.
     Length,
-    /// A group is on one side only.
+    /// A group is in only one of the actual and the expected output.
     Group,
 }
 
@@ -98,7 +98,7 @@ impl ModuleResults {
         self.error.is_some() || self.groups().any(|group| !group.has_passed())
     }
 
-    /// How many groups of examples are written.
+    /// The number of groups whose examples are saved as the expected output.
     pub fn written(&self) -> usize {
         self.groups().filter(|group| group.written.is_some()).count()
     }

@@ -55,6 +55,7 @@ struct Example {
     text: String,
     /// The line of the file that it begins on.
     line: usize,
+    /// Its source location, as reports show it.
     place: String,
 }
 
@@ -81,6 +82,7 @@ pub fn run(evaluator: &Evaluator, module: &ModuleSource, expected: &Expected) ->
         };
         let module = session.module();
         let class = session.class_of(module)?;
+        // A module that does not amend `pkl:test` is a failed result, not an error of the run.
         if &*class.module != "pkl.test" {
             let error =
                 format!("–– Pkl Error ––\nExpected value of type `pkl.test`, but got type `{class}`.");
@@ -116,6 +118,7 @@ fn place_of(item: &Item) -> String {
     }
 }
 
+/// Evaluates each group of `facts`. An error in one fact is recorded, and the other facts are still checked.
 fn facts(session: &mut Session<'_, '_>) -> Result<Vec<Group>, Error> {
     let mut groups = Vec::new();
     for item in property_items(session, "facts")?.unwrap_or_default() {
@@ -148,7 +151,8 @@ fn facts(session: &mut Session<'_, '_>) -> Result<Vec<Group>, Error> {
     Ok(groups)
 }
 
-/// The examples of a module as a tree, and each by itself.
+/// Evaluates a module's `examples`. Returns the value from which the file of examples is rendered, and the groups with
+/// each example rendered by itself; `None` if `examples` is null.
 fn examples(session: &mut Session<'_, '_>) -> Result<Option<(Tree, Vec<Examples>)>, Error> {
     let Some(items) = property_items(session, "examples")? else { return Ok(None) };
     let mut groups = Vec::new();
@@ -171,6 +175,7 @@ fn examples(session: &mut Session<'_, '_>) -> Result<Option<(Tree, Vec<Examples>
                 Ok(value) => {
                     values.push(value);
                     let place = place_of(&element);
+                    // The text and the line are filled in below.
                     group.values.push(Example { text: String::new(), line: 0, place });
                 }
                 // The group's remaining examples are skipped after an error.
@@ -185,7 +190,7 @@ fn examples(session: &mut Session<'_, '_>) -> Result<Option<(Tree, Vec<Examples>
         groups.push(group);
     }
     let tree = document(&trees);
-    // Work out the line on which each example starts in the rendered file.
+    // Work out the line on which each example starts in the rendered file. Line 1 is `examples {`.
     let mut line = 2;
     for ((key, values), group) in trees.iter().zip(&mut groups) {
         line += key_lines(key);
@@ -194,6 +199,7 @@ fn examples(session: &mut Session<'_, '_>) -> Result<Option<(Tree, Vec<Examples>
             example.line = line;
             line += example.text.split('\n').count();
         }
+        // The group's closing brace.
         line += 1;
     }
     Ok(Some((tree, groups)))
@@ -217,6 +223,7 @@ fn names(session: &mut Session<'_, '_>, of: &str, item: &Item) -> Result<(String
     Ok((name, path))
 }
 
+/// The unevaluated members of one of the module's properties; `None` if that property is null.
 fn property_items(session: &mut Session<'_, '_>, name: &str) -> Result<Option<Vec<Item>>, Error> {
     let module = session.module();
     let value = session.property(module, name)?;
@@ -226,6 +233,7 @@ fn property_items(session: &mut Session<'_, '_>, name: &str) -> Result<Option<Ve
     Ok(Some(session.items(value)))
 }
 
+/// Renders a value as a file in PCF, Pkl's static subset.
 fn rendered(document: &Tree) -> Result<String, Error> {
     pcf::document(document, &options()).map_err(|error| render_error(&error))
 }
@@ -247,11 +255,11 @@ fn element_text(value: &Tree) -> Result<String, Error> {
     Ok(if is_object && value.render_directive().is_none() { format!("new {text}") } else { text })
 }
 
-/// How many lines an entry takes before its members.
+/// The number of lines that a group's key takes in the rendered file, found by rendering it with a dummy value.
 fn key_lines(key: &Tree) -> usize {
     let member = Member::Entry(key.clone(), Tree::Listing(vec![Tree::Int(0)]));
     let lines = rendered(&Tree::Dynamic(vec![member])).map_or(0, |text| text.trim().lines().count());
-    // The value and the brace.
+    // Subtract the lines of the dummy value and the closing brace.
     lines.saturating_sub(2).max(1)
 }
 
@@ -265,6 +273,7 @@ fn check_examples(
 ) -> Result<Tested, RunError> {
     let Some(text) = &expected.text else {
         let has_no_errors = actual.iter().all(|group| group.errors.is_empty());
+        // After an error the output is incomplete, so no file is written.
         results.examples = actual.iter().map(written).collect();
         let expected = if has_no_errors { Some(rendered(tree)?) } else { None };
         return Ok(Tested { results, expected, actual: None });
@@ -274,6 +283,7 @@ fn check_examples(
         let other = known.iter().find(|other| other.name == group.name);
         results.examples.push(compare_group(group, other, expected));
     }
+    // A group that is expected but was not produced is a failure too.
     for group in known.iter().filter(|known| !actual.iter().any(|group| group.name == known.name)) {
         let mut missing = Group::new(group.name.clone());
         missing.asserts = 1;
@@ -281,12 +291,14 @@ fn check_examples(
         missing.failures.push(mismatch(FailureKind::Group, &group.place, &told));
         results.examples.push(missing);
     }
+    // The file of actual output is written only if it differs and is complete.
     let differs = results.examples.iter().any(|group| !group.failures.is_empty());
     let has_no_errors = actual.iter().all(|group| group.errors.is_empty());
     let actual = if differs && has_no_errors { Some(rendered(tree)?) } else { None };
     Ok(Tested { results, expected: None, actual })
 }
 
+/// The result for a group that has no expected output yet: marked as written, unless it had errors.
 fn written(group: &Examples) -> Group {
     let mut result = Group::new(group.name.clone());
     result.asserts = 1;
@@ -295,7 +307,7 @@ fn written(group: &Examples) -> Group {
     result
 }
 
-/// The examples of a file that an earlier run wrote.
+/// Evaluates the file of expected output, which is itself a Pkl module, and returns its groups.
 fn expected_examples(evaluator: &Evaluator, uri: &str, text: &str) -> Result<Vec<Examples>, RunError> {
     let module = ModuleSource::Text { uri: uri.to_owned(), text: text.to_owned() };
     let found = evaluator.session(&module, |session| {
@@ -310,7 +322,7 @@ fn expected_examples(evaluator: &Evaluator, uri: &str, text: &str) -> Result<Vec
         return Err(RunError::Expected { path });
     };
     for group in &mut groups {
-        // A file that a person has changed has its own lines.
+        // The file may have been edited by hand, so each example's real line replaces the computed one.
         for example in &mut group.values {
             let line = example.place.rsplit("line ").next().map(|line| line.trim_end_matches(')'));
             example.line = line.and_then(|line| line.parse().ok()).unwrap_or(example.line);
@@ -319,6 +331,8 @@ fn expected_examples(evaluator: &Evaluator, uri: &str, text: &str) -> Result<Vec
     Ok(groups)
 }
 
+/// Compares a group's examples with the expected group `known`, by their rendered text. An error, a missing group or
+/// a different number of examples is a single failed assertion.
 fn compare_group(group: &Examples, known: Option<&Examples>, files: &Expected) -> Group {
     let mut result = Group::new(group.name.clone());
     let name = &group.name;
@@ -360,6 +374,7 @@ fn compare_group(group: &Examples, known: Option<&Examples>, files: &Expected) -
     result
 }
 
+/// A failure of a whole group, with the explanation `told`.
 fn mismatch(kind: FailureKind, place: &str, told: &str) -> Failure {
     Failure { kind, text: format!("{place}\nOutput mismatch: {told}") }
 }

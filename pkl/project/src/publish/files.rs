@@ -12,11 +12,11 @@ use crate::archive::{ArchiveError, LARGEST_CONTENTS, MOST_ENTRIES};
 /// How deep directories may nest.
 const MAX_DEPTH: usize = 200;
 
-/// The files below a directory by their paths, without those that a pattern matches, by its path or by its
-/// name. Links to directories are not followed.
+/// Reads the files below a directory, keyed by relative path. A file is left out if a pattern of `exclude` matches its
+/// path or its name. Links to directories are not followed.
 ///
 /// # Errors
-/// One can't be read or lies elsewhere, there are too many, or a pattern isn't one.
+/// A file can't be read or is a link out of the directory, there are too many files, or a pattern is invalid.
 pub(super) fn collect_files(
     root: &Path,
     exclude: &[String],
@@ -37,13 +37,16 @@ fn unreadable(path: &Path, source: std::io::Error) -> PublishError {
 }
 
 struct FileCollector<'a> {
+    /// The project's directory, with symbolic links resolved.
     real: &'a Path,
     exclude: Vec<PathPattern>,
     files: BTreeMap<String, Vec<u8>>,
+    /// The total size of the files so far.
     bytes: u64,
 }
 
 impl FileCollector<'_> {
+    /// Collects a directory's files recursively. `prefix` is its path in the package.
     fn directory(&mut self, directory: &Path, prefix: &str, depth: usize) -> Result<(), PublishError> {
         if depth > MAX_DEPTH {
             return Err(PublishError::TooMany);
@@ -57,6 +60,8 @@ impl FileCollector<'_> {
                 .into_string()
                 .map_err(|_| unreadable(&path, std::io::Error::other("its name is not UTF-8")))?;
             let inner = format!("{prefix}{name}");
+            // `kind` does not follow links, but `is_file` does: a link to a file is collected, and one to a
+            // directory is not.
             if kind.is_dir() {
                 self.directory(&path, &format!("{inner}/"), depth + 1)?;
             } else if !self.is_excluded(&inner, &name) && path.is_file() {
@@ -70,6 +75,7 @@ impl FileCollector<'_> {
         self.exclude.iter().any(|pattern| pattern.matches(path) || pattern.matches(name))
     }
 
+    /// Reads a file under the path `inner` of the package, unless it leads out of the project or exceeds a limit.
     fn file(&mut self, path: &Path, inner: String) -> Result<(), PublishError> {
         let real = path.canonicalize().map_err(|source| unreadable(path, source))?;
         if !real.starts_with(self.real) {

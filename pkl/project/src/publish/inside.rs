@@ -32,6 +32,7 @@ pub(super) fn check(root: &Path, path: &str, bytes: &[u8]) -> Result<(), Publish
     if let Some(diagnostic) = parsed.diagnostics.first() {
         return Err(failed(ErrorCode::Parse, diagnostic.to_string(), diagnostic.span));
     }
+    // Only constant paths can be checked. One with an interpolation is skipped.
     let depth = path.matches('/').count();
     for literal in referenced_uris(&parsed.ast, parsed.root) {
         if let Some(uri) = parsed.ast.constant(literal)
@@ -64,6 +65,7 @@ fn referenced_uris(ast: &Ast, module: pkl_parser::ast::Module) -> Vec<StringId> 
 
 /// Whether a path leads out of a package from a directory `depth` levels below its root.
 fn leads_out(uri: &str, depth: usize) -> bool {
+    // Absolute URIs, dependency notation and triple-dot imports are not plain paths in the package.
     if pkl_core::reader::scheme(uri).is_some() || uri.starts_with('@') || uri.starts_with("...") {
         return false;
     }
@@ -79,6 +81,7 @@ fn leads_out(uri: &str, depth: usize) -> bool {
     false
 }
 
+/// Converts a span to the line, column and source line that an error shows.
 fn place(uri: &str, source: &str, span: Span) -> SourcePlace {
     let number = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
     let at = |offset: usize| {
@@ -89,6 +92,7 @@ fn place(uri: &str, source: &str, span: Span) -> SourcePlace {
     let start = span.start as usize;
     let (line, column) = at(start);
     let meant = span.text(source);
+    // The end position is that of the last character, not the one after it.
     let last = meant.char_indices().next_back().map_or(0, |(index, _)| index);
     SourcePlace {
         uri: uri.into(),
