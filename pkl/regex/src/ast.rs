@@ -1,39 +1,39 @@
-//! A pattern as a tree. Its depth is bounded by the parser, so walking and dropping it is safe.
+//! The syntax tree of a regular expression. The parser bounds its depth, so it is safe to walk and drop recursively.
 
 use crate::set::CharSet;
 
 /// A part of a pattern.
 #[derive(Clone, Debug)]
 pub(crate) enum Node {
-    /// Matches without taking anything.
+    /// Matches the empty string.
     Empty,
-    /// Matches nothing.
+    /// Never matches.
     Never,
     /// One character.
     Char(char),
     /// One character of a set.
     Set(CharSet),
-    /// A place.
+    /// A zero-width assertion, such as `^` or `\b`.
     Assert(Assertion),
-    /// What a group took.
+    /// The text that a group captured, as in `\1`.
     Backreference { group: usize, ignore_case: bool },
-    /// A group that keeps what it took; numbered from one.
+    /// A capturing group, with its number from one.
     Capture(usize, Box<Node>),
-    /// A group that gives nothing back.
+    /// An atomic group, `(?>…)`, into which the matcher does not backtrack.
     Atomic(Box<Node>),
-    /// What must or must not follow or go before.
+    /// A look-ahead, or a look-behind with the length of its contents.
     Look { behind: Option<Length>, negative: bool, node: Box<Node> },
-    /// One after the other.
+    /// A sequence.
     Concat(Vec<Node>),
-    /// The first that fits.
+    /// Alternatives, which are tried in order.
     Alternate(Vec<Node>),
-    /// Again and again.
+    /// A repetition. `max` is `None` if there is no upper bound.
     Repeat { node: Box<Node>, min: u32, max: Option<u32>, greed: Greed },
     /// A grapheme cluster.
     Grapheme,
 }
 
-/// How much a repetition takes at first, and whether it gives some back.
+/// The mode of a quantifier: `*`, `*?` or `*+`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Greed {
     Greedy,
@@ -41,7 +41,7 @@ pub(crate) enum Greed {
     Possessive,
 }
 
-/// A place in the text.
+/// A condition on a position in the text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Assertion {
     TextStart,
@@ -57,7 +57,7 @@ pub(crate) enum Assertion {
     LastMatch,
 }
 
-/// What ends a line.
+/// The characters that count as line terminators.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LineEnds {
     /// `\n`, `\r\n`, `\r`, next line, line separator, paragraph separator.
@@ -66,18 +66,19 @@ pub(crate) enum LineEnds {
     Unix,
 }
 
-/// How many characters something takes.
+/// The bounds on the number of characters that a node matches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Length {
     pub(crate) min: u32,
     /// `None` if there is no bound.
     pub(crate) max: Option<u32>,
-    /// Whether the bound can be told at all: not with back references and repeated groups.
+    /// Whether a look-behind may contain the node. It may not with a back reference, a grapheme cluster, or an
+    /// unbounded repetition of more than a single character.
     pub(crate) is_obvious: bool,
 }
 
 impl Node {
-    /// How many characters a part takes.
+    /// The bounds on the number of characters that the node matches.
     pub(crate) fn length(&self) -> Length {
         match self {
             Self::Empty | Self::Never | Self::Assert(_) | Self::Look { .. } => Length::exactly(0),
@@ -93,7 +94,7 @@ impl Node {
         }
     }
 
-    /// Whether it takes exactly one character and nothing else happens.
+    /// Whether it matches exactly one character, without capturing or asserting anything.
     pub(crate) fn is_one_character(&self) -> bool {
         matches!(self, Self::Char(_) | Self::Set(_))
     }
@@ -104,6 +105,7 @@ impl Length {
         Self { min: length, max: Some(length), is_obvious: true }
     }
 
+    /// The length of a sequence of two nodes.
     fn then(self, other: Self) -> Self {
         Self {
             min: self.min.saturating_add(other.min),
@@ -112,6 +114,7 @@ impl Length {
         }
     }
 
+    /// The length of a choice between two nodes.
     fn or(self, other: Self) -> Self {
         Self {
             min: self.min.min(other.min),
@@ -120,7 +123,9 @@ impl Length {
         }
     }
 
+    /// The length of a node that is repeated `min` to `max` times.
     fn times(self, min: u32, max: Option<u32>, is_one_character: bool) -> Self {
+        // Any number of empty matches is empty.
         if self.max == Some(0) {
             return self;
         }

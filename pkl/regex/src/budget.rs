@@ -1,16 +1,16 @@
-//! How long a match may take.
+//! Limits on the steps, time and memory of matching a regular expression, against catastrophic backtracking.
 
 use std::fmt;
 use std::time::Instant;
 
-/// What a run may use up. It is shared by all matches that are made with it.
+/// The resources that matching may use. All matches that are made with one budget share it.
 #[derive(Clone, Debug)]
 pub struct Budget {
     /// How many steps of the machine are left.
     pub steps: u64,
-    /// When to give up, whatever is left.
+    /// The time at which to give up, even if steps are left.
     pub deadline: Option<Instant>,
-    /// How many choices may be open at a time; bounds the memory of a run.
+    /// The most entries of the backtracking stack, which bounds the memory of a run.
     pub max_choices: usize,
 }
 
@@ -20,14 +20,14 @@ impl Default for Budget {
     }
 }
 
-/// A match that took too long.
+/// The limit that a match exceeded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LimitError {
     /// All steps are used up.
     Steps,
     /// The deadline has passed.
     Deadline,
-    /// Too many open choices.
+    /// The backtracking stack is full.
     Choices,
 }
 
@@ -47,7 +47,7 @@ impl std::error::Error for LimitError {}
 const STEPS_PER_LOOK: u64 = 4096;
 
 impl Budget {
-    /// Takes one step.
+    /// Uses up one step, and checks the deadline every [`STEPS_PER_LOOK`] steps.
     pub(crate) fn step(&mut self) -> Result<(), LimitError> {
         if self.steps == 0 {
             return Err(LimitError::Steps);

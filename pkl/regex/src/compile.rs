@@ -1,5 +1,7 @@
-//! Tree to program. The program is no longer than the pattern times a constant: repetitions count
-//! at run time instead of being unrolled.
+//! Compiles a regular expression's syntax tree to a program for the backtracking machine.
+//!
+//! The program's size is linear in the pattern's, because repetitions are counted at run time instead of being
+//! unrolled. An instruction whose target is not known yet is emitted as [`Inst::Fail`], and patched afterwards.
 
 use crate::ast::{Assertion, Greed, Length, Node};
 use crate::parse::Parsed;
@@ -7,31 +9,34 @@ use crate::set::{self, CharSet};
 
 /// One step of the machine. Addresses are indices of instructions, registers those of
 /// [`Program::registers`]; the first registers hold the starts and ends of the groups.
+///
+/// A *choice* is an entry of the backtracking stack. A field named `height` is a register that holds a height of that
+/// stack, and one named `place` is a register that holds a position in the text.
 #[derive(Clone, Debug)]
 pub(crate) enum Inst {
-    /// Takes one character.
+    /// Consumes one character.
     One(One),
-    /// Takes one character again and again; goes on with the next instruction.
+    /// Consumes a run of `min` to `max` matching characters.
     RepeatOne {
         one: One,
         min: u32,
         max: Option<u32>,
         greed: Greed,
     },
-    /// Takes a grapheme cluster.
+    /// Consumes a grapheme cluster.
     Grapheme,
-    /// Takes what a group took.
+    /// Consumes the text that a group captured.
     Backreference {
         group: usize,
         ignore_case: bool,
     },
     /// Fails.
     Fail,
-    /// Fails unless the place is right.
+    /// Fails unless the assertion holds at the current position.
     Assert(Assertion),
-    /// Notes the place.
+    /// Saves the current position in a register.
     Mark(usize),
-    /// Notes what a group took: from the place in `start` to here.
+    /// Records a group's capture, from the position in the register `start` to the current one.
     Close {
         group: usize,
         start: usize,
@@ -42,7 +47,7 @@ pub(crate) enum Inst {
         first: usize,
         second: usize,
     },
-    /// Leaves a loop whose body took nothing since the mark.
+    /// Leaves a loop whose body has consumed nothing since the position in `mark`, so that it cannot spin for ever.
     LeaveIfStuck {
         mark: usize,
         exit: usize,
@@ -59,11 +64,11 @@ pub(crate) enum Inst {
         is_greedy: bool,
         exit: usize,
     },
-    /// Notes how many choices are open.
+    /// Begins an atomic group by saving the height of the backtracking stack.
     Open {
         height: usize,
     },
-    /// Gives up the choices that were opened since.
+    /// Ends an atomic group by discarding the choices above that height.
     Commit {
         height: usize,
     },
@@ -72,38 +77,38 @@ pub(crate) enum Inst {
         height: usize,
         place: usize,
     },
-    /// Ends it and goes back to where it began.
+    /// Ends a positive look-ahead, and goes back to the position at which it began.
     AheadEnd {
         height: usize,
         place: usize,
     },
-    /// Begins one that must not match; if it doesn't, goes to the exit.
+    /// Begins a negative look-ahead. If its contents do not match, the program continues at `exit`.
     NotAhead {
         height: usize,
         exit: usize,
     },
-    /// It matched.
+    /// Ends a negative look-ahead whose contents matched, and so fails.
     NotEnd {
         height: usize,
     },
-    /// Begins a look-behind, at the nearest place it can begin at.
+    /// Begins a look-behind at the nearest possible start. A negative one has an exit for when no start matches.
     Behind {
         height: usize,
         place: usize,
         length: Length,
         negative_exit: Option<usize>,
     },
-    /// Ends it, if what it took ends where it should.
+    /// Ends a look-behind. Its contents have matched only if they end at the position in `place`.
     BehindEnd {
         height: usize,
         place: usize,
         negative: bool,
     },
-    /// The end.
+    /// Ends the program with a match.
     Match,
 }
 
-/// What takes exactly one character.
+/// A test of exactly one character.
 #[derive(Clone, Debug)]
 pub(crate) enum One {
     Char(char),
@@ -116,18 +121,21 @@ pub(crate) enum One {
 pub(crate) struct Program {
     pub(crate) insts: Vec<Inst>,
     pub(crate) sets: Vec<CharSet>,
+    /// The number of registers that a run needs.
     pub(crate) registers: usize,
     /// How many groups there are, the whole match included.
     pub(crate) groups: usize,
-    /// The characters that a match can begin with, if that is known and it isn't empty.
+    /// The characters that a match can begin with, if they are known and a match cannot be empty.
     pub(crate) first: Option<CharSet>,
     /// Whether a match can only begin where the text does.
     pub(crate) is_anchored: bool,
 }
 
+/// Compiles a parsed pattern.
 pub(crate) fn compile(parsed: &Parsed) -> Program {
     let groups = parsed.groups + 1;
     let mut compiler = Compiler { insts: Vec::new(), sets: Vec::new(), registers: groups * 2 };
+    // Registers 0 and 1 hold the start and end of group 0, the whole match.
     compiler.emit(Inst::Mark(0));
     compiler.node(&parsed.node);
     compiler.emit(Inst::Mark(1));
@@ -149,20 +157,24 @@ struct Compiler {
 }
 
 impl Compiler {
+    /// Appends an instruction, and returns its address.
     fn emit(&mut self, inst: Inst) -> usize {
         self.insts.push(inst);
         self.insts.len() - 1
     }
 
+    /// The address of the next instruction.
     fn here(&self) -> usize {
         self.insts.len()
     }
 
+    /// Allocates a register.
     fn register(&mut self) -> usize {
         self.registers += 1;
         self.registers - 1
     }
 
+    /// Converts a node that matches exactly one character, storing its set; `None` for any other node.
     fn one(&mut self, node: &Node) -> Option<One> {
         match node {
             Node::Char(character) => Some(One::Char(*character)),
@@ -174,6 +186,7 @@ impl Compiler {
         }
     }
 
+    /// Emits the instructions for a node.
     fn node(&mut self, node: &Node) {
         if let Some(one) = self.one(node) {
             self.emit(Inst::One(one));
@@ -203,8 +216,8 @@ impl Compiler {
         }
     }
 
-    /// A group is noted as a whole when it ends, so that inside of it, and if it fails, it still is
-    /// what it was before.
+    /// Emits a capturing group. Its start waits in a separate register until it ends, so that a back reference inside
+    /// the group, or a failure, still finds the previous capture.
     fn capture(&mut self, group: usize, node: &Node) {
         let start = self.register();
         self.emit(Inst::Mark(start));
@@ -212,6 +225,7 @@ impl Compiler {
         self.emit(Inst::Close { group, start });
     }
 
+    /// Emits `body` so that, once it has matched, the machine does not backtrack into it.
     fn atomic(&mut self, body: impl FnOnce(&mut Self)) {
         let height = self.register();
         self.emit(Inst::Open { height });
@@ -219,6 +233,7 @@ impl Compiler {
         self.emit(Inst::Commit { height });
     }
 
+    /// Emits a look-ahead.
     fn ahead(&mut self, negative: bool, node: &Node) {
         let height = self.register();
         if negative {
@@ -234,6 +249,7 @@ impl Compiler {
         }
     }
 
+    /// Emits a look-behind whose contents have this length.
     fn behind(&mut self, length: Length, negative: bool, node: &Node) {
         let height = self.register();
         let place = self.register();
@@ -244,6 +260,8 @@ impl Compiler {
         self.insts[start] = Inst::Behind { height, place, length, negative_exit };
     }
 
+    /// Emits alternatives. Each but the last has a `Split` to the next before it, and a `Jump` to the
+    /// common end after it.
     fn alternate(&mut self, nodes: &[Node]) {
         let mut ends = Vec::new();
         for (index, node) in nodes.iter().enumerate() {
@@ -262,6 +280,8 @@ impl Compiler {
         }
     }
 
+    /// Emits a repetition. That of a single character is one instruction, and a possessive one is an atomic
+    /// greedy loop.
     fn repeat(&mut self, node: &Node, min: u32, max: Option<u32>, greed: Greed) {
         if let Some(one) = self.one(node) {
             self.emit(Inst::RepeatOne { one, min, max, greed });
@@ -269,35 +289,40 @@ impl Compiler {
         }
         let is_greedy = greed != Greed::Lazy;
         match greed {
-            Greed::Possessive => self.atomic(|compiler| compiler.looped(node, min, max, true)),
-            _ => self.looped(node, min, max, is_greedy),
+            Greed::Possessive => self.atomic(|compiler| compiler.emit_loop(node, min, max, true)),
+            _ => self.emit_loop(node, min, max, is_greedy),
         }
     }
 
-    fn looped(&mut self, node: &Node, min: u32, max: Option<u32>, is_greedy: bool) {
+    /// Emits the loop for a repetition of any node. `?`, `*` and `+` need no counter.
+    fn emit_loop(&mut self, node: &Node, min: u32, max: Option<u32>, is_greedy: bool) {
         match (min, max) {
             (_, Some(0)) => {}
             (1, Some(1)) => self.node(node),
+            // `?`
             (0, Some(1)) => {
                 let split = self.emit(Inst::Fail);
                 self.node(node);
                 self.insts[split] = Self::split(is_greedy, split + 1, self.here());
             }
+            // `*`: decide before each iteration.
             (0, None) => {
                 let split = self.emit(Inst::Fail);
                 let stuck = self.body(node);
                 self.emit(Inst::Jump(split));
                 let exit = self.here();
                 self.insts[split] = Self::split(is_greedy, split + 1, exit);
-                self.leave(stuck, exit);
+                self.patch_progress_check(stuck, exit);
             }
+            // `+`: decide after each iteration.
             (1, None) => {
                 let start = self.here();
                 let stuck = self.body(node);
                 let exit = self.here() + 1;
                 self.emit(Self::split(is_greedy, start, exit));
-                self.leave(stuck, exit);
+                self.patch_progress_check(stuck, exit);
             }
+            // `{min,max}`
             _ => {
                 let counter = self.register();
                 self.emit(Inst::Reset(counter));
@@ -307,11 +332,12 @@ impl Compiler {
                 self.emit(Inst::Jump(start));
                 let exit = self.here();
                 self.insts[start] = Inst::Loop { counter, min, max, is_greedy, exit };
-                self.leave(stuck, exit);
+                self.patch_progress_check(stuck, exit);
             }
         }
     }
 
+    /// The branch of a loop, which tries the body first if it is greedy, and the exit first if it is lazy.
     fn split(is_greedy: bool, body: usize, exit: usize) -> Inst {
         if is_greedy {
             Inst::Split { first: body, second: exit }
@@ -320,8 +346,8 @@ impl Compiler {
         }
     }
 
-    /// The body of a loop; if it can take nothing, with a check that it took something, whose address
-    /// and mark are returned.
+    /// Emits the body of a loop. If the body can match the empty string, adds a placeholder for the check that it made
+    /// progress, and returns the placeholder's address and the register with the iteration's start.
     fn body(&mut self, node: &Node) -> Option<(usize, usize)> {
         if node.length().min > 0 {
             self.node(node);
@@ -333,14 +359,15 @@ impl Compiler {
         Some((self.emit(Inst::Fail), mark))
     }
 
-    fn leave(&mut self, stuck: Option<(usize, usize)>, exit: usize) {
+    /// Fills in the placeholder that [`Self::body`] returned, once the loop's exit is known.
+    fn patch_progress_check(&mut self, stuck: Option<(usize, usize)>, exit: usize) {
         if let Some((at, mark)) = stuck {
             self.insts[at] = Inst::LeaveIfStuck { mark, exit };
         }
     }
 }
 
-/// The characters that what a node takes can begin with; `None` if it may take nothing or isn't known.
+/// The characters that a node's match can begin with; `None` if the match may be empty or they are not known.
 fn first(node: &Node) -> Option<CharSet> {
     match node {
         Node::Char(character) => Some(CharSet::new(&set::of_char(*character))),
@@ -359,6 +386,7 @@ fn first(node: &Node) -> Option<CharSet> {
     }
 }
 
+/// Whether a node can only match at the start of the text.
 fn is_anchored(node: &Node) -> bool {
     match node {
         Node::Assert(Assertion::TextStart) => true,

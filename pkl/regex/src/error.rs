@@ -1,14 +1,14 @@
-//! What is wrong with a pattern.
+//! The error for an invalid regular expression.
 
 use std::fmt;
 
-/// A pattern that isn't one. Displays as Java's `PatternSyntaxException` does: the description, the
+/// An invalid pattern. Displays as Java's `PatternSyntaxException` does: the description, the
 /// pattern, and a caret under the place.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SyntaxError {
-    /// What is wrong.
+    /// The description of the error.
     pub description: String,
-    /// About where, counted in code points; `None` if it can't be said.
+    /// The approximate position, in code points; `None` if there is none.
     pub index: Option<usize>,
     /// The pattern.
     pub pattern: String,
@@ -24,7 +24,7 @@ impl fmt::Display for SyntaxError {
         if let Some(index) = self.index
             && index < self.pattern.chars().count()
         {
-            // A width that is given to `write!` must be small.
+            // The padding is built by hand, because `write!` limits the width that it accepts.
             write!(f, "\n{}^", " ".repeat(index))?;
         }
         Ok(())

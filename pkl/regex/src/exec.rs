@@ -1,4 +1,7 @@
-//! The machine: a program, a text, a stack of open choices. It never recurses.
+//! The backtracking machine, which runs a compiled regular expression over a text. It never recurses.
+//!
+//! Its state is a pair of `pc`, the index of an instruction, and `pos`, a byte offset in the text. When an instruction
+//! fails, the machine resumes from the newest entry of its stack of *choices*.
 
 use unicode_segmentation::{GraphemeCursor, UnicodeSegmentation as _};
 
@@ -13,22 +16,22 @@ use std::sync::OnceLock;
 /// A register that holds nothing.
 const NOTHING: usize = usize::MAX;
 
-/// What to do when the current way fails, the newest first.
+/// An entry of the backtracking stack: an alternative to try, or a change to undo, when the current path fails.
 #[derive(Clone, Copy, Debug)]
 enum Choice {
-    /// Go on there.
+    /// Resume at this instruction and position.
     Branch { pc: usize, pos: usize },
-    /// Put a register back.
+    /// Restore a register's earlier value, and keep backtracking.
     Restore { register: usize, value: usize },
-    /// Let a greedy repetition give back a character, down to `min`.
+    /// Shorten a greedy repetition by one character, but not below the position `min`.
     GiveBack { pc: usize, min: usize, pos: usize },
     /// Let a lazy repetition take one more character.
     TakeMore { pc: usize, pos: usize, count: u32 },
-    /// Begin a look-behind one character earlier.
+    /// Begin a look-behind one character earlier, at most `left` more times.
     Earlier { pc: usize, pos: usize, left: u32 },
 }
 
-/// How far a match must go.
+/// Where a match must end.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Until {
     Anywhere,
@@ -56,6 +59,7 @@ impl<'p, 't, 'b> Machine<'p, 't, 'b> {
         self.last_end = last_end;
         let mut pos = from;
         loop {
+            // Skip to the next character that can begin a match.
             if let Some(first) = &self.program.first {
                 let skipped = self.text[pos..].find(|character| first.contains(character));
                 let Some(skipped) = skipped else { return Ok(None) };
@@ -82,6 +86,7 @@ impl<'p, 't, 'b> Machine<'p, 't, 'b> {
         if !self.run(pos)? {
             return Ok(None);
         }
+        // The first registers hold the start and the end of each group.
         let group = |index: usize| match (self.registers[index * 2], self.registers[index * 2 + 1]) {
             (NOTHING, _) | (_, NOTHING) => None,
             (start, end) => Some((start, end)),
@@ -110,7 +115,7 @@ impl<'p, 't, 'b> Machine<'p, 't, 'b> {
         }
     }
 
-    /// Where to go on after an instruction; `None` if it fails.
+    /// Executes an instruction, and returns the next `(pc, pos)`; `None` if the instruction fails.
     fn step(&mut self, inst: &'p Inst, pc: usize, pos: usize) -> Result<Option<(usize, usize)>, LimitError> {
         Ok(match inst {
             Inst::One(one) => self.take(one, pos).map(|pos| (pc + 1, pos)),
@@ -149,6 +154,8 @@ impl<'p, 't, 'b> Machine<'p, 't, 'b> {
                 Some((pc + 1, pos))
             }
             Inst::Loop { counter, min, max, is_greedy, exit } => {
+                // Below `min` the body is required, and at `max` the exit is. In between, the other way is
+                // kept as a choice.
                 let count = self.registers[*counter];
                 let to = if count < *min as usize {
                     pc + 1
@@ -165,7 +172,7 @@ impl<'p, 't, 'b> Machine<'p, 't, 'b> {
         })
     }
 
-    /// The instructions of atomic groups and of looking around.
+    /// Executes an instruction of an atomic group or a look-around, as [`Self::step`] does for the others.
     fn group_step(
         &mut self,
         inst: &Inst,
@@ -174,7 +181,7 @@ impl<'p, 't, 'b> Machine<'p, 't, 'b> {
     ) -> Result<Option<(usize, usize)>, LimitError> {
         Ok(match *inst {
             Inst::Open { height } => {
-                self.open(height)?;
+                self.save_height(height)?;
                 Some((pc + 1, pos))
             }
             Inst::Commit { height } => {
@@ -183,30 +190,33 @@ impl<'p, 't, 'b> Machine<'p, 't, 'b> {
             }
             Inst::Ahead { height, place } => {
                 self.set(place, pos)?;
-                self.open(height)?;
+                self.save_height(height)?;
                 Some((pc + 1, pos))
             }
             Inst::AheadEnd { height, place } => {
                 self.commit(height);
                 Some((pc + 1, self.registers[place]))
             }
+            // If the contents fail, backtracking reaches this branch, and the match continues at the exit.
             Inst::NotAhead { height, exit } => {
-                self.open(height)?;
+                self.save_height(height)?;
                 self.push(Choice::Branch { pc: exit, pos })?;
                 Some((pc + 1, pos))
             }
+            // The contents matched. Remove the branch to the exit, and fail.
             Inst::NotEnd { height } => {
                 self.undo_to(self.registers[height]);
                 None
             }
             Inst::Behind { height, place, length, negative_exit } => {
                 self.set(place, pos)?;
-                self.open(height)?;
+                self.save_height(height)?;
                 if let Some(exit) = negative_exit {
                     self.push(Choice::Branch { pc: exit, pos })?;
                 }
-                self.nearest(length, pc, pos)?
+                self.start_look_behind(length, pc, pos)?
             }
+            // The contents must end where the look-behind stands. Otherwise backtracking tries another way or start.
             Inst::BehindEnd { place, .. } if self.registers[place] != pos => None,
             Inst::BehindEnd { height, negative, .. } => {
                 if negative {
@@ -221,7 +231,7 @@ impl<'p, 't, 'b> Machine<'p, 't, 'b> {
         })
     }
 
-    /// Goes on with the newest choice that leads anywhere.
+    /// Pops choices, restoring registers, until one yields a `(pc, pos)` to resume at; `None` if none is left.
     fn backtrack(&mut self) -> Result<Option<(usize, usize)>, LimitError> {
         while let Some(choice) = self.choices.pop() {
             match choice {
@@ -255,6 +265,7 @@ impl<'p, 't, 'b> Machine<'p, 't, 'b> {
         Ok(None)
     }
 
+    /// Pushes a choice, unless the stack has reached the budget's limit.
     fn push(&mut self, choice: Choice) -> Result<(), LimitError> {
         if self.choices.len() >= self.budget.max_choices {
             return Err(LimitError::Choices);
@@ -263,6 +274,7 @@ impl<'p, 't, 'b> Machine<'p, 't, 'b> {
         Ok(())
     }
 
+    /// Sets a register, and arranges for backtracking to restore its old value.
     fn set(&mut self, register: usize, value: usize) -> Result<(), LimitError> {
         let old = std::mem::replace(&mut self.registers[register], value);
         // Without a choice there is nothing to come back to.
@@ -272,14 +284,16 @@ impl<'p, 't, 'b> Machine<'p, 't, 'b> {
         self.push(Choice::Restore { register, value: old })
     }
 
-    fn open(&mut self, height: usize) -> Result<(), LimitError> {
+    /// Saves the current height of the stack in the register `height`, whose old value backtracking restores.
+    fn save_height(&mut self, height: usize) -> Result<(), LimitError> {
         let old = self.registers[height];
         self.push(Choice::Restore { register: height, value: old })?;
         self.registers[height] = self.choices.len();
         Ok(())
     }
 
-    /// Drops the choices since `height` was opened, but not what puts registers back.
+    /// Discards the choices above the height saved in the register `height`. Those that restore registers are kept,
+    /// since the machine may still backtrack past the whole group.
     fn commit(&mut self, height: usize) {
         let opened = self.registers[height].min(self.choices.len());
         let since = self.choices.split_off(opened);
@@ -295,7 +309,8 @@ impl<'p, 't, 'b> Machine<'p, 't, 'b> {
         }
     }
 
-    fn nearest(
+    /// Starts a look-behind at its minimum length before `pos`, and pushes a choice for the earlier starts.
+    fn start_look_behind(
         &mut self,
         length: Length,
         pc: usize,
@@ -314,6 +329,7 @@ impl<'p, 't, 'b> Machine<'p, 't, 'b> {
         Ok(Some((pc + 1, start)))
     }
 
+    /// Executes [`Inst::RepeatOne`]. One choice stands for all the other lengths of the run.
     fn repeat(
         &mut self,
         one: &One,
@@ -323,6 +339,7 @@ impl<'p, 't, 'b> Machine<'p, 't, 'b> {
         pc: usize,
         mut pos: usize,
     ) -> Result<Option<(usize, usize)>, LimitError> {
+        // The minimum is required in every mode.
         for _ in 0..min {
             self.budget.step()?;
             match self.take(one, pos) {
@@ -336,6 +353,7 @@ impl<'p, 't, 'b> Machine<'p, 't, 'b> {
             }
             return Ok(Some((pc + 1, pos)));
         }
+        // Greedy and possessive repetitions consume all that they can. Only a greedy one gives characters back.
         let least = pos;
         let mut count = min;
         while max.is_none_or(|max| count < max)
@@ -359,12 +377,12 @@ impl<'p, 't, 'b> Machine<'p, 't, 'b> {
         self.text[..pos].chars().next_back()
     }
 
-    /// One character earlier.
+    /// The position one character earlier.
     fn before(&self, pos: usize) -> Option<usize> {
         self.previous(pos).map(|character| pos - character.len_utf8())
     }
 
-    /// The place after a character that fits.
+    /// The position after the character at `pos`, if that character passes the test.
     fn take(&self, one: &One, pos: usize) -> Option<usize> {
         let character = self.next(pos)?;
         let fits = match one {
@@ -374,6 +392,7 @@ impl<'p, 't, 'b> Machine<'p, 't, 'b> {
         fits.then(|| pos + character.len_utf8())
     }
 
+    /// Matches a group's captured text at `pos`, and returns the position after it. A group without a capture fails.
     fn backreference(&self, group: usize, ignore_case: bool, pos: usize) -> Option<usize> {
         let start = self.registers[group * 2];
         let end = self.registers[group * 2 + 1];
@@ -394,6 +413,7 @@ impl<'p, 't, 'b> Machine<'p, 't, 'b> {
         Some(self.text.len() - characters.as_str().len())
     }
 
+    /// Whether an assertion holds at a position.
     fn holds(&self, assertion: Assertion, pos: usize) -> bool {
         match assertion {
             Assertion::TextStart => pos == 0,
@@ -417,7 +437,7 @@ impl<'p, 't, 'b> Machine<'p, 't, 'b> {
     }
 
     fn is_line_start(&self, ends: LineEnds, pos: usize) -> bool {
-        // Not at the end, not even of an empty text.
+        // No line starts at the end of the text, even if the text is empty.
         if pos == self.text.len() {
             return false;
         }
@@ -435,6 +455,7 @@ impl<'p, 't, 'b> Machine<'p, 't, 'b> {
     fn is_line_end(&self, ends: LineEnds, pos: usize) -> bool {
         match self.next(pos) {
             None => true,
+            // `\r\n` is one terminator, so no line ends between its characters.
             Some('\n') => ends == LineEnds::Unix || self.previous(pos) != Some('\r'),
             Some(character) => ends == LineEnds::All && (character == '\r' || is_other_line_end(character)),
         }
@@ -445,6 +466,7 @@ impl<'p, 't, 'b> Machine<'p, 't, 'b> {
     }
 }
 
+/// Whether a character is one of Unicode's line terminators beside `\n` and `\r`.
 fn is_other_line_end(character: char) -> bool {
     matches!(character, '\u{85}' | '\u{2028}' | '\u{2029}')
 }

@@ -1,4 +1,4 @@
-//! Characters regardless of case, the way Java compares them: upper case, then lower case, one
+//! Case folding for case-insensitive matching, as Java does it: to upper case, then to lower case, always one
 //! character to one.
 
 use std::sync::OnceLock;
@@ -12,7 +12,8 @@ pub fn upper(character: char) -> char {
     }
 }
 
-/// Where the full mapping gives several characters, the simple one gives one of these.
+/// Unicode's simple upper case of a character whose full upper case has several characters. Only Greek letters with
+/// an iota subscript have one; any other character is returned unchanged.
 fn simple_upper(character: char) -> char {
     let code = u32::from(character);
     let upper = match code {
@@ -33,7 +34,7 @@ fn lower(character: char) -> char {
     }
 }
 
-/// What two characters that differ only in case have in common.
+/// The canonical form that characters share if they differ only in case.
 pub(crate) fn fold(character: char) -> char {
     if character.is_ascii() { character.to_ascii_lowercase() } else { lower(upper(character)) }
 }
@@ -44,7 +45,7 @@ pub(crate) fn has_case(character: char) -> bool {
     lower(upper) != upper
 }
 
-/// All characters that upper or lower case changes, each after what it becomes, in the order of that.
+/// All pairs `(mapped, original)` in which [`upper`] or [`fold`] changes a character, sorted by the mapped character.
 pub(crate) fn cased() -> &'static [(char, char)] {
     static CASED: OnceLock<Vec<(char, char)>> = OnceLock::new();
     CASED.get_or_init(|| {

@@ -1,4 +1,4 @@
-//! Pattern to tree: recursive descent, bounded in depth, with Java's errors and the places it gives them.
+//! Parses a regular expression by recursive descent of bounded depth. Errors have Java's messages and positions.
 
 use crate::ast::{Assertion, Greed, Length, LineEnds, Node};
 use crate::error::SyntaxError;
@@ -18,11 +18,12 @@ const MAX_DEPTH: usize = 200;
 /// The longest pattern, in code points.
 const MAX_LENGTH: usize = 1 << 16;
 
-/// A pattern that was read.
+/// A parsed pattern.
 pub(crate) struct Parsed {
     pub(crate) node: Node,
-    /// How many groups keep what they took.
+    /// The number of capturing groups.
     pub(crate) groups: usize,
+    /// The named groups, each with its number.
     pub(crate) names: Vec<(String, usize)>,
 }
 
@@ -40,7 +41,7 @@ pub(crate) fn parse(pattern: &str) -> Result<Parsed, SyntaxError> {
     Ok(Parsed { node, groups: parser.groups, names: parser.names })
 }
 
-/// What is switched on at a place of the pattern.
+/// The inline flags, such as `(?i)`, that are in force at a position of the pattern.
 #[expect(clippy::struct_excessive_bools, reason = "flags of the syntax, each of its own")]
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Flags {
@@ -89,13 +90,13 @@ impl<'p> Parser<'p> {
         SyntaxError { description: description.into(), index: Some(index), pattern: self.pattern.to_owned() }
     }
 
-    /// Java's errors often point one before the character they mean.
+    /// An error that points one character before `index`, as many of Java's do.
     fn error_before(&self, description: impl Into<String>, index: usize) -> SyntaxError {
         let index = index.checked_sub(1);
         SyntaxError { description: description.into(), index, pattern: self.pattern.to_owned() }
     }
 
-    /// The next token, with white space and comments skipped if they count for nothing.
+    /// The next token. With the flag `x`, white space and comments before it are consumed.
     fn peek(&mut self) -> Option<Token> {
         if self.flags.comments {
             self.skip_comments();
@@ -103,6 +104,7 @@ impl<'p> Parser<'p> {
         self.tokens.get(self.at).copied()
     }
 
+    /// Consumes white space and `#` comments.
     fn skip_comments(&mut self) {
         while let Some(token) = self.tokens.get(self.at).filter(|token| !token.is_quoted) {
             if token.character == '#' {
@@ -117,7 +119,7 @@ impl<'p> Parser<'p> {
         }
     }
 
-    /// The next character if it may be syntax.
+    /// The next character, unless it is quoted and so cannot be syntax.
     fn peek_syntax(&mut self) -> Option<char> {
         self.peek().filter(|token| !token.is_quoted).map(|token| token.character)
     }
@@ -136,14 +138,16 @@ impl<'p> Parser<'p> {
     }
 
     /// The next token as it is, white space included.
-    fn raw(&self) -> Option<Token> {
+    fn peek_raw(&self) -> Option<Token> {
         self.tokens.get(self.at).copied()
     }
 
+    /// The index of the next token, white space included, or the length of the pattern.
     fn raw_index(&self) -> usize {
-        self.raw().map_or(self.end, |token| token.index)
+        self.peek_raw().map_or(self.end, |token| token.index)
     }
 
+    /// Parses sequences separated by `|`, up to a closing parenthesis or the end.
     fn alternatives(&mut self, depth: usize) -> Result<Node> {
         let mut alternatives = vec![self.sequence(depth)?];
         while self.eat('|') {
@@ -155,6 +159,7 @@ impl<'p> Parser<'p> {
         })
     }
 
+    /// Parses atoms with their quantifiers, up to `|`, a closing parenthesis or the end.
     fn sequence(&mut self, depth: usize) -> Result<Node> {
         let mut nodes = Vec::new();
         while let Some(token) = self.peek() {
@@ -162,7 +167,7 @@ impl<'p> Parser<'p> {
                 break;
             }
             match self.atom(token, depth)? {
-                // Flags for what follows.
+                // A group such as `(?i)` only sets flags, and has no node.
                 None => {}
                 Some(atom) => {
                     let node = self.quantified(atom)?;
@@ -177,6 +182,8 @@ impl<'p> Parser<'p> {
         })
     }
 
+    /// Parses the character, class, escape, anchor or group that begins with the next token, `token`. Returns `None`
+    /// for a group that only sets flags.
     fn atom(&mut self, token: Token, depth: usize) -> Result<Option<Node>> {
         if token.is_quoted {
             self.at += 1;
@@ -184,16 +191,16 @@ impl<'p> Parser<'p> {
         }
         let node = match token.character {
             '(' => return self.group(token, depth),
-            '[' => self.remembered(|parser| {
+            '[' => self.parse_cached(|parser| {
                 parser.at += 1;
                 Ok(Node::Set(CharSet::new(&parser.class(depth)?)))
             })?,
-            '\\' => self.remembered(|parser| parser.escape(token))?,
+            '\\' => self.parse_cached(|parser| parser.escape(token))?,
             '*' | '+' | '?' => {
                 let description = format!("Dangling meta character '{}'", token.character);
                 return Err(self.error_at(description, token.index));
             }
-            // A repetition of nothing.
+            // A count without an atom repeats the empty string. The brace is left for `quantified`.
             '{' => Node::Empty,
             '.' => {
                 self.at += 1;
@@ -227,6 +234,7 @@ impl<'p> Parser<'p> {
         if self.flags.unix_lines { LineEnds::Unix } else { LineEnds::All }
     }
 
+    /// The node for `.` under the current flags.
     fn dot(&self) -> Node {
         Node::Set(CharSet::new(&match (self.flags.dot_all, self.flags.unix_lines) {
             (true, _) => set::all(),
@@ -235,6 +243,7 @@ impl<'p> Parser<'p> {
         }))
     }
 
+    /// The node for a literal character: the set of all its cases, if case is ignored.
     fn literal(&self, character: char) -> Node {
         if self.flags.ignore_case && fold::has_case(character) {
             Node::Set(CharSet::new(&set::regardless_of_case(&set::of_char(fold::fold(character)))))
@@ -256,6 +265,7 @@ impl<'p> Parser<'p> {
         Ok(self.repeat(atom, min, max))
     }
 
+    /// Builds a repetition, consuming the `?` or `+` that makes it lazy or possessive.
     fn repeat(&mut self, node: Node, min: u32, max: Option<u32>) -> Node {
         let greed = if self.eat('?') {
             Greed::Lazy
@@ -267,20 +277,20 @@ impl<'p> Parser<'p> {
         Node::Repeat { node: Box::new(node), min, max, greed }
     }
 
-    /// `{n}`, `{n,}`, `{n,m}`.
+    /// Parses the quantifier `{n}`, `{n,}` or `{n,m}`, and applies it to an atom.
     fn counted(&mut self, atom: Node) -> Result<Node> {
         self.at += 1;
-        if !self.raw().is_some_and(|token| token.character.is_ascii_digit()) {
+        if !self.peek_raw().is_some_and(|token| token.character.is_ascii_digit()) {
             return Err(self.error_at("Illegal repetition", self.raw_index()));
         }
         let min = self.count()?;
         let mut max = Some(min);
-        if self.raw().is_some_and(|token| token.character == ',') {
+        if self.peek_raw().is_some_and(|token| token.character == ',') {
             self.at += 1;
-            let bounded = self.raw().is_some_and(|token| token.character != '}');
+            let bounded = self.peek_raw().is_some_and(|token| token.character != '}');
             max = if bounded { Some(self.count()?) } else { None };
         }
-        match self.raw() {
+        match self.peek_raw() {
             Some(token) if token.character == '}' => {}
             _ => return Err(self.error_at("Unclosed counted closure", self.raw_index())),
         }
@@ -291,9 +301,10 @@ impl<'p> Parser<'p> {
         Ok(self.repeat(atom, min, max))
     }
 
+    /// Parses a decimal count, which must fit in Java's `int`.
     fn count(&mut self) -> Result<u32> {
         let mut count = 0_u32;
-        while let Some(token) = self.raw()
+        while let Some(token) = self.peek_raw()
             && let Some(digit) = token.character.to_digit(10)
         {
             count = count
@@ -306,8 +317,9 @@ impl<'p> Parser<'p> {
         Ok(count)
     }
 
-    /// The length of what a look-behind group holds; `close` is where it ends.
-    fn behind(&self, node: &Node, close: usize) -> Result<Length> {
+    /// The length of a look-behind's contents, or an error if they are not allowed there. `close` is the index of the
+    /// group's closing parenthesis.
+    fn look_behind_length(&self, node: &Node, close: usize) -> Result<Length> {
         let length = node.length();
         if length.is_obvious {
             Ok(length)
@@ -321,7 +333,7 @@ fn is_line_end(character: char) -> bool {
     matches!(character, '\n' | '\r' | '\u{85}' | '\u{2028}' | '\u{2029}')
 }
 
-/// The characters of a pattern, with quotations resolved.
+/// Splits a pattern into characters. `\Q` and `\E` are removed, and the characters between them are marked as quoted.
 fn tokens(pattern: &str) -> Vec<Token> {
     let mut tokens = Vec::with_capacity(pattern.len());
     let mut characters = pattern.chars().enumerate().peekable();
@@ -337,6 +349,7 @@ fn tokens(pattern: &str) -> Vec<Token> {
                 characters.next();
                 is_quoted = true;
             }
+            // Any other escape is copied whole, so that `\\Q` does not begin a quotation.
             (false, '\\', Some(escaped)) => {
                 characters.next();
                 tokens.push(Token { character, index, is_quoted });

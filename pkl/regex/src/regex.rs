@@ -1,4 +1,4 @@
-//! The public face: patterns and matches.
+//! The crate's public interface: compiled patterns, their matches, and the iterator over matches.
 
 use std::sync::Arc;
 
@@ -33,7 +33,7 @@ impl Match {
         self.group(0).map_or(0, |(_, end)| end)
     }
 
-    /// Start and end of a group, the whole match being group 0; `None` if the group took nothing.
+    /// Start and end of a group, the whole match being group 0; `None` if the group took no part in the match.
     pub fn group(&self, index: usize) -> Option<(usize, usize)> {
         self.groups.get(index).copied().flatten()
     }
@@ -45,17 +45,17 @@ impl Match {
 }
 
 impl Regex {
-    /// Reads a pattern.
+    /// Parses and compiles a pattern.
     ///
     /// # Errors
-    /// If it isn't one.
+    /// The pattern is invalid.
     pub fn new(pattern: &str) -> Result<Self, SyntaxError> {
         let parsed = parse::parse(pattern)?;
         let program = compile::compile(&parsed);
         Ok(Self { pattern: pattern.into(), program: Arc::new(program), names: parsed.names.into() })
     }
 
-    /// About how many bytes its sets of characters take, beyond what other patterns have taken already.
+    /// Estimates the memory of its character sets, in bytes, without the sets that it shares with other patterns.
     pub fn table_bytes(&self) -> usize {
         self.program.sets.iter().chain(&self.program.first).map(crate::set::CharSet::bytes).sum()
     }
@@ -101,7 +101,7 @@ impl Regex {
         self.matches(text, budget).next().transpose()
     }
 
-    /// All matches from left to right that don't overlap. After one that took nothing the next begins a
+    /// Iterates over the non-overlapping matches from left to right. After an empty match, the search resumes one
     /// character later.
     pub fn matches<'r, 't, 'b>(&'r self, text: &'t str, budget: &'b mut Budget) -> Matches<'r, 't, 'b> {
         let machine = Machine::new(&self.program, text, budget, Until::Anywhere);
@@ -115,6 +115,7 @@ pub struct Matches<'r, 't, 'b> {
     text: &'t str,
     /// Where the next search begins, if there is one.
     from: Option<usize>,
+    /// The end of the previous match, for `\G`.
     last_end: usize,
 }
 

@@ -1,10 +1,10 @@
-//! Replacement text with references to groups: `$1`, `${name}`, `\$`.
+//! Expands the replacement text of a regular expression, with its references to groups: `$1`, `${name}`, `\$`.
 
 use std::fmt;
 
 use crate::regex::Regex;
 
-/// A replacement text that isn't one for the pattern.
+/// Why a replacement text is invalid for a pattern.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ReplacementError {
     /// A backslash at the end.
@@ -48,7 +48,7 @@ impl Regex {
     /// Appends a replacement for a match in `text` with these groups, with its references resolved.
     ///
     /// # Errors
-    /// If a reference is none, or of no group.
+    /// A reference is malformed, or names a group that the pattern does not have.
     pub fn expand(
         &self,
         out: &mut String,
@@ -68,6 +68,7 @@ impl Regex {
                 continue;
             }
             let (group, after) = self.reference(rest)?;
+            // A group that took no part in the match expands to nothing.
             if let Some((start, end)) = groups.get(group).copied().flatten() {
                 out.push_str(&text[start..end]);
             }
@@ -77,7 +78,7 @@ impl Regex {
         Ok(())
     }
 
-    /// The group that is referred to after a `$`, and what follows.
+    /// Parses the reference after a `$`, and returns the group's number and the remaining text.
     fn reference<'t>(&self, text: &'t str) -> Result<(usize, &'t str), ReplacementError> {
         if let Some(name) = text.strip_prefix('{') {
             return self.named(name);
@@ -100,6 +101,7 @@ impl Regex {
         Ok((group, rest))
     }
 
+    /// Parses `name}` after `${`, and returns the group's number and the remaining text.
     fn named<'t>(&self, text: &'t str) -> Result<(usize, &'t str), ReplacementError> {
         let length = text.bytes().take_while(u8::is_ascii_alphanumeric).count();
         let (name, rest) = text.split_at(length);

@@ -1,11 +1,11 @@
-//! Sets of characters.
+//! Sets of characters: [`ClassUnicode`] for set operations while parsing, and [`CharSet`] for lookups while matching.
 
 use regex_syntax::hir::{ClassUnicode, ClassUnicodeRange};
 
 use crate::fold;
 use std::sync::Arc;
 
-/// A set of characters, quick to ask.
+/// A set of characters with fast lookup: a bitmap for ASCII, and sorted inclusive ranges for all characters.
 #[derive(Clone, Debug)]
 pub(crate) struct CharSet {
     ascii: u128,
@@ -24,12 +24,13 @@ impl CharSet {
         Self { ascii, ranges }
     }
 
-    /// The same characters, to compute with.
+    /// Converts it back to the form that supports set operations.
     pub(crate) fn class(&self) -> ClassUnicode {
         of_ranges(&self.ranges)
     }
 
-    /// What its ranges take; nothing if others share them.
+    /// The memory of its ranges, in bytes. It counts as zero if they have over three owners, and so are
+    /// taken to be shared.
     pub(crate) fn bytes(&self) -> usize {
         if Arc::strong_count(&self.ranges) > 3 { 0 } else { size_of_val(&*self.ranges) }
     }
@@ -58,12 +59,12 @@ pub(crate) fn of_char(character: char) -> ClassUnicode {
     of_ranges(&[(character, character)])
 }
 
-/// Everything.
+/// The set of all characters.
 pub(crate) fn all() -> ClassUnicode {
     of_ranges(&[('\0', char::MAX)])
 }
 
-/// The other characters.
+/// The complement of a set.
 pub(crate) fn negated(mut class: ClassUnicode) -> ClassUnicode {
     class.negate();
     class
@@ -75,10 +76,11 @@ pub(crate) fn union(mut class: ClassUnicode, other: &ClassUnicode) -> ClassUnico
     class
 }
 
-/// The set with every character that is in it regardless of case.
+/// Extends a set with each character whose upper case or folded form is in it.
 pub(crate) fn regardless_of_case(class: &ClassUnicode) -> ClassUnicode {
     let cased = fold::cased();
     let added = class.iter().flat_map(|range| {
+        // The pairs are sorted by the mapped character, so those that map into the range are consecutive.
         let from = &cased[cased.partition_point(|&(mapped, _)| mapped < range.start())..];
         from.iter().take_while(|&&(mapped, _)| mapped <= range.end()).map(|(_, character)| character)
     });

@@ -1,4 +1,4 @@
-//! Named sets of characters.
+//! The named character sets of regular expressions, such as `\w` and `\p{Lu}`, as Java defines them for Unicode.
 
 use std::sync::OnceLock;
 
@@ -28,10 +28,12 @@ fn known(name: &str) -> ClassUnicode {
     query(name).unwrap_or_else(ClassUnicode::empty)
 }
 
+/// The union of several sets that the tables are known to have.
 fn of_names(names: &[&str]) -> ClassUnicode {
     names.iter().fold(ClassUnicode::empty(), |class, name| set::union(class, &known(name)))
 }
 
+/// Defines functions that each compute a set on first use, and return copies of it.
 macro_rules! cached {
     ($($(#[$doc:meta])* $name:ident => $class:expr;)*) => {
         $(
@@ -70,6 +72,7 @@ cached! {
 
 /// The set that `\p{name}` stands for; `None` if there is none of this name.
 pub(crate) fn property(name: &str, ignore_case: bool) -> Option<ClassUnicode> {
+    // The forms are `key=value`, `InBlock`, `IsProperty` (or a category or script), and a bare name.
     if let Some((key, value)) = name.split_once('=') {
         return match key.to_ascii_lowercase().as_str() {
             "sc" | "script" => script(value),
@@ -91,11 +94,11 @@ pub(crate) fn property(name: &str, ignore_case: bool) -> Option<ClassUnicode> {
         .or_else(|| java(name))
 }
 
-/// The character of a name, in either case.
+/// Looks up a character by its Unicode name, for `\N{…}`. The name's case is ignored.
 pub(crate) fn named(name: &str) -> Option<char> {
     static NAMES: OnceLock<HashMap<String, char>> = OnceLock::new();
     let names = NAMES.get_or_init(|| {
-        // What lies between and beyond are ideographs and private characters, which have numbers for names.
+        // The other planes have only ideographs and private-use characters, whose names are numbers.
         let characters = ('\0'..='\u{1ffff}').chain('\u{e0000}'..='\u{e01ef}');
         characters.filter_map(|character| Some((character.property_name()?.to_string(), character))).collect()
     });
@@ -121,6 +124,7 @@ const CATEGORIES: [&str; 37] = [
     "Zs",
 ];
 
+/// The set of a general category such as `Lu`, or of one of Java's additions: `LC`, `LD`, `L1` and `all`.
 fn category(name: &str, ignore_case: bool) -> Option<ClassUnicode> {
     match name {
         "Lu" | "Ll" | "Lt" if ignore_case => Some(cased_letter()),
@@ -128,6 +132,7 @@ fn category(name: &str, ignore_case: bool) -> Option<ClassUnicode> {
         "LD" => Some(of_names(&["L", "Nd"])),
         "L1" => Some(set::of_ranges(&[('\0', '\u{ff}')])),
         "all" => Some(set::all()),
+        // Surrogates cannot occur in UTF-8 text.
         "Cs" => Some(ClassUnicode::empty()),
         _ if CATEGORIES.contains(&name) => query(name),
         _ => None,
@@ -160,15 +165,17 @@ fn posix(name: &str, ignore_case: bool) -> Option<ClassUnicode> {
     })
 }
 
+/// `\p{Blank}`: the tab and the space separators.
 fn blank() -> ClassUnicode {
     set::union(known("Zs"), &set::of_char('\t'))
 }
 
+/// `\p{Graph}`: all but white space, control characters and unassigned code points.
 fn graph() -> ClassUnicode {
     set::negated(of_names(&["White_Space", "Cc", "Cn"]))
 }
 
-/// The properties that may follow `Is`.
+/// The set of a binary property, as in `\p{IsAlphabetic}`. The name must be in upper case.
 fn binary(name: &str, ignore_case: bool) -> Option<ClassUnicode> {
     Some(match name {
         "ALPHABETIC" => known("Alphabetic"),
@@ -196,7 +203,7 @@ fn binary(name: &str, ignore_case: bool) -> Option<ClassUnicode> {
     })
 }
 
-/// What methods of Java's `Character` say.
+/// The set of a name such as `javaLowerCase`, which stands for a predicate of Java's `Character` class.
 fn java(name: &str) -> Option<ClassUnicode> {
     Some(match name {
         "javaLowerCase" => known("Lowercase"),
@@ -212,6 +219,7 @@ fn java(name: &str) -> Option<ClassUnicode> {
         "javaISOControl" => known("Cc"),
         "javaMirrored" => known("Bidi_Mirrored"),
         "javaWhitespace" => {
+            // The separators without the no-break spaces, and some control characters.
             let mut class = known("Z");
             class.difference(&set::of_ranges(&[
                 ('\u{a0}', '\u{a0}'),

@@ -1,4 +1,4 @@
-//! Character classes: unions, ranges, intersections, negation.
+//! Parses the character classes of a regular expression, `[…]`: unions, ranges, intersections and negation.
 
 use regex_syntax::hir::ClassUnicode;
 
@@ -7,13 +7,14 @@ use super::{MAX_DEPTH, Parser, Result, Token};
 use crate::set;
 
 impl Parser<'_> {
-    /// A class; its opening bracket is behind us.
+    /// Parses a class whose opening bracket has been consumed.
     pub(super) fn class(&mut self, depth: usize) -> Result<ClassUnicode> {
         if depth >= MAX_DEPTH {
             let index = self.index();
             return Err(self.error_at("Classes are nested too deeply", index));
         }
         let negative = self.eat('^');
+        // `part` is the union of the items since the last `&&`, and `result` is the intersection of the earlier parts.
         let mut result: Option<ClassUnicode> = None;
         let mut part: Option<ClassUnicode> = None;
         let mut is_first = true;
@@ -22,6 +23,7 @@ impl Parser<'_> {
                 return Err(self.error_at("Unclosed character class", self.end - 1));
             };
             match token.character {
+                // A bracket in the first position is a literal.
                 ']' if !token.is_quoted && !is_first => {
                     self.at += 1;
                     break;
@@ -50,11 +52,12 @@ impl Parser<'_> {
         Ok(if negative { set::negated(class) } else { class })
     }
 
+    /// Whether a second `&` follows the next token.
     fn is_intersection(&self) -> bool {
         self.tokens.get(self.at + 1).is_some_and(|token| token.character == '&' && !token.is_quoted)
     }
 
-    /// A character, a range of them, or an escape that stands for a set.
+    /// Parses a character, a range of characters, or an escape that stands for a set.
     fn range(&mut self, token: Token) -> Result<ClassUnicode> {
         let first = match self.class_item(token)? {
             Escape::Set(class) => return Ok(class),
@@ -82,23 +85,25 @@ impl Parser<'_> {
         Ok(self.cased(&set::of_char(first)))
     }
 
+    /// Adds the other cases of a set's characters, if case is ignored.
     fn cased(&self, class: &ClassUnicode) -> ClassUnicode {
         if self.flags.ignore_case { set::regardless_of_case(class) } else { class.clone() }
     }
 
+    /// Parses one literal character or escape, which begins with the next token, `token`.
     fn class_item(&mut self, token: Token) -> Result<Escape> {
         self.at += 1;
         if token.is_quoted || token.character != '\\' {
             return Ok(Escape::Char(token.character));
         }
-        match self.raw() {
+        match self.peek_raw() {
             None => Err(self.error_at("Unescaped trailing backslash", self.end)),
             Some(escaped) => self.common_escape(escaped),
         }
     }
 }
 
-/// What both sides of `&&` have in common; a side that is missing doesn't count.
+/// Intersects the two sides of `&&`. A missing side is ignored.
 fn intersected(left: Option<ClassUnicode>, right: Option<ClassUnicode>) -> Option<ClassUnicode> {
     match (left, right) {
         (Some(mut left), Some(right)) => {

@@ -1,4 +1,4 @@
-//! Escapes, inside of classes and outside.
+//! Parses the backslash escapes of a regular expression, inside and outside character classes.
 
 use regex_syntax::hir::ClassUnicode;
 
@@ -11,7 +11,7 @@ use crate::unicode;
 /// An escape that stands for a character or a set, in a class as outside.
 pub(super) enum Escape {
     Char(char),
-    /// A surrogate, which no text has.
+    /// Half of a surrogate pair, which never matches because UTF-8 text cannot contain it.
     Surrogate,
     Set(ClassUnicode),
 }
@@ -22,9 +22,10 @@ impl Parser<'_> {
     /// An escape outside of a class; `backslash` is the next token.
     pub(super) fn escape(&mut self, backslash: Token) -> Result<Node> {
         self.at += 1;
-        let Some(token) = self.raw() else {
+        let Some(token) = self.peek_raw() else {
             return Err(self.error_at("Unescaped trailing backslash", backslash.index + 1));
         };
+        // Assertions, references, `\R` and `\X` exist only outside classes. `common_escape` has all other escapes.
         let assertion = match token.character {
             'A' => Assertion::TextStart,
             'z' => Assertion::TextEnd,
@@ -75,8 +76,9 @@ impl Parser<'_> {
         Ok(Node::Assert(Assertion::GraphemeBoundary))
     }
 
+    /// Parses the `<name>` after `\k`. The group must have been opened before.
     fn named_reference(&mut self) -> Result<Node> {
-        if self.raw().is_none_or(|token| token.character != '<') {
+        if self.peek_raw().is_none_or(|token| token.character != '<') {
             let description = "\\k is not followed by '<' for named capturing group";
             return Err(self.error_at(description, self.raw_index()));
         }
@@ -90,10 +92,11 @@ impl Parser<'_> {
         Ok(Node::Backreference { group, ignore_case: self.flags.ignore_case })
     }
 
-    /// `\1`: as many digits as name a group that there is up to here.
+    /// Parses a back reference such as `\1`. Further digits belong to it as long as they name a group that
+    /// has been opened.
     fn numbered_reference(&mut self) -> Node {
         let mut group = 0;
-        while let Some(digit) = self.raw().and_then(|token| token.character.to_digit(10)) {
+        while let Some(digit) = self.peek_raw().and_then(|token| token.character.to_digit(10)) {
             let longer = group * 10 + digit as usize;
             if group > 0 && longer > self.groups {
                 break;
@@ -101,6 +104,7 @@ impl Parser<'_> {
             group = longer;
             self.at += 1;
         }
+        // A reference to a group that has not been opened yet is no syntax error, but never matches.
         if group > self.groups {
             return Node::Never;
         }
@@ -142,7 +146,7 @@ impl Parser<'_> {
 
     /// `{NAME}`, after `\N`.
     fn named_character(&mut self) -> Result<Escape> {
-        if self.raw().is_none_or(|token| token.character != '{') {
+        if self.peek_raw().is_none_or(|token| token.character != '{') {
             return Err(self.error_at("Illegal character name escape sequence", self.raw_index()));
         }
         let rest = &self.tokens[self.at + 1..];
@@ -156,18 +160,20 @@ impl Parser<'_> {
         found.ok_or_else(|| self.error_at(format!("Unknown character name [{name}]"), close))
     }
 
+    /// Parses the character after `\c`, and returns the control character that differs from it in bit 6.
     fn control(&mut self) -> Result<Escape> {
-        let Some(token) = self.raw() else {
+        let Some(token) = self.peek_raw() else {
             return Err(self.error_at("Illegal control escape sequence", self.end - 1));
         };
         self.at += 1;
         Ok(char::from_u32(u32::from(token.character) ^ 64).map_or(Escape::Surrogate, Escape::Char))
     }
 
+    /// Parses the one to three octal digits after `\0`.
     fn octal(&mut self) -> Result<Escape> {
         let mut code = 0;
         let mut digits = 0;
-        while let Some(digit) = self.raw().and_then(|token| token.character.to_digit(8)) {
+        while let Some(digit) = self.peek_raw().and_then(|token| token.character.to_digit(8)) {
             // Three digits only if the first is at most 3.
             if digits == 3 || (digits == 2 && code > 0o37) {
                 break;
@@ -182,14 +188,15 @@ impl Parser<'_> {
         Ok(char::from_u32(code).map_or(Escape::Surrogate, Escape::Char))
     }
 
+    /// Parses `hh` or `{h…}` after `\x`.
     fn hexadecimal(&mut self) -> Result<Escape> {
         const ILLEGAL: &str = "Illegal hexadecimal escape sequence";
-        if self.raw().is_some_and(|token| token.character == '{') {
+        if self.peek_raw().is_some_and(|token| token.character == '{') {
             let open = self.raw_index();
             self.at += 1;
             let mut code = 0_u32;
             let mut digits = 0;
-            while let Some(token) = self.raw()
+            while let Some(token) = self.peek_raw()
                 && let Some(digit) = token.character.to_digit(16)
             {
                 code = code * 16 + digit;
@@ -202,7 +209,7 @@ impl Parser<'_> {
             if digits == 0 {
                 return Err(self.error_at(ILLEGAL, open));
             }
-            if self.raw().is_none_or(|token| token.character != '}') {
+            if self.peek_raw().is_none_or(|token| token.character != '}') {
                 return Err(self.error_at("Unclosed hexadecimal escape sequence", self.raw_index()));
             }
             self.at += 1;
@@ -212,10 +219,11 @@ impl Parser<'_> {
         Ok(char::from_u32(code).map_or(Escape::Surrogate, Escape::Char))
     }
 
+    /// Parses exactly `count` hexadecimal digits. `description` is the error's text if there are fewer.
     fn hex_digits(&mut self, count: usize, description: &str) -> Result<u32> {
         let mut code = 0;
         for _ in 0..count {
-            let Some(digit) = self.raw().and_then(|token| token.character.to_digit(16)) else {
+            let Some(digit) = self.peek_raw().and_then(|token| token.character.to_digit(16)) else {
                 return Err(self.error_at(description, self.raw_index()));
             };
             code = code * 16 + digit;
@@ -239,16 +247,18 @@ impl Parser<'_> {
                     let code = 0x1_0000 + ((high - 0xD800) << 10) + (low - 0xDC00);
                     return Ok(char::from_u32(code).map_or(Escape::Surrogate, Escape::Char));
                 }
+                // The second escape is not a low surrogate, so it is left to be parsed by itself.
                 self.at = before;
             }
         }
         Ok(char::from_u32(high).map_or(Escape::Surrogate, Escape::Char))
     }
 
-    /// The name after `\p`.
+    /// Parses the name after `\p` or `\P` (the token `letter`), and returns its set. The name is one
+    /// letter, or in braces.
     fn property(&mut self, letter: Token) -> Result<ClassUnicode> {
         let ignore_case = self.flags.ignore_case;
-        let Some(token) = self.raw() else {
+        let Some(token) = self.peek_raw() else {
             return Err(self.error_at("Unknown character property name {\0}", letter.index + 1));
         };
         self.at += 1;

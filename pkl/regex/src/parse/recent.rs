@@ -1,4 +1,4 @@
-//! The large classes that were read last. Patterns that a program puts together mostly differ in their literals,
+//! A per-thread cache of recently parsed large character classes. Generated patterns mostly differ in their literals,
 //! and a class like `[\w\p{L}]` takes far longer to compute, and more memory, than all the rest.
 
 use std::cell::RefCell;
@@ -10,6 +10,7 @@ use crate::set::CharSet;
 /// How many classes a thread remembers.
 const REMEMBERED: usize = 16;
 
+/// A cached set, with the tokens and flags that it was parsed from.
 struct Recent {
     written: Vec<Token>,
     flags: Flags,
@@ -21,8 +22,9 @@ thread_local! {
 }
 
 impl Parser<'_> {
-    /// What `read` makes of the class or escape that comes next, which does not depend on what follows it.
-    pub(super) fn remembered(&mut self, read: impl FnOnce(&mut Self) -> Result<Node>) -> Result<Node> {
+    /// Parses the next class or escape with `read`, unless the cache has one with the same spelling and flags. The
+    /// result must not depend on the tokens after it.
+    pub(super) fn parse_cached(&mut self, read: impl FnOnce(&mut Self) -> Result<Node>) -> Result<Node> {
         let start = self.at;
         let flags = self.flags;
         let spelling = |token: &Token| (token.character, token.is_quoted);
@@ -37,6 +39,7 @@ impl Parser<'_> {
             self.at += length;
             return Ok(Node::Set(set));
         }
+        // Only large sets are cached. The oldest entry makes room.
         let node = read(self)?;
         if let Node::Set(set) = &node
             && set.is_large()

@@ -1,6 +1,6 @@
-//! The blocks of Unicode by name, for `\\p{In…}`.
+//! The blocks of Unicode by name, for `\p{In…}` in a regular expression.
 
-/// First and last code point of a block; its name in lower case, without spaces, hyphens and underscores.
+/// The first and last code point of a block. Case, spaces, hyphens and underscores in the name are ignored.
 pub(super) fn find(name: &str) -> Option<(u32, u32)> {
     let wanted: String =
         name.chars().filter(|c| !matches!(c, ' ' | '_' | '-')).map(|c| c.to_ascii_lowercase()).collect();
