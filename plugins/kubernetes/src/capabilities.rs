@@ -61,6 +61,7 @@ impl Capabilities {
             apis.insert(api_version.clone());
             apis.extend(kinds.iter().map(|kind| format!("{api_version}/{kind}")));
         }
+        // The entries go on Helm's command line, so only plain names are kept.
         apis.retain(|entry| entry.split('/').all(is_word));
         let mut capabilities = Self { apis, ..Self::assumed(0) }.with_version(&discovery.version)?;
         if is_quotable(&discovery.minor) {
@@ -99,7 +100,7 @@ impl Capabilities {
     pub(crate) fn remove_kind(&mut self, entry: &str) {
         self.apis.remove(entry);
         let api_version = api_version_of(entry);
-        // It is the kind of a subresource, which goes with the last resource.
+        // `Scale` is the kind of a subresource, so it is removed with the last real kind.
         let scale = format!("{api_version}/Scale");
         if !self.apis.iter().any(|other| api_version_of(other) == api_version && *other != scale) {
             self.apis.remove(api_version);
@@ -113,6 +114,7 @@ pub(crate) fn api_version_of(entry: &str) -> &str {
     entry.rsplit_once('/').map_or("", |(api_version, _)| api_version)
 }
 
+/// Whether a text can stand between quotes in a template without escaping.
 fn is_quotable(text: &str) -> bool {
     !text.is_empty() && text.chars().all(|letter| letter.is_ascii_alphanumeric() || "+-._".contains(letter))
 }

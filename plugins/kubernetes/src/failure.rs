@@ -82,6 +82,7 @@ impl Failure {
     pub(crate) fn of_response(status: u16, body: &[u8]) -> Self {
         let parsed: Json = serde_json::from_slice(body).unwrap_or_default();
         let message = if parsed["kind"] == "Status" { parsed["message"].as_str() } else { None };
+        // The body is not a Kubernetes `Status`. Such a 404 is about the path, not about an object.
         let Some(message) = message else {
             let text = String::from_utf8_lossy(body);
             let message = format!("the server responded with status {status}: {}", text.trim());
@@ -90,6 +91,7 @@ impl Failure {
         let details = &parsed["details"];
         let first = &details["causes"][0];
         let cause = match status {
+            // A missing object would be named in the details.
             404 if details["name"].is_null() => Cause::NoKind,
             404 if details["kind"] == "namespaces" => Cause::NoNamespace,
             403 if first["reason"] == "NamespaceTerminating" => Cause::NoNamespace,
@@ -118,7 +120,7 @@ impl Failure {
         }
     }
 
-    /// The result of a write that had no effect, and is to be repeated for longer than usual; `None` for any other.
+    /// The result for a write that had no effect and deserves more retries than usual; `None` for any other failure.
     pub(crate) fn patient_result(&self, operation: Operation) -> Option<ProgressResult> {
         let waits = self.is_patient
             || self.retry_after.is_some()
@@ -139,6 +141,7 @@ impl Failure {
     }
 }
 
+/// Classifies an error response by its HTTP status and the server's message.
 fn cause_of(status: u16, message: &str) -> Cause {
     match status {
         401 => Cause::Credentials,

@@ -101,10 +101,12 @@ impl Kind {
         self.shape(path).is_some()
     }
 
+    /// The type of the value at a path, as in [`Self::list_type`]; `None` if no version has such a field.
     pub(crate) fn shape(&self, path: &[&str]) -> Option<&'static Shape> {
         let (first, rest) = path.split_first()?;
         let mut shape = &TABLE.classes.get(self.class)?.field(first)?.shape;
         for name in rest {
+            // A path has no list indexes, so step into the items.
             while let Shape::List(_, item) = shape {
                 shape = item;
             }

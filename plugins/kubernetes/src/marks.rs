@@ -80,6 +80,7 @@ pub(crate) struct Mark {
 }
 
 impl Mark {
+    /// The first of these marks that an object has.
     fn first_of(object: &Json, marks: &[(&'static str, &'static str)]) -> Option<Self> {
         marks.iter().find_map(|&(key, value)| {
             let found = values(object, key).into_iter().find(|(_, word)| word.eq_ignore_ascii_case(value));
@@ -103,8 +104,8 @@ impl Mark {
         Self::against_pruning(live)
     }
 
-    /// The mark that keeps a live object although its own resource is deleted. A declared `keep` does not: it retains
-    /// the resource, so a rule must have overridden it.
+    /// The mark that keeps a live object although its own resource is deleted. Helm's `keep` does not count if Formwork
+    /// applied it: a declared `keep` retains the resource, so a delete means that a rule has overridden it.
     pub(crate) fn against_own_delete(live: &Json) -> Option<Self> {
         if is_our_annotation(live, RESOURCE_POLICY) {
             Self::against_pruning(live)
@@ -232,6 +233,7 @@ impl<P: Clone> Unfollowed<P> {
         self.note(&LEFT_OUT, object, name, place);
     }
 
+    /// Counts an object under a notice, if it has the notice's mark with a value that Formwork does not follow.
     fn note(&mut self, notice: &'static Notice, object: &Json, name: &str, place: &P) {
         let mut words = values(object, notice.key);
         words.retain(|(_, word)| !is_among(word, notice.followed));

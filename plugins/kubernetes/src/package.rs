@@ -25,7 +25,7 @@ pub fn manifest() -> Json {
     })
 }
 
-/// The parts of the server's machine that each kind of `Auth` uses.
+/// Declares what each kind of `Auth` uses on the machine of a Formwork server: a file, an account, or nothing.
 fn kubeconfig_setting() -> Json {
     json!({
         "key": "Auth.Kubeconfig",

@@ -59,7 +59,9 @@ impl KubernetesPlugin {
         Self::default()
     }
 
+    /// Opens a session for a call, and fails if an earlier call of the operation has reached another API server.
     async fn open(&self, context: &CallContext, config: &Secret<Json>) -> Result<Session, Failure> {
+        // A delete may carry a Helm instruction in the target's configuration, which must not change its digest.
         let plain = calls::helm::without_instruction(config);
         let config = plain.as_ref().unwrap_or(config);
         let session = self.connect(context, config).await?;
@@ -67,6 +69,7 @@ impl KubernetesPlugin {
         Ok(session)
     }
 
+    /// Opens a session whose requests end shortly before the call's deadline.
     async fn connect(&self, context: &CallContext, config: &Secret<Json>) -> Result<Session, Failure> {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let until = Duration::from_millis(u64::try_from(context.deadline.0).unwrap_or_default());
@@ -75,7 +78,7 @@ impl KubernetesPlugin {
     }
 }
 
-/// The answer of a call with effects.
+/// Converts the outcome of a create, update, delete or poll into the protocol's result.
 fn progress(
     operation: Operation,
     outcome: Result<ProgressResult, Failure>,
@@ -87,7 +90,8 @@ fn progress(
     if let Some(result) = failure.patient_result(operation) {
         return Ok(result);
     }
-    // For an update or a delete, the codes that may pass would say that the call may have had some effect.
+    // In the result of an update or a delete, a transient code means that the call may have taken effect. These
+    // failures had none, so they are reported in another way.
     match (operation, failure.code()) {
         (Operation::Update | Operation::Delete, OperationErrorCode::ServiceUnavailable) => {
             Err(error(failure))
@@ -109,7 +113,7 @@ fn error(failure: Failure) -> PluginError {
     }
 }
 
-/// A failure that quotes no declaration, as it may be shown.
+/// Shortens a failure for display. It redacts nothing, so the failure must not quote an unredacted secret.
 fn plain(failure: Failure) -> Failure {
     failure.shown(&Redactor::new())
 }
@@ -147,6 +151,7 @@ impl ResourcePlugin for KubernetesPlugin {
         LabelConfig { default_query: "$.metadata.name".to_owned(), ..LabelConfig::default() }
     }
 
+    /// Identifies the target's cluster, by the uid of its `kube-system` namespace.
     async fn scope(&self, context: &CallContext, request: ScopeRequest) -> Result<Scope, PluginError> {
         let scope = async {
             let session = self.connect(context, &request.target_config).await?;
@@ -164,6 +169,7 @@ impl ResourcePlugin for KubernetesPlugin {
         })
     }
 
+    /// Reads the only data source: the cluster's version and APIs.
     async fn read_data(
         &self,
         context: &CallContext,
@@ -179,12 +185,14 @@ impl ResourcePlugin for KubernetesPlugin {
         })
     }
 
+    /// Checks a planned create or update against the cluster, with a server-side dry run if its values are known.
     async fn plan_change(
         &self,
         context: &CallContext,
         request: PlanChangeRequest,
     ) -> Result<Opinion, PluginError> {
         let of = Type::named(&request.resource_type).map_err(error)?;
+        // A Helm phase is not an object of the cluster, so its hooks and its release are checked instead.
         if phase::is_declared(request.properties.expose()) {
             let tried = async {
                 let session = self.open(context, &request.target_config).await?;
@@ -216,7 +224,9 @@ impl ResourcePlugin for KubernetesPlugin {
             Ok(warnings) => warnings,
             Err(failure) => return rejected(failure),
         };
+        // Adds the warnings of those checks.
         let warned = |opinion: Opinion| early.iter().flatten().cloned().fold(opinion, Opinion::warn);
+        // A dry run needs every value, except a namespace that the plan creates.
         if !request.unknown_paths.is_empty() && !calls::has_new_namespace(&request) {
             return Ok(warned(Opinion::default()));
         }
@@ -226,6 +236,7 @@ impl ResourcePlugin for KubernetesPlugin {
         };
         let tried = async {
             let session = self.open(context, &request.target_config).await?;
+            // A release's Secret of generated values is tried with the values that the apply would keep.
             let settled = match calls::helm::try_settle(&session, &mut declared).await {
                 Err(failure) if failure.cause == Cause::Invalid => {
                     return Ok(Opinion::default().reject(Path::root(), failure.message));
@@ -247,6 +258,7 @@ impl ResourcePlugin for KubernetesPlugin {
         }
     }
 
+    /// Warns about the data that a change deletes, and rejects a scale-down that deletes a claim marked to be kept.
     async fn review_change(
         &self,
         context: &CallContext,
@@ -276,7 +288,9 @@ impl ResourcePlugin for KubernetesPlugin {
                 return calls::helm::write(&session, context, Operation::Create, sent, &request.secret_paths)
                     .await;
             }
+            // For a release's Secret of generated values, this chooses the values. Other objects are unaffected.
             calls::helm::settle(&session, &mut declared).await?;
+            // Reject a kind or a field that is newer than the cluster.
             calls::preflight(&session, request.target_config.expose(), declared.identity.of, sent).await?;
             let live = if namespaces::is_declared(request.resource_type.as_str(), sent) {
                 match namespaces::create(&session, context, &mut declared).await {
@@ -317,7 +331,8 @@ impl ResourcePlugin for KubernetesPlugin {
             if let Some(used) = NamespaceUse::of_user(&resource_type, &native_id) {
                 return namespaces::read(&self.open(context, &target_config).await?, &used).await;
             }
-            // A discovered namespace would be adopted by its label. If there seems to be none, the create only uses it.
+            // A `createNamespace` resource must not adopt a discovered namespace by its label. The namespace is
+            // reported as absent, so that a create follows, which only uses it.
             if prior.is_some_and(|prior| {
                 prior["uid"].is_null() && namespaces::is_declared(resource_type.as_str(), prior)
             }) {
@@ -344,7 +359,7 @@ impl ResourcePlugin for KubernetesPlugin {
                     calls::hide_scaling(&session, &found.live, prior, &mut shown).await?;
                     Some(shown)
                 }
-                // It has done its work, and counts as unchanged.
+                // A Job that its TTL has removed has done its work, and counts as unchanged.
                 None => prior.filter(|prior| calls::has_expired(&identity, prior)).cloned(),
             })
         };
@@ -369,6 +384,7 @@ impl ResourcePlugin for KubernetesPlugin {
             }
             let identity = Identity::parse(of, &request.native_id)?;
             let mut declared = DeclaredObject::new(of, sent, &request.secret_paths)?;
+            // The secret fields whose changes are ignored keep their live values.
             declared.keep(sent, &request.kept_paths);
             let session = self.open(context, &request.target_config).await?;
             if phase::is_declared(sent) {
@@ -394,6 +410,7 @@ impl ResourcePlugin for KubernetesPlugin {
         let deleted = async {
             if phase::has_id(&request.resource_type, &request.native_id) {
                 let session = self.open(context, &request.target_config).await?;
+                // `Null`: the phase has no successor.
                 return calls::helm::delete(&session, context, &request, &Json::Null).await;
             }
             let left = if let Some(used) = NamespaceUse::of(&request.resource_type, &request.native_id) {
@@ -401,6 +418,7 @@ impl ResourcePlugin for KubernetesPlugin {
             } else {
                 let identity = Identity::parse(Type::named(&request.resource_type)?, &request.native_id)?;
                 let session = self.open(context, &request.target_config).await?;
+                // Refuse to delete an object that is marked to be kept, directly or by cascade. It has no successor.
                 calls::check_unmarked(&session, &identity, &Json::Null, &Json::Null).await?;
                 calls::delete_permanently(&session, &identity).await?
             };
@@ -409,6 +427,7 @@ impl ResourcePlugin for KubernetesPlugin {
         progress(Operation::Delete, deleted.await)
     }
 
+    /// Finds the objects that each delete of a plan would cascade to.
     async fn list_contents(
         &self,
         context: &CallContext,
@@ -419,6 +438,8 @@ impl ResourcePlugin for KubernetesPlugin {
         found.await.map_err(error)
     }
 
+    /// Deletes an object that is about to be created again. A `StatefulSet` leaves its claims to its successor, and a
+    /// Helm phase whose release stays runs no delete hooks.
     async fn delete_replaced(
         &self,
         context: &CallContext,
@@ -442,6 +463,7 @@ impl ResourcePlugin for KubernetesPlugin {
         progress(Operation::Delete, deleted.await)
     }
 
+    /// Polls a call in progress: a run of Helm hooks, or a wait for readiness or deletion.
     async fn status(
         &self,
         context: &CallContext,

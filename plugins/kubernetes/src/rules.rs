@@ -16,7 +16,8 @@ pub fn tier(type_name: &TypeName, properties: TextAt<'_>) -> Option<Tier> {
     let kind = if type_name.as_str() == CUSTOM_RESOURCE {
         let [api_version, kind] =
             ["apiVersion", "kind"].map(|field| properties(&Path::of([field])).unwrap_or_default());
-        // With the Secrets: it must not wait for workloads, and those that its hooks need must not wait for it.
+        // The first phase of a Helm release shares the tier of Secrets. It must not wait for workloads, and the Secrets
+        // that its hooks need must not wait for it.
         let name = properties(&Path::of(["metadata", "name"]));
         if api_version == phase::API_VERSION
             && name.is_some_and(|name| name.ends_with(&Stage::Before.name("")))

@@ -29,12 +29,14 @@ pub(crate) async fn discover(session: &Session) -> Result<Discovery, Failure> {
         minor: text(&version["minor"]).to_owned(),
         ..Discovery::default()
     };
+    // The API versions whose kinds need a request of their own, because the server does not aggregate discovery.
     let mut unlisted = Vec::new();
     for document in [&core, &groups] {
         let count = discovery.apis.len() + unlisted.len();
         add_aggregated(&mut discovery, document);
         unlisted.extend(api_versions(document));
-        // No cluster is without either, and a chart would take the gap for the truth.
+        // Every cluster has APIs in both documents. If an empty one were accepted, a chart would be rendered as if
+        // those APIs did not exist.
         if discovery.apis.len() + unlisted.len() == count {
             return Err(Failure::new(
                 Cause::Target,
@@ -90,6 +92,7 @@ fn api_versions(document: &Json) -> Vec<&str> {
         .collect()
 }
 
+/// Lists the kinds of one API version; `None` if its server fails or does not respond in time.
 async fn kinds_of(session: &Session, api_version: &str) -> Option<BTreeSet<String>> {
     let root = if api_version.contains('/') { "apis" } else { "api" };
     let path = format!("/{root}/{}", escaped(api_version));
@@ -107,6 +110,7 @@ pub(crate) async fn check_not_removed(session: &Session, object: &Json) -> Resul
         return Ok(());
     }
     let kind = text(&object["kind"]);
+    // Only the kind is looked up, so the identity needs no name.
     let identity = Identity {
         of: Type::Custom,
         api_version: api_version.to_owned(),
@@ -117,6 +121,7 @@ pub(crate) async fn check_not_removed(session: &Session, object: &Json) -> Resul
     if !resolve(session, &identity).await.is_err_and(|failure| failure.cause == Cause::NoKind) {
         return Ok(());
     }
+    // If the schema has the kind in another version, suggest that version.
     let way_out = match crate::manifests::in_any_version(group, kind) {
         Some(successor) => format!(
             "Use `{0}`. In a chart or another source, add a rule with `set {{ [\"apiVersion\"] = \"{0}\" }}`, or with `omit = true`",

@@ -68,6 +68,7 @@ async fn has_autoscaler(session: &Session, live: &Json) -> Result<bool, Failure>
                 && ScaleTarget::of(autoscaler).is(live)
                 && (reaches_zero || replicas(live) != Some(0))
         };
+        // Without permission to list autoscalers, go by the field manager that last set the count.
         let is_found = match session.send(request).await {
             Ok(list) => items(&list.body["items"]).iter().any(is_active),
             Err(failure) if failure.cause == Cause::Denied => was_scaled_by(live, kind.manager),
@@ -81,12 +82,14 @@ async fn has_autoscaler(session: &Session, live: &Json) -> Result<bool, Failure>
     Ok(false)
 }
 
-/// Whether an autoscaler decides a workload's count, given the manifest that may say so.
+/// Whether an autoscaler decides a workload's count: `manifest` is annotated as autoscaled and the workload is not
+/// at zero, or the cluster has an active autoscaler for it.
 async fn is_autoscaled(session: &Session, live: &Json, manifest: &Json) -> Result<bool, Failure> {
     Ok(is_marked_autoscaled(manifest) && replicas(live) != Some(0) || has_autoscaler(session, live).await?)
 }
 
-/// Puts the prior count into the properties that a read shows, if an autoscaler decides the live one.
+/// Keeps autoscaling from showing as drift: if an autoscaler decides the live count, puts the prior count into
+/// `shown`, the properties that a read returns.
 pub(crate) async fn hide_scaling(
     session: &Session,
     live: &Json,
@@ -113,14 +116,18 @@ pub(super) async fn resolve_count(
     let before = replicas(prior);
     let is_marked = is_marked_autoscaled(&declared.manifest);
     let may_stay = match replicas(&declared.manifest) {
+        // The declaration has dropped its count.
         None => before.is_some(),
+        // The declaration has gained a count, or has lost its autoscaled annotation.
         Some(wanted) if !is_marked && (before.is_none() || is_marked_autoscaled(prior)) => {
             if !has_autoscaler(session, live).await? {
                 return Ok(Count::Declared);
             }
+            // Record the count, so that `reset_count` can write it again when the autoscaler is deleted.
             declared.annotate(COUNT_ANNOTATION, &wanted.to_string());
             return Ok(Count::TakenBack);
         }
+        // The declared count is unchanged, and something else has scaled the workload.
         Some(wanted) => before == Some(wanted) && current != wanted,
     };
     if may_stay && is_autoscaled(session, live, &declared.manifest).await? {
@@ -138,10 +145,11 @@ pub(crate) async fn delete_permanently(
     session: &Session,
     identity: &Identity,
 ) -> Result<Option<Json>, Failure> {
+    // The autoscaler names its workload, so it must be read before it is deleted.
     let workload = workload_of(session, identity).await?;
     let left = delete(session, identity).await?;
     if let Some(workload) = workload {
-        // The autoscaler is gone all the same, and another count shows as drift.
+        // A failure is ignored: the autoscaler has been deleted anyway, and a wrong count shows as drift.
         _ = reset_count(session, &workload, identity).await;
     }
     Ok(left)
@@ -164,12 +172,15 @@ async fn workload_of(session: &Session, identity: &Identity) -> Result<Option<Id
     Ok(workload.check().is_ok().then_some(workload))
 }
 
+/// Scales a workload to the count in its [`COUNT_ANNOTATION`], if it has one, and removes the annotation. `deleted` is
+/// the autoscaler that has just been deleted.
 async fn reset_count(session: &Session, workload: &Identity, deleted: &Identity) -> Result<(), Failure> {
     let Some(found) = find(session, workload).await? else { return Ok(()) };
     let Ok(count) = text(&found.live["metadata"]["annotations"][COUNT_ANNOTATION]).parse::<u64>() else {
         return Ok(());
     };
-    // Another one has taken its place. KEDA's own HorizontalPodAutoscaler lingers, and would pass for that.
+    // Leave the count if another autoscaler has taken over. The check is skipped for a KEDA ScaledObject, whose own
+    // HorizontalPodAutoscaler lingers and would be mistaken for a successor.
     if deleted.kind != "ScaledObject" && has_autoscaler(session, &found.live).await? {
         return Ok(());
     }

@@ -46,6 +46,7 @@ pub(crate) async fn dry_run(
     request: &PlanChangeRequest,
     declared: &mut DeclaredObject,
 ) -> Result<Opinion, Failure> {
+    // A resource that only uses an existing namespace writes nothing, so there is nothing to try.
     if let Some(opinion) = super::namespaces::dry_run(session, request, &declared.identity).await? {
         return Ok(opinion);
     }
@@ -63,6 +64,7 @@ pub(crate) async fn dry_run(
     match tried {
         Ok(None) => {}
         Ok(Some(ApiResponse { body, warnings })) => {
+            // The server has accepted the write. Warn about the fields that it dropped, and pass on its own warnings.
             let answer = properties(of, &body, Some(sent), Secrets::Omit);
             opinion.warnings.extend(dropped_note(&declared.identity, sent, &answer));
             let redacted =
@@ -93,7 +95,8 @@ pub(crate) async fn check_adoption(
     }
     // The dry run reports a failure, and the update checks again.
     let Ok(Some(mut found)) = find(session, &identity).await else { return Ok(None) };
-    // An object that is being adopted has no row, and may have been written by an earlier resource.
+    // A resource with a row (a record in the state) is checked only until it has written the Secret. One that is being
+    // adopted has no row and is always checked, even if an earlier resource wrote the Secret.
     if context.row.is_some() && !is_unwritten(of, &found.live, request.prior_properties.as_ref()) {
         return Ok(None);
     }
@@ -103,6 +106,8 @@ pub(crate) async fn check_adoption(
     check_overwrite(&identity, &found.live, &manifest_of(of, request.properties.expose()))
 }
 
+/// Tries a create, and adds any warnings to `opinion`. Returns the server's response, or `None` if the name is taken
+/// and the object could only be validated.
 async fn create(
     session: &Session,
     declared: &mut DeclaredObject,
@@ -162,6 +167,8 @@ async fn validate_elsewhere(session: &Session, declared: &DeclaredObject) -> Res
     }
 }
 
+/// Tries an update, and adds its warnings and corrections to `opinion`. Returns the server's response, or `None` if the
+/// dry run can show nothing.
 async fn update(
     session: &Session,
     identity: &Identity,
@@ -179,7 +186,7 @@ async fn update(
         }
         other => other?,
     };
-    // A source warns of the marks that it declares.
+    // Warn about a Flux mark against updates only if it is not declared: a source warns about declared marks itself.
     if let Some(mark) = Mark::against_update(&found.live)
         && Mark::against_update(&declared.manifest).is_none()
     {
@@ -187,12 +194,14 @@ async fn update(
     }
     let prior = manifest_of(identity.of, prior.unwrap_or(&Json::Null));
     let count = resolve_count(session, &found.live, &prior, declared).await?;
+    // Whether the update removes fields that another field manager owns.
     let keeps_removed_fields = released(&found.live, &prior, &declared.manifest).is_some();
     let answer = match try_update(session, &found, declared, Mode::DryRun).await {
         // A dry run cannot take fields from their managers, and what is left may be invalid beside the new ones.
         Err(failure) if failure.cause == Cause::Invalid && keeps_removed_fields => return Ok(None),
         other => other?,
     };
+    // Warn where the replica count will not be simply the declared one.
     if let Some(current) = replicas(&found.live) {
         let is_dropped = replicas(&declared.manifest).is_none();
         opinion.warnings.extend(match (count, replicas(&answer.body)) {
@@ -235,7 +244,8 @@ fn accepted_in_place(live: &Json, prior: &Json, declared: &DeclaredObject) -> Ve
     schema::immutable_paths(&declared.identity.kind).iter().filter_map(tried).collect()
 }
 
-/// Rejects the change, unless other steps of the plan may remove the cause.
+/// Turns a failed dry run into a rejection, or into a warning if the apply may still succeed. Fails if the server
+/// could not judge the change.
 fn opinion_on_failure(
     opinion: Opinion,
     identity: &Identity,
@@ -243,6 +253,7 @@ fn opinion_on_failure(
     failure: Failure,
 ) -> Result<Opinion, Failure> {
     let is_custom = matches!(identity.of, Type::Custom);
+    // The kinds whose change in the same plan could remove the cause, and so lifts the rejection.
     let remedies: &[&str] = match failure.cause {
         Cause::Target | Cause::Unavailable | Cause::Throttled | Cause::Unknown => return Err(failure),
         // An operator that the plan installs may define the kind, and a delete may free the quota or the port.

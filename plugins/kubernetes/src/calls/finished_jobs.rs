@@ -32,7 +32,7 @@ pub(crate) fn has_expired(identity: &Identity, prior: &Json) -> bool {
         && prior["spec"]["suspend"] != true
 }
 
-/// How a Job ended that is gone, if its events say.
+/// Finds out from its events whether a Job that has been removed succeeded or failed; `None` if they do not say.
 pub(super) async fn outcome(session: &Session, identity: &Identity, uid: &str) -> Option<Readiness> {
     if !is_job(identity) {
         return None;

@@ -26,7 +26,8 @@ pub(super) enum Handover {
 }
 
 impl Handover {
-    /// `desired` is `null` if there is no successor, and has `null` for a value that is not known yet.
+    /// Decides which dependents a deleted object hands over. `desired` has the successor's properties, with `null` for
+    /// a value that is not known yet, and is itself `null` if there is no successor.
     pub(super) fn of(identity: &Identity, prior: &Json, desired: &Json) -> Self {
         let names = [("name", &identity.name), ("namespace", &identity.namespace)];
         let is_renamed = names
@@ -41,7 +42,8 @@ impl Handover {
             && is_unchanged("selector")
             && is_unchanged("serviceName")
             && template_names(prior) == template_names(desired);
-        // Otherwise the user asked for the replacement, or the create failed. New pods are then its purpose.
+        // Pods are kept only if one of these immutable fields forces the replacement. Otherwise the user asked for it,
+        // or the create failed, and new pods are the point of it.
         let is_forced = !is_unchanged("volumeClaimTemplates") || !is_unchanged("podManagementPolicy");
         if pods_fit && is_forced { Self::PodsAndClaims } else { Self::Claims }
     }
@@ -64,6 +66,7 @@ pub(super) fn template_names(set: &Json) -> Vec<&str> {
         .collect()
 }
 
+/// The API route of persistent volume claims.
 pub(super) fn claims_api() -> Route {
     api_of(kinds::by_manifest("v1", CLAIM).expect("claims are a built-in kind"))
 }
@@ -90,6 +93,7 @@ pub(crate) async fn delete_replaced(
 /// Removes a set from the owners of its claims. A repetition after a crash completes it.
 async fn release_claims(session: &Session, identity: &Identity, set: &LiveObject) -> Result<(), Failure> {
     let parameters = PatchParams { field_manager: Some(MANAGER.to_owned()), ..PatchParams::default() };
+    // First stop the controller from making the set an owner of its claims.
     let deletes_claims = set.live["spec"]["persistentVolumeClaimRetentionPolicy"]["whenDeleted"] == "Delete";
     if deletes_claims {
         let patch = Patch::Merge(
@@ -98,6 +102,7 @@ async fn release_claims(session: &Session, identity: &Identity, set: &LiveObject
         let sets = collection(&set.api, &identity.namespace);
         session.send(sets.patch(&escaped(&identity.name), &parameters, &patch)).await?;
     }
+    // A set that retains its claims needs no permission to list them.
     let claims = match list_all(session, &claims_api(), &identity.namespace).await {
         Err(failure) if failure.cause == Cause::Denied && !deletes_claims => return Ok(()),
         listed => listed?,
@@ -107,7 +112,7 @@ async fn release_claims(session: &Session, identity: &Identity, set: &LiveObject
         |claim: &&Json| items(&claim["metadata"]["ownerReferences"]).iter().any(|owner| owner["uid"] == *uid);
     let owned: Vec<&Json> = claims.iter().filter(is_owned).collect();
     if deletes_claims || !owned.is_empty() {
-        // Until then, the controller would put the references back.
+        // Until the controller has seen the `Retain` policy, it would put the owner references back.
         wait_until_observed(session, identity).await?;
     }
     let patch =

@@ -35,12 +35,14 @@ pub(crate) async fn list(session: &Session, of: Type, request: &ListRequest) -> 
     let mut parameters = ListParams::default().limit(size);
     parameters.continue_token = Some(rest.to_owned()).filter(|token| !token.is_empty());
     let mut page = match session.send(collection(&api_of(kind), namespace).list(&parameters)).await {
-        // The plugin has the kinds of all versions.
+        // The plugin has the kinds of all Kubernetes versions, so this cluster may lack one. If the core API responds,
+        // the kind simply has no objects.
         Err(failure) if failure.cause == Cause::NoKind => {
             return session.get("/api/v1").await.map(|_| ListResult::default());
         }
         other => other?.body,
     };
+    // At the end of one namespace, continue with the next.
     let next = match text(&page["metadata"]["continue"]) {
         "" => namespaces.iter().find(|other| other.as_str() > namespace).map(|next| format!("{next}/")),
         token => Some(format!("{namespace}/{token}")),
@@ -50,7 +52,9 @@ pub(crate) async fn list(session: &Session, of: Type, request: &ListRequest) -> 
     let mut bytes = 0;
     for live in page["items"].as_array_mut().into_iter().flatten().filter(|item| item.is_object()) {
         let id = complete(kind, live);
-        if !wanted.as_ref().map_or_else(|| !is_system(live), |ids| ids.contains(id.as_str())) {
+        // Discovery skips the objects that belong to the cluster or to a controller.
+        let is_wanted = wanted.as_ref().map_or_else(|| !is_system(live), |ids| ids.contains(id.as_str()));
+        if !is_wanted {
             continue;
         }
         let shown = observed(of, live, None, Secrets::Omit);

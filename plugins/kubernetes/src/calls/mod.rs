@@ -43,10 +43,12 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'
 const PAGE: u32 = 500;
 const MAX_LISTED: usize = 50_000;
 
+/// Percent-encodes a name for a URL path.
 fn escaped(name: &str) -> String {
     utf8_percent_encode(name, ESCAPED).to_string()
 }
 
+/// The API route of a built-in kind.
 fn api_of(kind: &Kind) -> Route {
     Route {
         api_version: kind.api_version.to_owned(),
@@ -55,7 +57,7 @@ fn api_of(kind: &Kind) -> Route {
     }
 }
 
-/// The objects of an API in one namespace, or in all if that is empty.
+/// A request builder for the objects of an API in one namespace, or in all if that is empty.
 fn collection(api: &Route, namespace: &str) -> Request {
     let resource = ApiResource {
         group: group_of(&api.api_version).to_owned(),
@@ -68,7 +70,7 @@ fn collection(api: &Route, namespace: &str) -> Request {
     Request::new(DynamicObject::url_path(&resource, namespace.as_deref()))
 }
 
-/// Where the server has an object's kind.
+/// Finds the API route of an object's kind: in the built-in table, in the session's cache, or by asking the server.
 async fn resolve(session: &Session, identity: &Identity) -> Result<Route, Failure> {
     let Identity { api_version, kind, .. } = identity;
     if let Some(kind) = kinds::by_manifest(api_version, kind) {
@@ -83,6 +85,7 @@ async fn resolve(session: &Session, identity: &Identity) -> Result<Route, Failur
         Err(failure) if matches!(failure.cause, Cause::NoKind | Cause::Missing) => Json::Null,
         other => other?,
     };
+    // A name with a slash is a subresource, which may have the same kind.
     let mut resources = items(&document["resources"]).iter();
     let found =
         resources.find(|resource| resource["kind"] == **kind && !text(&resource["name"]).contains('/'));
@@ -94,7 +97,7 @@ async fn resolve(session: &Session, identity: &Identity) -> Result<Route, Failur
     Ok(api)
 }
 
-/// The failure for a kind that the server does not have, or no longer has.
+/// The failure for a kind that the server does not have. Also removes the kind's route from the session's cache.
 fn no_kind(session: &Session, identity: &Identity) -> Failure {
     let Identity { api_version, kind, .. } = identity;
     session.apis().remove(&(api_version.clone(), kind.clone()));
@@ -133,6 +136,7 @@ pub(crate) async fn find(session: &Session, identity: &Identity) -> Result<Optio
     Ok(None)
 }
 
+/// Reads an object in exactly the API version of its identity; `None` if it does not exist.
 async fn find_in_version(session: &Session, identity: &Identity) -> Result<Option<LiveObject>, Failure> {
     let api = resolve(session, identity).await?;
     let request = collection(&api, &identity.namespace).get(&escaped(&identity.name), &GetParams::default());

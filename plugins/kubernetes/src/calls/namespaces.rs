@@ -86,6 +86,7 @@ pub(crate) async fn create(
         if *creator == token {
             return Ok(Created::New(found.live));
         }
+        // Formwork has created the namespace for another resource, so list this one among its users.
         if creator.is_string() {
             let entry = json!({ format!("{USER_ANNOTATION}{user}"): "true" });
             match annotate(session, &found, &entry).await {
@@ -128,6 +129,7 @@ pub(crate) async fn delete(session: &Session, used: &NamespaceUse) -> Result<Opt
     leaving.add(used);
     for _ in 0..MAX_CONFLICTS {
         let Some(found) = find(session, &used.namespace).await? else { return Ok(None) };
+        // The set of managed objects is empty: those that the plan deletes are gone by this time.
         let stays = remaining(session, &found.live, &leaving, &BTreeSet::new()).await?;
         if is_terminating(&found.live) {
             return Ok(stays.is_none().then_some(found.live));
@@ -137,6 +139,7 @@ pub(crate) async fn delete(session: &Session, used: &NamespaceUse) -> Result<Opt
             Some(_) => leave(session, &found, used).await.map(|()| None),
             None => remove(session, &found, &used.namespace).await,
         };
+        // Another resource has changed or deleted the namespace since it was read, so decide again.
         match outcome {
             Err(failure) if matches!(failure.cause, Cause::Conflict | Cause::NoNamespace) => {}
             other => return other,
@@ -145,6 +148,7 @@ pub(crate) async fn delete(session: &Session, used: &NamespaceUse) -> Result<Opt
     Err(contended(&used.namespace))
 }
 
+/// Whether the namespace's annotations list this resource as a user.
 fn is_listed(live: &Json, used: &NamespaceUse) -> bool {
     used.user.as_deref().is_some_and(|user| users_of(live).contains(user))
 }
@@ -167,8 +171,10 @@ async fn leave(session: &Session, found: &LiveObject, used: &NamespaceUse) -> Re
     if changes.is_empty() { Ok(()) } else { annotate(session, found, &Json::Object(changes)).await }
 }
 
-/// With the resource version, the delete fails if a user has come since the namespace was read.
+/// Deletes the namespace, and returns it if it is still terminating. With the resource version as a precondition, the
+/// delete fails if a user has come since the namespace was read.
 async fn remove(session: &Session, found: &LiveObject, identity: &Identity) -> Result<Option<Json>, Failure> {
+    // The namespace has no successor, so no properties are passed.
     check_unmarked(session, identity, &Json::Null, &Json::Null).await?;
     let metadata = &found.live["metadata"];
     let parameters = DeleteParams::background().preconditions(Preconditions {
@@ -190,11 +196,13 @@ async fn annotate(session: &Session, found: &LiveObject, annotations: &Json) -> 
     session.send(collection(&found.api, "").patch(&name, &parameters, &Patch::Merge(patch))).await.map(drop)
 }
 
+/// The properties that are returned for a user's resource: only the namespace's identity.
 fn answer(live: &Json) -> Json {
     let metadata = &live["metadata"];
     json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": metadata["name"]}, "uid": metadata["uid"]})
 }
 
+/// The failure after [`MAX_CONFLICTS`] conflicting writes.
 fn contended(namespace: &Identity) -> Failure {
     Failure::new(Cause::Conflict, format!("{namespace} keeps changing"))
 }

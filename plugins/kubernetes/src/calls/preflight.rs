@@ -23,6 +23,7 @@ pub(crate) async fn live_minor(session: &Session) -> Result<u32, Failure> {
     Ok(minor)
 }
 
+/// The minor version in a response of `/version`.
 fn minor_of(version: &Json) -> Option<u32> {
     // Hosted clusters append `+`, and some builds fill in only `gitVersion`.
     let leading =
@@ -46,7 +47,8 @@ pub(crate) async fn preflight(
     let declared = schema::any_minor(text(&config["ApiVersion"]));
     let need = newest_use(of, properties);
     let Some(highest) = declared.max(need.as_ref().map(|need| need.minor)) else { return Ok(None) };
-    // The cluster may have been upgraded since it was asked.
+    // The cached version is enough to accept or to warn. Before a rejection the cluster is asked again, since it may
+    // have been upgraded.
     let known = *session.known_minor();
     let live = match known {
         Some(known) if known >= highest => return Ok(None),
@@ -88,7 +90,8 @@ struct VersionRequirement {
     subject: String,
 }
 
-/// `None` if the oldest version of the table has all of the declaration.
+/// Finds the kind or field of a declaration that needs the latest Kubernetes version; `None` if the oldest supported
+/// version has them all.
 fn newest_use(of: Type, properties: &Json) -> Option<VersionRequirement> {
     let kind = match of {
         Type::BuiltIn(kind) => kind,

@@ -26,6 +26,7 @@ pub(crate) fn needs_cluster(request: &ReviewRequest) -> bool {
 /// Reviews a change. There is a session if it [needs one](needs_cluster), and the cluster can be reached.
 pub(crate) async fn review(session: Option<&Session>, of: Type, request: &ReviewRequest) -> Review {
     if request.kind == ChangeKind::Update {
+        // Only an actual refusal counts here. The update repeats the check, and then reports any other failure.
         if let Some(session) = session
             && let Some(desired) = &request.desired_properties
             && let Ok(set) = Identity::parse(of, &request.native_id)
@@ -64,7 +65,8 @@ pub(crate) async fn check_claims_stay(
     Ok(())
 }
 
-/// The plan's other deletes decide whether a shared namespace stays, and the answer about its contents says so.
+/// Warns that the delete of a namespace deletes its objects. Whether a shared namespace stays depends on the plan's
+/// other deletes, so its warning is conditional, and the result of `list_contents` has the details.
 async fn review_namespace(session: Option<&Session>, request: &ReviewRequest) -> Review {
     const LOSS: &str = "deletes every object in the namespace";
     let used = NamespaceUse::of(&request.resource_type, &request.native_id);
@@ -72,6 +74,7 @@ async fn review_namespace(session: Option<&Session>, request: &ReviewRequest) ->
     let Ok(Some(found)) = find(session, &used.namespace).await else { return Review::default().warn(LOSS) };
     let users = users_of(&found.live);
     match used.user.as_deref() {
+        // A user that the namespace does not list never deletes it.
         Some(user) if !users.contains(user) => Review::default(),
         None if users.is_empty() && !is_created_if_missing(&found.live) => Review::default().warn(LOSS),
         _ => Review::default().warn(format!("{LOSS}, unless that is still in use")),

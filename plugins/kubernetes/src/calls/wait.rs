@@ -46,12 +46,13 @@ impl Wait {
         serde_json::to_string(self).unwrap_or_default()
     }
 
+    /// A result that asks Formwork to poll again, with a note on the progress.
     fn in_progress(&self, note: String) -> ProgressResult {
         let result = ProgressResult::in_progress(self.operation, self.request_id(), Some(self.id.clone()));
         ProgressResult { status_message: Some(note), ..result }
     }
 
-    /// The code is one that is not retried: a repetition would wait as long again.
+    /// The result of a failed wait. Its code is one that is not retried: a repetition would wait as long again.
     fn failed(&self, message: String) -> ProgressResult {
         let result = ProgressResult::failure(self.operation, OperationErrorCode::InvalidRequest, message);
         ProgressResult {
@@ -71,6 +72,7 @@ impl Wait {
         ProgressResult { failure_meta, ..self.failed(message.to_owned()) }
     }
 
+    /// How long the wait has lasted.
     fn seconds(&self) -> u64 {
         now().saturating_sub(self.since)
     }
@@ -92,7 +94,7 @@ impl Wait {
 pub(crate) struct Waits(Mutex<BTreeMap<String, Secret<Json>>>);
 
 impl Waits {
-    /// The result of a write that the server answered with `live`.
+    /// The result of a write that the server answered with `live`: a success, or the start of a wait for readiness.
     pub(crate) fn written(
         &self,
         operation: Operation,
@@ -120,7 +122,7 @@ impl Waits {
         wait.in_progress(note)
     }
 
-    /// The result of a delete that left `live`.
+    /// The result of a delete: a success, or the start of a wait if the object still exists as `live`.
     pub(crate) fn deleted(id: NativeId, live: Option<&Json>) -> ProgressResult {
         match live.filter(|live| waits(live)) {
             Some(live) => Wait::new(Operation::Delete, id, live).in_progress(deletion(live)),
@@ -128,6 +130,7 @@ impl Waits {
         }
     }
 
+    /// Reads the awaited object once, and reports whether the wait continues, has succeeded or has failed.
     pub(crate) async fn poll(
         &self,
         session: &Session,
@@ -152,6 +155,7 @@ impl Waits {
         let has_ended = |live: &Json| {
             live["kind"] == "Job" && matches!(readiness(live), Readiness::Ready | Readiness::Failed(_))
         };
+        // The object was deleted during the wait. If it is a Job that its TTL removed, its events tell how it ended.
         let Some(live) = live.filter(|live| !is_terminating(live) || has_ended(live)) else {
             let outcome = finished_jobs::outcome(session, &identity, &wait.uid).await;
             let first = self.answers().remove(request_id);
@@ -166,6 +170,7 @@ impl Waits {
                 _ => wait.failed(format!("{identity} was deleted before it was seen to be ready")),
             });
         };
+        // `Ok` continues the wait, and `Err` has the reason to give up.
         let waiting = match if waits(&live) { readiness(&live) } else { Readiness::Ready } {
             Readiness::Ready => {
                 let first = self.answers().remove(request_id);
@@ -193,13 +198,14 @@ impl Waits {
         }
     }
 
+    /// Locks the cache of first answers.
     fn answers(&self) -> MutexGuard<'_, BTreeMap<String, Secret<Json>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// The result of a poll that could not read its object, as with an expired token. The write itself has taken effect, so
-/// the object must not count as broken. The engine repeats a poll for the other codes.
+/// Marks the result of a poll that could not read its object, as with an expired token, as `NOT_READY`. The write
+/// itself has taken effect, so the object must not count as broken. The engine repeats a poll for the other codes.
 pub(crate) fn unobserved(mut result: ProgressResult) -> ProgressResult {
     use OperationErrorCode::{NotFound, ServiceUnavailable, Throttling};
     if result.error_code.is_some_and(|code| !matches!(code, NotFound | ServiceUnavailable | Throttling)) {
@@ -220,6 +226,7 @@ pub(super) fn dropped_note(identity: &Identity, declared: &Json, answer: &Json) 
         return None;
     }
     let mut declared = declared.clone();
+    // These properties are Formwork's own, and are never sent.
     declared.as_object_mut()?.retain(|name, _| name != kinds::WAIT_FOR_READY && name != "formaeId");
     if identity.namespace.is_empty() {
         declared["metadata"].as_object_mut()?.shift_remove("namespace");
@@ -240,6 +247,7 @@ pub(super) async fn trouble_of_pods(session: &Session, identity: &Identity, live
     pods.find_map(|pod| Some(format!(" (pod `{}`: {})", text(&pod["metadata"]["name"]), pod_trouble(pod)?)))
 }
 
+/// The current time, in seconds since 1970.
 pub(super) fn now() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs()
 }

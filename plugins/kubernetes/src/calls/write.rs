@@ -58,7 +58,7 @@ pub(crate) async fn create(
         }
     };
     if failure.cause == Cause::Missing {
-        // Admission misses another object, such as the role of a binding.
+        // Admission needs another object that does not exist, such as the role of a binding. A conflict is retried.
         return Err(Failure { cause: Cause::Conflict, ..failure });
     }
     // Admission comes before the check for a conflict, and may reject a repetition of what it has admitted.
@@ -66,13 +66,14 @@ pub(crate) async fn create(
         return Err(failure);
     }
     let identity = &declared.identity;
+    // The name may be taken. The existing object shows whether an earlier attempt of this call created it.
     let live = match find(session, identity).await {
         Ok(Some(found)) => found.live,
         Ok(None) => return Err(failure),
         Err(unread) => return Err(if failure.cause == Cause::Conflict { unread } else { failure }),
     };
     if is_aggregation_remnant(&live, &declared.manifest) {
-        // Applying over it would keep its rules.
+        // A controller has recreated this deleted cluster role. Delete it, since an apply over it would keep its rules.
         delete(session, identity).await?;
         return try_create(session, declared, Mode::Write).await.map(|answer| answer.body);
     }
@@ -96,14 +97,15 @@ pub(crate) async fn create(
     Err(Failure::new(Cause::Exists, message))
 }
 
-/// An apply with a resource version that no object has creates the object or conflicts. Unlike a POST, it leaves a
-/// single manager, so that later applies can remove fields.
+/// Sends one create, as a server-side apply with a resource version that no object has, which either creates the object
+/// or conflicts. Unlike a POST, it leaves a single field manager, so that later applies can remove fields.
 pub(super) async fn try_create(
     session: &Session,
     declared: &mut DeclaredObject,
     mode: Mode,
 ) -> Result<ApiResponse, Failure> {
     let api = resolve(session, &declared.identity).await?;
+    // The identity gets the namespace that the object will really have.
     if !api.namespaced {
         declared.identity.namespace.clear();
     } else if declared.identity.namespace.is_empty() {
@@ -125,8 +127,9 @@ pub(crate) async fn update(
     loop {
         let outcome = async {
             let mut found = updatable(session, identity, declared).await?;
+            // Secret fields whose changes are ignored keep their live values.
             declared.take_kept_from(&found.live);
-            // The plan could not compare the values that it did not know.
+            // Repeat the check that an adoption overwrites no Secret value: the plan may not have known all values.
             if is_unwritten(identity.of, &found.live, Some(prior)) {
                 let stored = stored_manifests(session, &found.live).await?;
                 record_helms_keys(&mut found.live, &stored);
@@ -134,6 +137,8 @@ pub(crate) async fn update(
             }
             let prior = manifest_of(identity.of, prior);
             let count = resolve_count(session, &found.live, &prior, declared).await?;
+            // Adjust `managedFields` first, so that the apply leaves an autoscaler's count alone, and removes the
+            // undeclared fields that other managers own.
             let mut entries = None;
             if count == Count::Left && hold_count(&mut found.live) {
                 entries = found.live["metadata"]["managedFields"].as_array().cloned();
@@ -170,6 +175,7 @@ pub(super) async fn updatable(
     wanted.namespace.clone_from(&identity.namespace);
     let found = find(session, wanted).await?;
     let found = found.ok_or_else(|| Failure::new(Cause::Missing, format!("{identity} does not exist")))?;
+    // `find` falls back to another version if the declared one is not served.
     if found.api.api_version != wanted.api_version {
         return Err(no_kind(session, wanted));
     }
@@ -180,7 +186,7 @@ pub(super) async fn updatable(
     Ok(found)
 }
 
-/// With the uid, the apply cannot create the object again if it has just been deleted.
+/// Sends one update. With the uid as a precondition, the apply cannot recreate an object that has just been deleted.
 pub(super) async fn try_update(
     session: &Session,
     found: &LiveObject,
@@ -188,6 +194,7 @@ pub(super) async fn try_update(
     mode: Mode,
 ) -> Result<ApiResponse, Failure> {
     let metadata = &found.live["metadata"];
+    // An apply would remove the create's token unless it repeats it.
     if let Some(token) = metadata["annotations"][TOKEN_ANNOTATION].as_str() {
         declared.annotate(TOKEN_ANNOTATION, token);
     }
@@ -218,6 +225,7 @@ async fn apply(
     })
 }
 
+/// Replaces an object's `managedFields`, unless the object has changed since it was read.
 async fn set_managers(
     session: &Session,
     identity: &Identity,
@@ -232,8 +240,8 @@ async fn set_managers(
     session.send(request).await.map(drop)
 }
 
-/// Whether to try a custom resource again in this call. Formae declare no edge from it to its definition, which another
-/// step may be creating or changing.
+/// Whether to try a custom resource again in this call. Its declaration does not depend on its CRD, which another step
+/// may be creating or changing.
 fn waits_for_definition(
     session: &Session,
     identity: &Identity,

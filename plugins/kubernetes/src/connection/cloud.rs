@@ -8,10 +8,11 @@ use serde_json::json;
 /// The application that all AKS clusters with managed Microsoft Entra integration accept tokens for.
 const AKS_SERVER_ID: &str = "6dae42f8-4368-4678-94ff-3960e28e3630";
 
-/// The `exec` entry of a kubeconfig's user.
+/// Builds the `exec` entry of a kubeconfig's user, which runs the credential program of the cloud `kind`.
 pub(super) fn exec(kind: &str, auth: &Json, server: &str) -> Result<Json, Failure> {
     let required =
         |key: &str| text(auth, key)?.ok_or_else(|| unusable(format!("the target has no `Auth.{key}`")));
+    // The fixed command line, the options from the target, and what the hint tells the user to install.
     let (words, options, package) = match kind {
         "EKS" => {
             let region = text(auth, "Region")?.or_else(|| eks_region(server));

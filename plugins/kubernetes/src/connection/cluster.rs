@@ -66,6 +66,7 @@ pub(crate) struct ApiResponse {
 }
 
 impl Cluster {
+    /// Obtains the credentials, running a credential program if necessary, and builds the client.
     pub(super) async fn connect(mut config: Config) -> Result<Self, Failure> {
         let url = &config.cluster_url;
         let port = url.port().map(|port| format!(":{port}")).unwrap_or_default();
@@ -109,6 +110,7 @@ impl Cluster {
     }
 }
 
+/// Builds a `kube` client on the plugin's own TLS settings and transport. `identity` is the client certificate.
 fn client(config: &Config, identity: Option<&Identity>) -> Result<Client, Failure> {
     let unusable = |error: kube::Error| match error {
         kube::Error::Auth(error) => no_credentials(&error),
@@ -144,22 +146,27 @@ impl Session {
         self.cluster.client.default_namespace()
     }
 
+    /// Locks the cache of the routes of custom kinds.
     pub(crate) fn apis(&self) -> MutexGuard<'_, HashMap<(String, String), Route>> {
         self.cluster.apis.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Locks the cache of the objects in Helm's release records.
     pub(crate) async fn stored_objects(&self) -> tokio::sync::MutexGuard<'_, StoredObjects> {
         self.cluster.stored_objects.lock().await
     }
 
+    /// Locks the set of the uids whose deletes a plan has checked for dependents that are marked to be kept.
     pub(crate) fn cleared(&self) -> MutexGuard<'_, HashSet<String>> {
         self.cluster.cleared.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Locks the results of the latest searches for objects that are marked to be kept.
     pub(crate) async fn searches(&self) -> tokio::sync::MutexGuard<'_, Searches> {
         self.cluster.searches.lock().await
     }
 
+    /// Locks the cached minor version of the cluster.
     pub(crate) fn known_minor(&self) -> MutexGuard<'_, Option<u32>> {
         self.cluster.minor.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -182,6 +189,7 @@ impl Session {
         let repeats = if writes { 0 } else { MAX_RETRIES };
         for _ in 0..repeats {
             let answer = self.send_once(request.clone(), false).await;
+            // Repeat only after a `Retry-After`, and only if the pause leaves time for the next response.
             let pause = answer.as_ref().err().and_then(|failure| failure.retry_after);
             let left = self.deadline.saturating_duration_since(Instant::now()).saturating_sub(TIME_TO_ANSWER);
             let Some(pause) = pause.filter(|pause| *pause < left) else { return answer };
@@ -190,6 +198,7 @@ impl Session {
         self.send_once(request, writes).await
     }
 
+    /// Sends a request once, within the limit on concurrent requests and the call's deadline.
     async fn send_once(
         &self,
         request: hyper::Request<Vec<u8>>,
@@ -200,12 +209,14 @@ impl Session {
         let permit = timeout_at(self.deadline, self.cluster.permits.acquire()).await;
         let _permit = permit.map_err(|_| late(Cause::Unavailable))?;
         let answer = timeout_at(self.deadline, self.exchange(request)).await;
+        // Only a write can have an unknown outcome.
         answer.unwrap_or_else(|_| Err(late(Cause::Unknown))).map_err(|failure| match failure.cause {
             Cause::Unknown if !writes => Failure { cause: Cause::Unavailable, ..failure },
             _ => failure,
         })
     }
 
+    /// Makes one HTTP exchange, and turns the response into JSON or into a failure.
     async fn exchange(&self, request: hyper::Request<Vec<u8>>) -> Result<ApiResponse, Failure> {
         let Cluster { client, host, is_rejected, .. } = &*self.cluster;
         let response =
@@ -229,6 +240,7 @@ impl Session {
             let seconds = seconds.and_then(|value| value.to_str().ok()?.trim().parse().ok());
             return Err(Failure { retry_after: seconds.map(Duration::from_secs), ..failure });
         }
+        // A later call then builds a new client, with new credentials.
         is_rejected.store(true, Ordering::Relaxed);
         let message =
             format!("the server at {host} rejected the credentials, which may have expired: {failure}");
@@ -249,6 +261,7 @@ fn transport_failure(error: &kube::Error, host: &str) -> Failure {
         return no_credentials(error);
     }
     let reason = chain().last().map(ToString::to_string).unwrap_or_default();
+    // Unless the error arose while connecting, the server may have received the request.
     let mut transport = chain().filter_map(|error| error.downcast_ref::<hyper_util::client::legacy::Error>());
     if !transport.any(hyper_util::client::legacy::Error::is_connect) {
         return Failure::new(Cause::Unknown, format!("the connection to {host} failed: {reason}"));
@@ -257,7 +270,8 @@ fn transport_failure(error: &kube::Error, host: &str) -> Failure {
     Failure::new(cause, format!("cannot connect to {host}: {reason}"))
 }
 
-/// `kube`'s own messages quote a credential program's environment and output.
+/// The failure to obtain credentials. `kube`'s own message for a failed credential program is not used, since it quotes
+/// the program's environment and output.
 fn no_credentials(error: &AuthError) -> Failure {
     let message = match error {
         AuthError::AuthExecRun { status, out, .. } => {
@@ -269,6 +283,7 @@ fn no_credentials(error: &AuthError) -> Failure {
     Failure::new(Cause::Credentials, message)
 }
 
+/// The failure for a connection whose credentials did not arrive before the deadline.
 pub(super) fn slow_credentials() -> Failure {
     Failure::new(
         Cause::Credentials,

@@ -56,6 +56,7 @@ struct CachedCluster {
 }
 
 impl CachedCluster {
+    /// Whether this result may be used for another call.
     fn is_current(&self) -> bool {
         let age = self.at.elapsed();
         age < FAILURE_LIFETIME
@@ -69,12 +70,14 @@ impl Connections {
         let target = Target::parse(config.expose())?;
         let slot = self.slot(sha256_hex(&canonical_bytes(config.expose())));
         let connect = async {
+            // The lock is held while a client is built, so that concurrent calls share the result.
             let mut slot = slot.lock().await;
             let modified: Vec<_> = target
                 .files()
                 .iter()
                 .map(|file| file.metadata().and_then(|metadata| metadata.modified()).ok())
                 .collect();
+            // A changed kubeconfig file makes the cached client obsolete.
             if let Some(built) =
                 slot.as_ref().filter(|built| built.modified == modified && built.is_current())
             {
@@ -89,6 +92,7 @@ impl Connections {
         Ok(Session::new(cluster?, deadline))
     }
 
+    /// The cache entry for a configuration's digest. Adding an entry evicts the expired ones.
     fn slot(&self, key: String) -> Arc<Slot> {
         let mut slots = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if !slots.contains_key(&key) {

@@ -21,11 +21,13 @@ pub(super) fn renew_at(user: &AuthInfo) -> Option<SystemTime> {
     let Some(token) = provider.config.get("id-token").filter(|token| !token.is_empty()) else {
         return Some(SystemTime::UNIX_EPOCH);
     };
+    // The token is a JWT, whose second part has the claims.
     let claims: Json =
         serde_json::from_slice(&URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?).ok()?;
     SystemTime::UNIX_EPOCH.checked_add(Duration::from_secs(claims["exp"].as_u64()?.saturating_sub(MARGIN)))
 }
 
+/// Whether a user's token must be renewed before it is used.
 pub(super) fn is_due(user: &AuthInfo) -> bool {
     renew_at(user).is_some_and(|at| at <= SystemTime::now())
 }

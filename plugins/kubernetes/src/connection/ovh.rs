@@ -32,7 +32,7 @@ pub(super) fn path(auth: &Json) -> Result<String, Failure> {
     Ok(format!("/cloud/project/{}/kube/{}/kubeconfig", id("ServiceName")?, id("ClusterId")?))
 }
 
-/// The kubeconfig's user, for the account of this process.
+/// Fetches the kubeconfig's user from the API, with the OVHcloud account that this process's environment configures.
 pub(super) async fn user(path: &str) -> Result<Secret<Json>, Failure> {
     let variable = |name: &str| std::env::var(name).ok();
     let places = [
@@ -78,6 +78,7 @@ impl Account {
             .or(found)
     }
 
+    /// Requests the kubeconfig at `path`, and returns the credentials of its first user.
     async fn user(&self, path: &str) -> Result<Secret<Json>, Failure> {
         let endpoint = self.setting("default", "endpoint").unwrap_or_else(|| "ovh-eu".to_owned());
         let region = REGIONS.into_iter().find(|(name, ..)| *name == endpoint);
@@ -107,8 +108,10 @@ impl Account {
             setting("application_key").zip(setting("application_secret")).zip(setting("consumer_key"));
         let client = setting("client_id").zip(setting("client_secret")).zip(oauth);
         let bearer = |token: &str| vec![("authorization", format!("Bearer {token}"))];
+        // Exactly one of the three logins must be configured: an application key, an OAuth client, or a token.
         match (application, client, setting("access_token")) {
             (Some(((key, secret), consumer)), None, None) => {
+                // The signature covers the API's own time.
                 let time =
                     self.send(Method::GET, &format!("{api}/auth/time"), Vec::new(), String::new()).await?;
                 let time = time.expose().as_u64().ok_or_else(|| failed("it does not tell its time"))?;
@@ -141,6 +144,7 @@ impl Account {
         }
     }
 
+    /// Sends one request to OVHcloud, and returns the JSON of a successful response.
     async fn send(
         &self,
         method: Method,

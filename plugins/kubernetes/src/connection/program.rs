@@ -51,7 +51,8 @@ pub(super) async fn run(exec: &ExecConfig) -> Result<Credentials, Failure> {
         .map_err(|problem| failed(format!("the credential program `{name}` printed {problem}")))
 }
 
-/// As under kubectl, the program has the user's variables and directory. It has no input, which belongs to Formwork.
+/// A command that runs as it would under kubectl: with the user's variables, except Formwork's own, and in the user's
+/// directory. It gets no standard input, which belongs to Formwork.
 pub(super) fn as_user(name: &str) -> Command {
     let mut command = Command::new(name);
     command.kill_on_drop(true).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
@@ -66,6 +67,7 @@ pub(super) fn as_user(name: &str) -> Command {
     command
 }
 
+/// The command for a kubeconfig's `exec` entry, with its arguments, its variables and `KUBERNETES_EXEC_INFO`.
 fn command(name: &str, exec: &ExecConfig) -> Command {
     let mut command = as_user(name);
     command.args(exec.args.iter().flatten());
@@ -106,6 +108,7 @@ async fn relay(name: &str, mut stderr: impl AsyncRead + Unpin) -> io::Result<Vec
                 return Ok(messages);
             }
         } else {
+            // The program is still running at the timeout: log what it has printed since the last time.
             for line in
                 String::from_utf8_lossy(&messages[shown..]).lines().filter(|line| !line.trim().is_empty())
             {
@@ -139,6 +142,7 @@ fn parse(output: &[u8], now: SystemTime) -> Result<Credentials, &'static str> {
     let renew_at = expiry.map_err(|_| "an invalid `expirationTimestamp`")?.map(|expiry| {
         let seconds = Duration::from_secs(u64::try_from(expiry.as_second()).unwrap_or_default());
         let left = (SystemTime::UNIX_EPOCH + seconds).duration_since(now).unwrap_or_default();
+        // Renew shortly before the expiry, but not before half of the remaining lifetime has passed.
         now + left.saturating_sub(MARGIN).max(left / 2)
     });
     Ok(Credentials { token: text("token").map(|token| Secret::new(token.to_owned())), identity, renew_at })

@@ -25,6 +25,7 @@ pub(super) enum Target {
 }
 
 impl Target {
+    /// Reads a target's configuration, whose `Auth.Type` selects how the cluster is found.
     pub(super) fn parse(config: &Json) -> Result<Self, Failure> {
         let auth = &config["Auth"];
         if !config.is_object() || !(auth.is_object() || auth.is_null()) {
@@ -39,6 +40,7 @@ impl Target {
         }
     }
 
+    /// A target that uses a kubeconfig file, whose path must be absolute.
     fn kubeconfig(named: Option<&str>, context: Option<&str>) -> Result<Self, Failure> {
         let target = Self::located(named.map(Path::new), context);
         // The plugin does not run in the user's directory, and with an agent not even on the user's machine.
@@ -87,6 +89,7 @@ impl Target {
         Self::Kubeconfig { files, context: context.map(str::to_owned) }
     }
 
+    /// A target with an explicit server, and a token or a client certificate.
     fn endpoint(auth: &Json) -> Result<Self, Failure> {
         let server = server(auth)?;
         let certificate = pem(auth, "ClientCertificate")?;
@@ -98,6 +101,7 @@ impl Target {
         Self::values(&server, auth, &user).map(Self::Endpoint)
     }
 
+    /// A target in a managed cluster, whose credentials come from the cloud `kind`.
     fn cloud(kind: &str, auth: &Json) -> Result<Self, Failure> {
         let server = server(auth)?;
         if !server.starts_with("https://") {
@@ -131,6 +135,7 @@ impl Target {
         }
     }
 
+    /// Loads the configuration of a client.
     pub(super) async fn config(&self) -> Result<Config, Failure> {
         match self {
             Self::InCluster => Config::incluster()
@@ -141,6 +146,7 @@ impl Target {
                 if !oidc::is_due(&config.auth_info) {
                     return Ok(config);
                 }
+                // kubectl renews the OIDC token and rewrites the kubeconfig, which is then read again.
                 let failure = oidc::renew(files, context.as_deref()).await;
                 let config = load(merged(files, &host)?, context.clone()).await?;
                 if oidc::is_due(&config.auth_info) { Err(failure) } else { Ok(config) }
@@ -155,18 +161,20 @@ impl Target {
     }
 }
 
+/// [`load`] for a kubeconfig that was built from the target's own values.
 async fn load_values(values: Json) -> Result<Config, Failure> {
     let kubeconfig = serde_json::from_value(values);
     load(kubeconfig.map_err(|_| unusable("the target's credentials are malformed"))?, None).await
 }
 
+/// The URL of the target's API server.
 fn server(auth: &Json) -> Result<String, Failure> {
     let endpoint = text(auth, "Endpoint")?.ok_or_else(|| unusable("the target has no `endpoint`"))?;
     // Some clouds report a bare host.
     Ok(if endpoint.contains("://") { endpoint.to_owned() } else { format!("https://{endpoint}") })
 }
 
-/// As for kubectl, a file that does not exist is skipped if there are others.
+/// Reads and merges kubeconfig files. As for kubectl, a file that does not exist is skipped if there are others.
 fn merged(files: &[PathBuf], host: &HostPaths) -> Result<Kubeconfig, Failure> {
     let any_exists = files.iter().any(|file| file.exists());
     let mut merged = Kubeconfig::default();
@@ -189,7 +197,7 @@ fn merged(files: &[PathBuf], host: &HostPaths) -> Result<Kubeconfig, Failure> {
         };
         merged = Kubeconfig::read_from(file).and_then(|next| merged.merge(next)).map_err(unreadable)?;
     }
-    // Reading has made these paths absolute.
+    // The files that the kubeconfig names must not be Formwork's own either. Reading has made their paths absolute.
     let clusters = merged.clusters.iter().filter_map(|entry| entry.cluster.as_ref());
     let users = merged.auth_infos.iter().filter_map(|entry| entry.auth_info.as_ref());
     let of_users = users.flat_map(|user| [&user.token_file, &user.client_key, &user.client_certificate]);
@@ -210,6 +218,7 @@ fn check_not_private(file: &Path, host: &HostPaths) -> Result<(), Failure> {
     )))
 }
 
+/// Turns a kubeconfig into the client configuration of the named context, or else of the current one.
 async fn load(mut kubeconfig: Kubeconfig, context: Option<String>) -> Result<Config, Failure> {
     let known: Vec<String> = kubeconfig.contexts.iter().map(|entry| format!("`{}`", entry.name)).collect();
     let known = if known.is_empty() { "none".to_owned() } else { known.join(", ") };
@@ -240,13 +249,14 @@ fn context_of<'a>(kubeconfig: &'a Kubeconfig, name: Option<&str>) -> Option<&'a 
     kubeconfig.contexts.iter().find(|entry| Some(entry.name.as_str()) == name)?.context.as_ref()
 }
 
+/// Whether the context's cluster sets `proxy-url`.
 fn has_own_proxy(kubeconfig: &Kubeconfig, context: Option<&str>) -> bool {
     let name = context_of(kubeconfig, context).map(|selected| &selected.cluster);
     let cluster = kubeconfig.clusters.iter().find(|entry| Some(&entry.name) == name);
     cluster.and_then(|entry| entry.cluster.as_ref()?.proxy_url.as_ref()).is_some_and(|url| !url.is_empty())
 }
 
-/// Trims the token of a context's user, as kubectl does.
+/// Loads the token of a context's user, trims it as kubectl does, and rejects one that cannot be a bearer token.
 fn check_token(kubeconfig: &mut Kubeconfig, context: Option<&str>) -> Result<(), Failure> {
     let user = context_of(kubeconfig, context).and_then(|selected| selected.user.clone());
     let named = kubeconfig.auth_infos.iter_mut().find(|entry| Some(&entry.name) == user.as_ref());
@@ -289,6 +299,7 @@ fn pem(auth: &Json, key: &str) -> Result<Option<String>, Failure> {
     Ok(Some(STANDARD.encode(pem)))
 }
 
+/// The failure for a target configuration that cannot be used.
 pub(super) fn unusable(message: impl Into<String>) -> Failure {
     Failure::new(Cause::Target, message)
 }

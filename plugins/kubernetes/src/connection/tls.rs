@@ -21,6 +21,7 @@ pub(super) type Identity = (Vec<u8>, Secret<Vec<u8>>);
 /// The client certificate that a kubeconfig's user has or names.
 pub(super) fn identity_of(user: &AuthInfo) -> Result<Option<Identity>, Failure> {
     let written = Secret::new(serde_json::to_value(user).unwrap_or_default());
+    // Inline data, under `KEY-data`, takes precedence over a file, under `KEY`.
     let load = |key: &str| {
         let text = |key: &str| written.expose()[key].as_str().filter(|value| !value.is_empty());
         let loaded = match (text(&format!("{key}-data")), text(key)) {
@@ -41,10 +42,12 @@ pub(super) fn identity_of(user: &AuthInfo) -> Result<Option<Identity>, Failure> 
     }
 }
 
+/// Builds the TLS configuration: how the server is verified, and the client certificate, if there is one.
 pub(super) fn settings(config: &Config, identity: Option<&Identity>) -> Result<ClientConfig, Failure> {
     let mut settings = match &config.root_cert {
         Some(authorities) if !config.accept_invalid_certs => Roots::of_kubeconfig(authorities).config(),
         _ => {
+            // `kube` sets up only the verification of the server. The client certificate is added below.
             let mut anonymous = config.clone();
             anonymous.auth_info = AuthInfo::default();
             let settings = anonymous.rustls_client_config();
@@ -57,6 +60,7 @@ pub(super) fn settings(config: &Config, identity: Option<&Identity>) -> Result<C
     Ok(settings)
 }
 
+/// Parses a client certificate and its key, and checks that they belong together.
 fn certified((certificate, key): &Identity) -> Result<CertifiedKey, Failure> {
     let chain = CertificateDer::pem_slice_iter(certificate).collect::<Result<Vec<_>, _>>().ok();
     let chain =

@@ -46,6 +46,7 @@ pub(super) fn client(
     Ok(Client::builder(TokioExecutor::new()).build(limited))
 }
 
+/// Limits the opening of a connection to [`CONNECT_TIMEOUT`].
 fn within_limit<T: 'static>(
     opening: BoxFuture<'static, Result<T, BoxError>>,
 ) -> BoxFuture<'static, Result<T, BoxError>> {
@@ -53,7 +54,8 @@ fn within_limit<T: 'static>(
     tokio::time::timeout(CONNECT_TIMEOUT, opening).map(move |opened| opened.map_err(|_| late())?).boxed()
 }
 
-/// The cluster's own proxy, or else that of the variables, which kubectl does not use for this machine.
+/// The proxy for a cluster: its `proxy-url`, or else that of the environment. Like kubectl, it uses the latter for no
+/// loopback address, and ignores `ALL_PROXY`.
 fn proxy(config: &Config, variable: impl Fn(&str) -> Option<String>) -> Result<Option<Url>, Failure> {
     let proxies = match &config.proxy_url {
         Some(own) => Proxies::fixed(&own.to_string(), &[]).map_err(|_| {
@@ -78,6 +80,7 @@ enum Connector {
 }
 
 impl Connector {
+    /// The connector for a proxy: SOCKS 5 or an HTTP tunnel, by its scheme. Without a proxy it connects directly.
     fn through(proxy: Option<&Url>, tls: &ClientConfig) -> Result<Self, Failure> {
         let mut tcp = HttpConnector::new();
         tcp.enforce_http(false);
@@ -106,7 +109,7 @@ impl Connector {
         Ok(Self::Tunnel(Box::new(tunnel), address))
     }
 
-    /// None of these connectors is ever busy, so each can be called at once.
+    /// Opens a connection. None of these connectors is ever busy, so each can be called without a readiness check.
     fn open(self, to: Uri) -> BoxFuture<'static, io::Result<Stream>> {
         match self {
             Self::Direct(mut tcp) => tcp.call(to).map_ok(Stream::Http).map_err(io::Error::other).boxed(),

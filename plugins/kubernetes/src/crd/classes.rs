@@ -33,6 +33,7 @@ impl Classes {
         let fields = schema["properties"].as_object().filter(|fields| !fields.is_empty() && !is_open)?;
         let wanted = class_name(word);
         let mut body = String::new();
+        // The body without doc comments, by which equal schemas are recognised.
         let mut bare = String::new();
         for (index, (name, field)) in fields.iter().enumerate() {
             let is_required =
@@ -57,6 +58,7 @@ impl Classes {
         self.texts.into_iter().rev().collect()
     }
 
+    /// The Pkl declaration of one field. `outer` is the name of the class that has it.
     fn property(
         &mut self,
         name: &str,
@@ -67,6 +69,7 @@ impl Classes {
     ) -> String {
         let declared = self.type_of(schema, name, outer);
         let is_scalar = !matches!(schema["type"].as_str(), Some("object" | "array"));
+        // Only a required scalar without a default must be set.
         let suffix = match declared.as_str() {
             "Any" => " = Null(new Dynamic {})",
             _ if is_required && is_scalar && schema["default"].is_null() && schema["nullable"] != true => "",
@@ -82,6 +85,7 @@ impl Classes {
         format!("  @formae.FieldHint {{ outputField = {key} }}\n  _field{index}: {declared}{suffix}\n")
     }
 
+    /// The Pkl type of a schema. A class that it needs is named after `word`.
     fn type_of(&mut self, schema: &Json, word: &str, outer: &str) -> String {
         if schema["x-kubernetes-int-or-string"] == true {
             // A quantity is marked so too, and may be a fraction.

@@ -95,6 +95,7 @@ struct Definition<'a> {
 }
 
 impl Definition<'_> {
+    /// Writes the Pkl module: the kind's class, followed by its nested classes.
     fn text(&self, minor: u32) -> String {
         let Self { api_version, kind, .. } = self;
         let tree = schema::version(minor);
@@ -110,6 +111,7 @@ impl Definition<'_> {
         if self.namespaced {
             text.push_str("\n  metadata: k8s.NamespacedObjectMeta = new k8s.NamespacedObjectMeta {}\n");
         }
+        // The top-level fields other than the standard ones become the schema of `extraFields`.
         let mut extra = self.schema["properties"].as_object().cloned().unwrap_or_default();
         extra
             .retain(|name, _| !["apiVersion", "kind", "metadata", "spec", "status"].contains(&name.as_str()));

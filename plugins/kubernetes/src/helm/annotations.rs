@@ -20,6 +20,7 @@ fn annotation<'o>(object: &'o Json, key: &str) -> Option<&'o str> {
     object["metadata"]["annotations"][key].as_str()
 }
 
+/// Splits an annotation's comma-separated value into lower-case words.
 fn words(list: &str) -> Vec<String> {
     list.split(',').map(|word| word.trim().to_lowercase()).collect()
 }
@@ -34,12 +35,13 @@ pub(crate) fn runs_at(object: &Json, endings: &[&str]) -> bool {
     events(object).iter().flatten().any(|event| endings.iter().any(|ending| event.ends_with(ending)))
 }
 
-/// Whether an object is a hook that only a restore runs.
+/// Whether an object is a hook that only a restore (the rollback of a failed apply) runs.
 pub(crate) fn runs_only_at_rollback(object: &Json) -> bool {
     runs_at(object, &["-rollback"]) && !runs_at(object, &["-install", "-upgrade", "-delete"])
 }
 
-/// Whether a hook is deleted at a moment, such as `hook-succeeded`. A definition never is: its objects would go too.
+/// Whether a hook's delete policy names a moment, such as `hook-succeeded`. A CRD is never deleted, because all objects
+/// of its kind would be deleted with it.
 pub(crate) fn is_deleted_at(hook: &Json, moment: &str) -> bool {
     let policies = annotation(hook, "helm.sh/hook-delete-policy").unwrap_or(BEFORE_CREATION);
     hook["kind"] != "CustomResourceDefinition" && words(policies).iter().any(|policy| policy == moment)

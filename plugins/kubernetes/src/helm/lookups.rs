@@ -30,6 +30,7 @@ fn is_used(parts: &[String]) -> bool {
     is_template(parts) && !is_unused
 }
 
+/// Whether the word `lookup` occurs in a template's `{{ … }}` actions, outside comments and strings.
 fn calls_lookup(template: &str) -> bool {
     if !template.contains("lookup") {
         return false;

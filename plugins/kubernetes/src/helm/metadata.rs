@@ -48,6 +48,7 @@ fn in_archive(chart: &Path) -> Option<String> {
     if is_chart_file { read_whole(first) } else { None }
 }
 
+/// Reads a text; `None` if that fails or it reaches [`MAX_BYTES`].
 fn read_whole(file: impl Read) -> Option<String> {
     let mut text = String::new();
     let mut limited = file.take(MAX_BYTES);

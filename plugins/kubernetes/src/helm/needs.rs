@@ -6,8 +6,8 @@ use super::texts::{Texts, is_definition};
 use crate::sources::cluster::Needs;
 use std::path::Path;
 
-/// The needs of a chart. `tpl` runs any string, so its values count too. A word that is only mentioned costs a lookup, and
-/// changes nothing.
+/// Finds which facts about the cluster a chart may read, by searching its texts. `tpl` runs any string as a template,
+/// so the values are searched too. A false match costs a request to the cluster, and changes nothing.
 pub(super) fn of(chart: &Path, settings: Settings, values: String) -> Needs {
     let all = Texts::read(chart);
     let is_partial = all.is_partial();
@@ -23,6 +23,7 @@ pub(super) fn of(chart: &Path, settings: Settings, values: String) -> Needs {
     needs.texts.push(values);
     let files = settings.values_files.iter().filter_map(|file| std::fs::read(file).ok());
     needs.texts.extend(files.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()));
+    // A chart that is too large to search is assumed to read everything.
     let reads_all = is_partial || needs.texts.iter().any(|text| passes_capabilities(text));
     needs.reads_apis = reads_all || needs.mentions("APIVersions");
     // The last is the constraint in `Chart.yaml`.

@@ -54,6 +54,7 @@ impl Overlay {
         let failed = |error: io::Error| format!("cannot make a temporary view of it: {error}");
         let private = fs::Permissions::from_mode(0o700);
         let directory = tempfile::Builder::new().permissions(private).tempdir().map_err(failed)?;
+        // Templates that use `.Capabilities.KubeVersion` as a whole are rewritten in a copy of the chart.
         let copy = directory.path().join("rewritten");
         let rewrite = |template: &str| whole_version::rewrite(template, !capabilities.has_suffix());
         let is_rewritten = write_rewritten(&rewrite, chart, &copy).map_err(failed)?;
@@ -75,7 +76,8 @@ impl Overlay {
         })
     }
 
-    /// Helm's output, with the version where a string for `tpl` has printed `.Capabilities.KubeVersion` as a whole.
+    /// Checks that Helm has rendered the added template, and corrects its output: where a string for `tpl` has printed
+    /// `.Capabilities.KubeVersion` as a map, the version is put in its place.
     pub(super) fn finish(&self, output: &str) -> Result<String, HelmError> {
         if !output.contains(&self.file) {
             let message = format!("Helm has left out `{}`, which shows it the cluster's APIs", self.file);
@@ -87,6 +89,7 @@ impl Overlay {
     }
 }
 
+/// Builds the view of a chart directory under `parent`: the added template, and links to the chart's own entries.
 fn link_directory(chart: &Path, parent: &Path, file: &str, text: &str) -> io::Result<PathBuf> {
     let view = parent.join("chart");
     let added = view.join(file);

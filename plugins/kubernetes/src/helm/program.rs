@@ -51,6 +51,7 @@ impl Default for Helm {
 }
 
 impl Helm {
+    /// Runs Helm with `input` on its standard input, and returns its standard output.
     pub(super) fn run(&self, arguments: &[OsString], input: Option<&str>) -> Result<String, HelmError> {
         let mut command = Command::new(&self.0);
         // With `HELM_DEBUG` an error quotes the rendered objects. The time zone would make `date` depend on the machine.
@@ -65,6 +66,7 @@ impl Helm {
                 Failure::Missing => HelmError::from("`helm` is not on the PATH".to_owned())
                     .hint("install Helm 3 or 4: https://helm.sh/docs/intro/install/"),
                 Failure::Failed { stderr } => {
+                    // Helm reports its own errors with this prefix. Without it, the process was interrupted.
                     HelmError { is_interruption: !stderr.contains("Error: "), ..explained(&name, &stderr) }
                 }
                 other => HelmError { is_interruption: true, ..format!("{name} {other}").into() },

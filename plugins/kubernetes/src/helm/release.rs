@@ -1,4 +1,7 @@
 //! Turns the renderings of a chart into the objects to declare, by Helm's conventions. No I/O.
+//!
+//! Formwork adds up to three resources: the two *phases*, which run the hooks before and after the objects, and a
+//! Secret that keeps the *generated* values, which differ at each rendering, such as random passwords.
 
 use super::annotations::{DISPOSABLE, RUNNING, events, is_kept, runs_at, runs_only_at_rollback};
 use super::generated::find::{Field, ReleaseContext, blanked, differences, entries};
@@ -77,6 +80,7 @@ pub(super) struct Renderings {
 pub(super) fn declare(release: &Release, renderings: &Renderings) -> Result<Vec<Document>, String> {
     let plain: Vec<Json> = renderings.objects.iter().map(|manifest| manifest.object.clone()).collect();
     let fields = renderings.fields.as_slice();
+    // Without their generated fields, the objects are the same at each rendering.
     let stable = blanked(&plain, fields);
     let mut objects: Vec<Document> =
         renderings.objects.iter().map(|manifest| document_of(manifest, is_kept(&manifest.object))).collect();
@@ -86,12 +90,14 @@ pub(super) fn declare(release: &Release, renderings: &Renderings) -> Result<Vec<
     let revision = sha256_hex(&canonical_bytes(&json!([applied, release.rerun, release.regenerate])));
     let generated = refer_to_generated(release, &revision, fields, &plain, &stable, &mut objects)?;
     if let Some(stand_in) = &renderings.stand_in {
-        conceal(&stable, &blanked(stand_in, fields), &mut objects)?;
+        mark_derived_secrets(&stable, &blanked(stand_in, fields), &mut objects)?;
     }
 
+    // A takeover from Helm is checked against the objects that are not hooks.
     let names: Vec<String> = plain.iter().filter(|object| events(object).is_none()).map(described).collect();
     if release.crds != Crds::Skip {
         for definition in &renderings.definitions {
+            // As with Helm, a CRD from `crds/` outlives its release.
             let mut document = document_of(definition, true);
             if release.crds == Crds::Create {
                 document.options.ignore_changes.extend("*".parse::<PathPattern>().ok());
@@ -99,7 +105,7 @@ pub(super) fn declare(release: &Release, renderings: &Renderings) -> Result<Vec<
             objects.push(document);
         }
     }
-    // Its plan would delete all that the release had.
+    // An empty release is an error, since its plan would delete all the objects that it had.
     if objects.is_empty() {
         return Err(format!("it has no objects with these values; to delete those that it had, {UNINSTALL}"));
     }
@@ -111,7 +117,8 @@ pub(super) fn declare(release: &Release, renderings: &Renderings) -> Result<Vec<
     Ok(objects)
 }
 
-/// An object that outlives its release is adopted if it exists, as after an earlier installation.
+/// The document of a rendered object. One that `stays` outlives its release, and is adopted if it exists, as after an
+/// earlier installation.
 fn document_of(manifest: &Manifest, stays: bool) -> Document {
     let mut document = Document::rendered(manifest.clone());
     document.options.retain = stays.then_some(true);
@@ -119,7 +126,7 @@ fn document_of(manifest: &Manifest, stays: bool) -> Document {
     document
 }
 
-/// The first hook with data that a rule protects. Its phase would delete it all the same.
+/// Names the first hook that may hold data and that a rule protects. Its phase would delete it despite the protection.
 pub(super) fn protected_hook(documents: &[Document]) -> Option<String> {
     let protected = documents.iter().filter(|document| document.options.protect == Some(true));
     let is_exposed = |object: &Json| {
@@ -134,6 +141,7 @@ pub(super) fn protected_hook(documents: &[Document]) -> Option<String> {
 
 /// Moves the hooks into their phases, and orders the other objects between those.
 pub(super) fn gather_hooks(documents: Vec<Document>) -> Vec<Document> {
+    // Secrets and references are replaced by markers while the objects are handled as plain JSON.
     let mut leaves = Leaves::default();
     let split = |mut document: Document| (leaves.hide(std::mem::take(&mut document.object)), document);
     let (hooks, mut rest): (Vec<_>, Vec<_>) =
@@ -157,6 +165,7 @@ pub(super) fn gather_hooks(documents: Vec<Document>) -> Vec<Document> {
             let own: Vec<&Json> =
                 hooks.iter().map(|(hook, _)| hook).filter(|hook| stage.holds(hook)).collect();
             secrets = secret_paths(&own);
+            // Without hooks, a new revision has nothing to run, and must not cause an update of the phase.
             if own.is_empty() {
                 spec.shift_remove("revision");
             } else {
@@ -165,6 +174,7 @@ pub(super) fn gather_hooks(documents: Vec<Document>) -> Vec<Document> {
         }
         // The hooks may need these.
         let is_needed = object["kind"] == "Namespace" || object["kind"] == "CustomResourceDefinition";
+        // The last phase depends on everything else. The other objects depend on the first phase.
         if Some(at) == after {
             document.options.after = (0..count).filter(|other| *other != at).collect();
         } else if Some(at) != before && !is_needed && object["type"] != SECRET_TYPE {
@@ -198,6 +208,7 @@ fn added_document(release: &Release, object: Expr) -> Document {
     Document { place, is_file: false, object, options: ObjectOptions::default() }
 }
 
+/// Marks a value as secret.
 fn secret(value: Json) -> ExprLeaf {
     ExprLeaf::Secret(Secret::new(value))
 }
@@ -226,7 +237,7 @@ fn phase(
         "metadata": {"name": stage.name(&release.name), "namespace": release.namespace},
         "spec": spec,
     }));
-    // It is a digest of passwords too.
+    // The revision is secret, since it is a digest of rendered values that include passwords.
     manifest.replace_plain(&Path::of(["spec", "revision"]), secret);
     let mut document = added_document(release, manifest);
     document.options.ignore_changes.extend("spec.takeOver".parse::<PathPattern>());
@@ -241,6 +252,7 @@ fn check_keepable(fields: &[Field], objects: &[Manifest]) -> Result<(), String> 
     let identifying = [["metadata", "name"], ["metadata", "namespace"]].map(Path::of);
     for Field { object, path, .. } in fields {
         let Manifest { place, object, .. } = &objects[*object];
+        // A whole object, a top-level field other than `data`, and the name of a resource cannot be references.
         if path.segments().len() < 2 && *path != Path::of(["data"])
             || identifying.contains(path) && events(object).is_none()
         {
@@ -264,6 +276,7 @@ fn refer_to_generated(
     objects: &mut [Document],
 ) -> Result<Option<Document>, String> {
     let templates: Vec<&str> = objects.iter().map(|document| document.place.file.as_str()).collect();
+    // The revision is recorded only for a release with upgrade hooks.
     let revision = plain.iter().any(|object| runs_at(object, &["-upgrade"])).then_some(revision);
     let values: Vec<String> = fields.iter().map(|field| field.value(plain).unwrap_or_default()).collect();
     let Release { namespace, regenerate, .. } = release;
@@ -281,6 +294,8 @@ fn refer_to_generated(
         type_name: Some("K8S::Core::Secret".into()),
         label: format!("{}{namespace}/{name}", release.label_prefix).as_str().into(),
     };
+    // The values that this rendering has generated, and their patterns. The plugin chooses between these and the
+    // stored values.
     let mut drawn = BTreeMap::new();
     let mut patterns = BTreeMap::new();
     for ((field, value), Entry { key, .. }) in fields.iter().zip(&values).zip(&entries) {
@@ -315,7 +330,7 @@ fn refer_to_generated(
 }
 
 /// Makes a secret of each value that changes with the secret values. Both renderings are without their generated fields.
-fn conceal(stable: &[Json], stand_in: &[Json], objects: &mut [Document]) -> Result<(), String> {
+fn mark_derived_secrets(stable: &[Json], stand_in: &[Json], objects: &mut [Document]) -> Result<(), String> {
     if stand_in.len() != stable.len() {
         return Err(
             "a secret in `values` decides which objects there are, so it cannot be kept secret".to_owned()

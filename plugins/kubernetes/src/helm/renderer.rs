@@ -38,14 +38,16 @@ pub struct Charts {
 }
 
 impl Renderer for Charts {
+    /// Renders the chart for a new cluster of the target's version.
     fn render(&self, request: &Request<'_>) -> Result<Rendered, Vec<Diagnostic>> {
         self.render_for(request, &Capabilities::assumed(request.minor))
     }
 
+    /// Searches the chart's files and values for uses of the cluster's version and APIs.
     fn needs(&self, request: &Request<'_>) -> Result<Needs, Vec<Diagnostic>> {
         let settings = Settings::of(request).map_err(|error| vec![error])?;
         let values = request.settings.at(&Path::of(["values"])).unwrap_or_default();
-        // The rendering reports that, before anything is downloaded.
+        // Invalid values are reported by the rendering, before anything is downloaded.
         let Ok(values) = Values::of(&values) else { return Ok(Needs::default()) };
         let (path, _) =
             self.locate(&settings).map_err(|failure| vec![*diagnostic("chart", request.label, failure)])?;
@@ -64,6 +66,7 @@ impl Renderer for Charts {
         true
     }
 
+    /// Moves the chart's hooks into the two resources that run them. Rejects a protected hook.
     fn arrange(&self, _: &Request<'_>, documents: Vec<Document>) -> Result<Vec<Document>, Vec<Diagnostic>> {
         if let Some(hook) = protected_hook(&documents) {
             let message =
@@ -75,12 +78,14 @@ impl Renderer for Charts {
     }
 }
 
+/// The error for a failure of Helm, shown at a property of the chart, or at the chart itself if `setting` is empty.
 fn diagnostic(setting: &str, label: &str, failure: HelmError) -> Box<Diagnostic> {
     let message = format!("Cannot render the chart `{label}`: {}", failure.message);
     Box::new(failure.hint.into_iter().fold(error(setting, message), Diagnostic::hint))
 }
 
 impl Charts {
+    /// Locates the chart, runs `helm template`, and turns its output into documents.
     fn rendered(
         &self,
         request: &Request<'_>,
@@ -98,6 +103,7 @@ impl Charts {
         })?;
         let values = values.with_secret_settings(request.secret_settings);
         let (path, chart) = self.locate(&settings).map_err(|failure| diagnostic("chart", label, failure))?;
+        // Helm adds API versions of its own. The overlay, a view of the chart with one more template, hides those.
         let overlay = capabilities.is_exact.then(|| Overlay::new(&path, capabilities)).transpose();
         let overlay = overlay.map_err(|failure| diagnostic("chart", label, failure))?;
         let mut runs = Runs {
@@ -110,6 +116,7 @@ impl Charts {
             reader: OutputReader::default(),
             is_in_doubt: false,
         };
+        // Helm's messages may quote secret values.
         let failed = |failure: HelmError| {
             let message = values.secrets.redact(&failure.message).into_owned();
             diagnostic("", label, HelmError { message, ..failure })
@@ -145,6 +152,7 @@ impl Charts {
         let path = match &settings.origin {
             Origin::Local(path) => path.clone(),
             Origin::Remote(remote) => {
+                // A chart that is not in the lock yet is resolved and then locked.
                 let locked = self.pins.get(remote)?;
                 let pin = locked.clone().map_or_else(|| self.store.resolve(remote), Ok)?;
                 if locked.is_none() {
@@ -153,6 +161,7 @@ impl Charts {
                 self.store.archive(remote, &pin)?
             }
         };
+        // Reading `Chart.yaml` directly saves a run of Helm.
         let (name, version) = metadata::read(&path).map_or_else(|| self.store.helm.show(&path), Ok)?;
         let is_other = |wanted: &&String| wanted.trim_start_matches('v') != version.trim_start_matches('v');
         match settings.version.as_ref().filter(is_other) {

@@ -56,13 +56,16 @@ impl Runs<'_> {
     pub(super) fn renderings(&mut self) -> Result<(Renderings, Vec<String>), HelmError> {
         let values = self.values;
         let original = self.overlay.map_or(self.chart, |overlay| overlay.path.as_path());
+        // 1. Render the chart as it is.
         let all = self.all(original, Some("--include-crds"), &values.real)?;
         let (definitions, objects) = all.into_iter().partition(|manifest| is_in_crds(&manifest.place.file));
         let mut objects = self.running(objects);
+        // 2. Render it with stand-ins for its random and time-dependent functions, to find the generated fields.
         let marked = View::new(original, Scope::All).map_err(unwritable)?;
         let found = self.with_stand_ins(&marked, &objects)?;
         let has_stand_ins = found.is_some();
         let Findings { mut fields, expected, mut warnings } = found.unwrap_or_default();
+        // Whether objects equal those of the first stand-ins, apart from the generated fields.
         let is_expected = |objects: &Objects, fields: &[Field]| {
             let objects = plain(objects);
             expected.as_ref().is_some_and(|expected| {
@@ -71,6 +74,7 @@ impl Runs<'_> {
         };
         let is_explained = has_stand_ins && expected.is_none()
             || is_expected(&objects, &fields) && all_match(&fields, &plain(&objects));
+        // 3. Other differences may come from the order of a map's members, so later runs use a view that fixes it.
         let mut sorted = None;
         if has_stand_ins && (!is_explained || values.stand_in.is_some()) {
             sorted = Some(View::new(original, Scope::Order).map_err(unwritable)?);
@@ -80,9 +84,10 @@ impl Runs<'_> {
         if has_stand_ins && !is_explained {
             objects = self.objects(real, None, &values.real)?;
         }
+        // 4. If differences remain, two real renderings show which fields vary.
         if !is_explained && !is_expected(&objects, &fields) {
             let own = plain(&objects);
-            // The stand-ins have led the chart elsewhere.
+            // With the stand-ins the chart has rendered other objects or fields, so their findings are discarded.
             if expected.as_ref().is_some_and(|expected| expected.len() != own.len())
                 || fields.iter().any(|field| field.value(&own).is_none())
             {
@@ -92,6 +97,7 @@ impl Runs<'_> {
             warnings.extend(self.add_unexplained(&own, &again, &mut fields)?);
         }
         let mut renderings = Renderings { definitions, objects, fields, stand_in: None };
+        // 5. Render it with stand-ins for the secret values, to find the fields that depend on secrets.
         if let Some(stand_in) = &values.stand_in {
             let objects = self.objects(real, None, stand_in).map_err(|_| {
                 let reason = "it renders only with the real secrets in `values`, so they cannot be protected";
@@ -108,6 +114,7 @@ impl Runs<'_> {
         let is_real = |objects: &Objects| objects.iter().map(object_of).eq(real.iter().map(object_of));
         // A chart may refuse an upgrade, for lack of the passwords that `lookup` would find.
         let upgrade = self.with_first(view, Some("--is-upgrade"))?;
+        // If neither the stand-ins nor an upgrade change anything, the chart generates nothing.
         if !self.is_in_doubt && upgrade.as_ref().is_some_and(is_real) {
             return Ok(Some(Findings::default()));
         }
@@ -115,6 +122,7 @@ impl Runs<'_> {
         let mut findings = Findings::default();
         if self.is_in_doubt || !is_real(&first) {
             let values = self.values;
+            // The generated fields are those that differ between the first and the second stand-ins.
             let second = self.objects(view.prepare(Run::Second).map_err(unwritable)?, None, &values.real);
             let Some(second) = unless_refused(second)?.filter(|second| second.len() == first.len()) else {
                 return Ok(None);
@@ -133,6 +141,7 @@ impl Runs<'_> {
     fn with_first(&mut self, view: &View, flag: Option<&str>) -> Result<Option<Objects>, HelmError> {
         let values = self.values;
         if !self.is_in_doubt {
+            // The probe fails with `DOUBT` if the chart calls a function whose result may equal its stand-in by chance.
             match self.objects(view.prepare(Run::Probe).map_err(unwritable)?, flag, &values.real) {
                 Err(failure) if failure.message.contains(DOUBT) => self.is_in_doubt = true,
                 outcome => return unless_refused(outcome),
@@ -187,6 +196,7 @@ impl Runs<'_> {
         sha256_hex(serde_json::json!([texts, release, namespace, minor, apis]).to_string().as_bytes())
     }
 
+    /// Runs `helm template` once, with one optional extra flag, and returns every object that it prints.
     fn all(&mut self, chart: &Path, flag: Option<&str>, values: &str) -> Result<Vec<Manifest>, HelmError> {
         let mut arguments = self.settings.arguments(chart, self.capabilities);
         arguments.extend(flag.map(Into::into));
@@ -197,6 +207,7 @@ impl Runs<'_> {
         self.reader.objects(&output)
     }
 
+    /// [`Self::all`] without the hooks that never run.
     fn objects(&mut self, chart: &Path, flag: Option<&str>, values: &str) -> Result<Objects, HelmError> {
         let all = self.all(chart, flag, values)?;
         Ok(self.running(all))
@@ -226,6 +237,7 @@ fn unless_refused(outcome: Result<Objects, HelmError>) -> Result<Option<Objects>
     }
 }
 
+/// The error for a temporary view of the chart that cannot be written.
 fn unwritable(error: impl Display) -> HelmError {
     format!("cannot make a temporary view of it: {error}").into()
 }
@@ -240,6 +252,7 @@ fn object_of(manifest: &Manifest) -> &Json {
     &manifest.object
 }
 
+/// Copies the objects out of their manifests.
 fn plain(objects: &[Manifest]) -> Vec<Json> {
     objects.iter().map(object_of).cloned().collect()
 }
@@ -249,6 +262,7 @@ fn all_match(fields: &[Field], objects: &[Json]) -> bool {
     fields.iter().all(|field| field.value(objects).is_some_and(|value| field.pattern.matches(&value)))
 }
 
+/// Joins the first [`MAX_NAMED`] names for a message.
 fn listed(names: &[String]) -> String {
     let more = if names.len() > MAX_NAMED { " and more" } else { "" };
     format!("{}{more}", names[..names.len().min(MAX_NAMED)].join(", "))

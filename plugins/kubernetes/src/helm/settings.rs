@@ -19,6 +19,7 @@ pub(super) enum Origin {
     Remote(Remote),
 }
 
+/// The checked properties of a `Chart`, other than its `values` and `rules`.
 pub(super) struct Settings {
     pub(super) origin: Origin,
     pub(super) version: Option<String>,
@@ -57,6 +58,7 @@ fn setting<T: DeserializeOwned + Default>(request: &Request<'_>, name: &str) -> 
 }
 
 impl Settings {
+    /// Reads and checks the settings. The release is named after the chart's label unless `releaseName` is set.
     pub(super) fn of(request: &Request<'_>) -> Result<Self, Diagnostic> {
         let named: Option<String> = setting(request, "releaseName")?;
         let release = named.clone().unwrap_or_else(|| request.label.to_owned());
@@ -112,6 +114,7 @@ fn api_versions(request: &Request<'_>) -> Result<Vec<String>, Diagnostic> {
     Ok(entries.map(str::to_owned).collect())
 }
 
+/// Whether Helm accepts a name for a release: lower-case DNS labels, separated by dots.
 fn is_release_name(name: &str) -> bool {
     let is_plain = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit();
     let is_label = |part: &str| {
@@ -122,10 +125,12 @@ fn is_release_name(name: &str) -> bool {
     name.len() <= LONGEST_NAME && name.split('.').all(is_label)
 }
 
+/// Decides from `chart` and `repoURL` where a chart comes from. `constraint` is its version or range of versions.
 fn origin(request: &Request<'_>, constraint: Option<String>) -> Result<Origin, Diagnostic> {
     let chart: String = setting(request, "chart")?;
     let repository: Option<String> = setting(request, "repoURL")?;
     let (name, url) = repository.as_ref().map_or(("chart", &chart), |url| ("repoURL", url));
+    // Without a URL, the chart is a local path, or `REPO/NAME` in a repository that was added to Helm.
     let Some((scheme, rest)) = url.split_once("://") else {
         let path = std::path::absolute(request.directory.join(&chart)).ok().filter(|path| path.exists());
         return match (path, &repository) {

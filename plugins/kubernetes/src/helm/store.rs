@@ -32,6 +32,7 @@ impl Remote {
         self.address() + &constraint
     }
 
+    /// Its repository's URL and its name, without a version.
     fn address(&self) -> String {
         let repository = self.repository.as_ref().map(|url| format!("{}/", url.trim_end_matches('/')));
         repository.unwrap_or_default() + &self.chart
@@ -87,7 +88,7 @@ impl Store {
         )))
     }
 
-    /// A digest in a lock may be any text, and must not lead out of the directory.
+    /// The path of the archive with a digest. A digest in a lock may be any text, and must not escape the directory.
     fn path(&self, digest: &str) -> PathBuf {
         let name: String =
             digest.trim_start_matches(ALGORITHM).chars().filter(char::is_ascii_hexdigit).collect();
@@ -100,6 +101,7 @@ impl Store {
             HelmError::from(format!("cannot store the chart in {}: {error}", self.directory.display()))
         };
         fs::DirBuilder::new().recursive(true).mode(0o700).create(&self.directory).map_err(failed)?;
+        // The archive is named after its digest, so it is downloaded beside its place and then renamed.
         let scratch = tempfile::tempdir_in(&self.directory).map_err(failed)?;
         let mut arguments: Vec<OsString> = vec!["pull".into(), "--destination".into(), scratch.path().into()];
         arguments.extend(version.map(|version| format!("--version={version}").into()));
@@ -123,6 +125,7 @@ impl Store {
     }
 }
 
+/// `sha256:` and the digest of an archive. Fails if the archive is too large.
 fn digest_of(path: &Path) -> std::io::Result<String> {
     if path.metadata()?.len() > MAX_ARCHIVE_BYTES {
         return Err(std::io::Error::other(format!("it is larger than {} MiB", MAX_ARCHIVE_BYTES >> 20)));

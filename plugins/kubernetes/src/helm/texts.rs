@@ -35,6 +35,7 @@ impl Texts {
         self.bytes_left == 0
     }
 
+    /// Adds a file, or a directory recursively. `parts` is its path in the chart.
     fn add_path(&mut self, path: &Path, parts: &[String]) {
         if path.is_file() {
             if let Ok(mut file) = fs::File::open(path) {
@@ -50,6 +51,7 @@ impl Texts {
         }
     }
 
+    /// Adds the files of a gzipped tar archive, under the path `parts`.
     fn add_archive(&mut self, bytes: &mut dyn Read, parts: &[String]) {
         let mut archive = tar::Archive::new(GzDecoder::new(bytes).take(MAX_BYTES));
         for mut entry in archive.entries().into_iter().flatten().map_while(Result::ok) {
@@ -62,6 +64,7 @@ impl Texts {
         }
     }
 
+    /// Adds a file's text, or the files of a subchart's archive. A README outside `templates/` is skipped.
     fn add_file(&mut self, bytes: &mut dyn Read, parts: &[String]) {
         let extension = parts.last().and_then(|name| Path::new(name).extension());
         let is_subchart = matches!(parts, [.., folder, _] if folder == "charts");

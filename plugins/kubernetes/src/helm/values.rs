@@ -21,6 +21,7 @@ pub(super) struct Values {
 }
 
 impl Values {
+    /// Serialises the values twice: with their real secrets, and with stand-ins. Fails if they have a reference.
     pub(super) fn of(values: &Expr) -> Result<Self, String> {
         let mut secrets = Redactor::new();
         let real = text(&plain(values, &Path::of(["values"]), &mut Json::clone)?);
@@ -32,6 +33,7 @@ impl Values {
         };
         let stand_in =
             Some(text(&plain(values, &Path::root(), &mut conceal)?)).filter(|other| *other != real);
+        // Every leaf is a secret here, since `plain` has rejected the other kinds.
         let mut secret_paths = Vec::new();
         values.for_each_leaf(&mut |path, _| secret_paths.push(path.clone()));
         Ok(Self { real, stand_in, secrets, secret_paths })
@@ -123,6 +125,7 @@ fn plain(value: &Expr, path: &Path, of_secret: &mut dyn FnMut(&Json) -> Json) ->
 
 /// A value in which each letter and digit is another one of its class, and any other secret is longer.
 fn shifted(secret: &Json) -> Json {
+    // `a` to `f` rotate among themselves, so that a hexadecimal secret stays hexadecimal.
     let next = |letter: char| match letter {
         'f' => 'a',
         'F' => 'A',

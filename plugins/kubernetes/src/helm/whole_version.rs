@@ -15,6 +15,7 @@ pub(super) fn rewrite(template: &str, uses_helms_version: bool) -> Option<String
     }
     let mut output = String::new();
     let mut rest = template;
+    // Copy the text between the `{{ … }}` actions, and rewrite each action from its tokens.
     while let Some(start) = rest.find("{{") {
         let opening = if rest[start..].starts_with("{{- ") { "{{- " } else { "{{" };
         let (before, action) = rest.split_at(start + opening.len());
@@ -38,11 +39,13 @@ pub(super) fn rewrite(template: &str, uses_helms_version: bool) -> Option<String
     (output != template).then_some(output)
 }
 
+/// Rewrites one action, so that it prints the version as text and not as a map.
 fn rewrite_action(tokens: &[&str], uses_helms_version: bool) -> String {
     let is_field = |token: &&str| token.starts_with('.');
     let mut action = String::new();
     for (position, token) in tokens.iter().enumerate() {
         let mut chain = tokens[..position].iter().copied().rev().take_while(is_field);
+        // A chain that ends in `.Capabilities.KubeVersion`, and is not below `.Values`, gets Helm's own version.
         if uses_helms_version
             && *token == FIELD
             && !tokens.get(position + 1).is_some_and(is_field)
@@ -53,6 +56,7 @@ fn rewrite_action(tokens: &[&str], uses_helms_version: bool) -> String {
         }
         action.push_str(token);
     }
+    // An action that only prints a variable or a field may print the map, so it gets a check at render time.
     let value = action.trim();
     let is_operand = value.starts_with(['.', '$'])
         && value.chars().all(|letter| letter.is_alphanumeric() || "._$".contains(letter));

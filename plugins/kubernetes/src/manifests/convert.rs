@@ -65,6 +65,7 @@ pub fn convert(manifests: Vec<Manifest>, options: &Options) -> Result<Converted,
         };
         let subject = format!("{} `{name}`", manifest.kind);
         let problem = |message: &str| place.problem(format!("{subject}: {message}"));
+        // Leave out the objects that should not be applied: those of a controller, and hooks that are not due.
         let mut owners = metadata["ownerReferences"].as_array().into_iter().flatten();
         if owners.any(|owner| owner["controller"] == true) {
             converted.warnings.push(problem("left out, since a controller owns it"));
@@ -90,6 +91,7 @@ pub fn convert(manifests: Vec<Manifest>, options: &Options) -> Result<Converted,
         let kind = kinds::by_manifest(&manifest.api_version, &manifest.kind);
         let key = (group_of(&manifest.api_version).to_owned(), manifest.kind.clone());
         let other_version = || in_any_version(&key.0, &key.1);
+        // The scope comes from the built-in kinds, or from a CRD among the manifests. Otherwise it is unknown.
         let namespaced =
             kind.or_else(other_version).map(|known| known.namespaced).or(scopes.get(&key).copied());
         let siblings = kinds::all()
@@ -117,6 +119,7 @@ pub fn convert(manifests: Vec<Manifest>, options: &Options) -> Result<Converted,
                 )
             }));
         }
+        // `false`: an unknown field is a mistake. Imported manifests have no secrets or references, so no leaves.
         match resource(manifest, kind, namespaced, options, false)
             .and_then(|found| without_repeats(found, &Leaves::default()))
         {
@@ -209,6 +212,7 @@ pub(crate) fn resource(
             checker.object(metadata, "meta.ObjectMeta", "metadata");
         }
     }
+    // A built-in kind is checked against its schema. Of a custom one, only the metadata is.
     if let Some(kind) = kind {
         checker.object(&mut members, kind.class, "");
     } else {
@@ -245,7 +249,8 @@ pub(crate) fn resource(
     })
 }
 
-/// A resource whose keyed lists server-side apply accepts. `leaves` are those of its markers.
+/// Merges the repeated entries of a resource's keyed lists, which server-side apply would reject. `leaves` has the
+/// secrets and references that marker strings in the resource stand for.
 pub(crate) fn without_repeats(
     mut resource: FoundResource,
     leaves: &Leaves,
@@ -277,7 +282,8 @@ pub(crate) fn tidy(metadata: &mut Map<String, Json>, namespaced: Option<bool>, d
     }
 }
 
-/// The properties of a custom resource.
+/// Turns a manifest into the properties of a custom resource: drops `status`, and moves the top-level fields that are
+/// not standard into `extraFields`.
 fn with_extra_fields(members: Map<String, Json>) -> Map<String, Json> {
     let declared = members.into_iter().filter(|(name, value)| name != "status" && !value.is_null());
     let (mut own, extra): (Map<_, _>, Map<_, _>) =
@@ -288,7 +294,8 @@ fn with_extra_fields(members: Map<String, Json>) -> Map<String, Json> {
     own
 }
 
-/// Replaces each value of a secret with a placeholder. One with a mistyped version or kind is custom, and as secret.
+/// Moves each value of a Secret into `taken`, and leaves a placeholder. A Secret with a mistyped version or kind is a
+/// custom resource, whose values are under `extraFields` and are just as secret.
 fn take_values(secret: &mut FoundResource, taken: &mut HashMap<(String, String), Secret<Json>>) {
     let outer = (secret.type_name.as_str() == CUSTOM_RESOURCE).then_some(EXTRA_FIELDS);
     for field in ["data", "stringData"] {

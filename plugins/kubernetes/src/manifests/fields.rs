@@ -44,7 +44,7 @@ impl Checker {
             if let Some(field) = class.fields_in(self.minor).find(|field| field.name == name) {
                 self.value(value, &field.shape, &path);
             } else if self.accepts_unknown {
-                // The cluster judges it.
+                // The field is left for the cluster to accept or reject.
             } else if let Some(other) = class.fields.iter().find(|field| field.name == name) {
                 self.mistakes.push(format!("`{path}` {}", lacking(&other.minors, self.minor)));
             } else {
@@ -55,7 +55,9 @@ impl Checker {
         }
     }
 
+    /// Checks a value against its type, and normalises its spelling.
     fn value(&mut self, value: &mut Json, shape: &Shape, path: &str) {
+        // A marker stands for a secret or a reference, whose type cannot be checked here.
         if value.as_str().is_some_and(is_marker) {
             return;
         }
@@ -137,6 +139,7 @@ pub(super) fn lacking(minors: &std::ops::RangeInclusive<u32>, minor: u32) -> Str
     format!("is not in Kubernetes 1.{minor}: it {has}")
 }
 
+/// Describes a type, to complete the sentence "the field must be …".
 fn expected(shape: &Shape) -> &'static str {
     match shape {
         Shape::String | Shape::Bytes => "a string: put the value in quotes",

@@ -44,6 +44,7 @@ impl Lines {
             let is_whole = rest.is_empty() || rest.starts_with(['.', '[']);
             is_whole.then(|| (key.len(), part.line_of(rest.strip_prefix('.').unwrap_or(rest))))
         };
+        // Several keys may match the start of the path, and the longest wins.
         self.parts.iter().filter_map(below).max().map_or(self.line, |(_, line)| line)
     }
 }

@@ -39,6 +39,7 @@ enum Origin {
     Chart,
 }
 
+/// Reads the objects of a text, as a stream of JSON values if it is one, and otherwise as YAML documents.
 fn read_as(origin: Origin, file: &str, text: &str) -> Result<Vec<Manifest>, Problem> {
     let place = |line| Place { file: file.to_owned(), line };
     let mut manifests = Vec::new();
@@ -53,6 +54,7 @@ fn read_as(origin: Origin, file: &str, text: &str) -> Result<Vec<Manifest>, Prob
     }
     let pasted = || formwork_rules::pasted_text_hint(text).map(|hint| format!("; {hint}"));
     for (lines_before, document) in documents(text) {
+        // A document's place is its first line that is not blank, a comment, a marker or a directive.
         let is_content = |line: &str| !line.trim().is_empty() && !line.trim().starts_with(['#', '-', '%']);
         let start = place(lines_before + 1 + document.lines().position(is_content).unwrap_or(0));
         let has_template = || document.contains("{{");
@@ -66,6 +68,7 @@ fn read_as(origin: Origin, file: &str, text: &str) -> Result<Vec<Manifest>, Prob
             if let Some(hint) = value.is_string().then(pasted).flatten() {
                 return Err(not_an_object(&start, &hint));
             }
+            // The items of a list each get a line of their own.
             let lines = if value["items"].is_array() { Lines::of(document) } else { Lines::default() };
             let items: Vec<Place> = lines.items().map(|item| place(lines_before + item.line)).collect();
             add_objects(&mut manifests, &start, value, &items)?;
@@ -78,6 +81,7 @@ const TEMPLATE_HINT: &str = "; if this is a template, render it first, for examp
 
 /// The values in the text between two `---`.
 fn values_of(origin: Origin, text: &str, lines_before: usize) -> Result<Vec<Json>, YamlError> {
+    // Where go-yaml would drop some of the text or fail, a standard YAML parser gets a try.
     match yaml::parse(text, lines_before, false) {
         Ok(Document { value, dropped: None, .. }) => Ok(vec![value]),
         Ok(Document { value, dropped: Some(mistake), .. }) => match yaml::parse_standard(text) {
@@ -108,6 +112,7 @@ pub(super) fn documents(text: &str) -> Vec<(usize, &str)> {
         let is_marker = line
             .strip_prefix("---")
             .is_some_and(|rest| rest.chars().next().is_none_or(|next| next.is_whitespace() || next == '#'));
+        // The `---` after a `%YAML` directive belongs to the same document.
         has_directive |= line.starts_with("%YAML");
         if is_marker && !std::mem::take(&mut has_directive) {
             parts.push((first_line, &text[start..end]));
@@ -144,6 +149,7 @@ fn add_objects(
         return Err(Problem { kind: ProblemKind::KustomizeInput, ..place.problem(message) });
     }
     let api_version = text("apiVersion")?;
+    // Anything but a `List`, or a typed list such as `PodList`, is a single object.
     let (Some(item_kind), Some(items)) = (kind.strip_suffix("List"), object.get_mut("items")) else {
         manifests.push(Manifest { place: place.clone(), api_version, kind, object });
         return Ok(());

@@ -21,6 +21,7 @@ struct Walk<'a> {
 }
 
 impl Walk<'_> {
+    /// Merges the repeated entries of every keyed list in a value, innermost first.
     fn value(&mut self, value: &mut Json, shape: &Shape, path: &str) {
         match (shape, value) {
             (Shape::Object(class), Json::Object(members)) => {
@@ -96,6 +97,7 @@ fn merge_ports(entries: &mut Vec<Json>) -> Result<(), String> {
     let is_same_port = |first: &Json, second: &Json| {
         first["containerPort"] == second["containerPort"] && protocol_of(first) == protocol_of(second)
     };
+    // Whether `whole` is the same port as `part`, and has all its fields.
     let covers = |whole: &Json, part: &Json| {
         let has = |(name, value): (&String, &Json)| name == "protocol" || whole[name] == *value;
         is_same_port(whole, part) && part.as_object().is_some_and(|members| members.iter().all(has))
@@ -105,6 +107,7 @@ fn merge_ports(entries: &mut Vec<Json>) -> Result<(), String> {
             continue;
         }
         entries.retain(|earlier| !covers(&entry, earlier));
+        // A TCP port can be sent several times, with different spellings of its protocol.
         let most = if protocol_of(&entry) == "TCP" { MAX_EQUAL_PORTS } else { 1 };
         if entry["containerPort"].is_number()
             && entries.iter().filter(|earlier| is_same_port(earlier, &entry)).count() >= most
@@ -130,10 +133,12 @@ fn merge_variables(entries: &mut Vec<Json>, leaves: &Leaves) -> Result<(), Strin
             continue;
         };
         let value = text(&entries[at]["value"]).to_owned();
+        // An exact repetition that refers to no variable changes nothing.
         if entries[at] == entries[next] && !value.contains('$') {
             entries.remove(next);
             continue;
         }
+        // The entries in which `$(NAME)` means the definition at `at`.
         let readers = at + 1..=next;
         if entries[readers.clone()].iter().any(|reader| is_secret_reader(&reader["value"], &name, leaves)) {
             return Err(format!(
@@ -145,6 +150,7 @@ fn merge_variables(entries: &mut Vec<Json>, leaves: &Leaves) -> Result<(), Strin
             .iter()
             .any(|reader| !references(text(&reader["value"]), &name).is_empty());
         let is_literal = entries[at]["valueFrom"].is_null() && !value.contains('$') && !is_marker(&value);
+        // Inline the shadowed value where it is used, and drop its definition.
         if is_literal || !is_read {
             replace_references(&mut entries[readers], &name, &value);
             entries.remove(at);
@@ -172,6 +178,7 @@ fn is_secret_reader(value: &Json, name: &str, leaves: &Leaves) -> bool {
     reads
 }
 
+/// Replaces each `$(NAME)` in the values of these variables.
 fn replace_references(readers: &mut [Json], name: &str, replacement: &str) {
     for reader in readers {
         if let Some(Json::String(value)) = reader.get_mut("value") {

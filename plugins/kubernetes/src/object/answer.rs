@@ -17,8 +17,9 @@ use serde_json::{Map, json};
 /// The manifest that `kubectl apply` last sent. For a Secret it has the values.
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
-/// The output of a read that has fields only for Helm's stored manifest. It makes the reads up to the first write show them
-/// too: prior properties lack the secret ones, whose absence would pass for a change since the plan.
+/// An output that is set when a read shows fields only because Helm's stored manifest has them. It makes later reads
+/// show them too, up to the first write. Prior properties lack the secret ones among them, whose absence would
+/// otherwise look like a change since the plan.
 const HELMS_FIELDS: &str = "$helmsFields";
 
 /// The parts of the metadata that can be declared.
@@ -52,7 +53,8 @@ pub(crate) fn adopted_from_helm(
     secrets: Secrets,
     stored: &[Json],
 ) -> Json {
-    // Helm also owns the defaults of the server, and its marks of ownership. A count that was scaled is no longer its own.
+    // Take the fields that are both managed and in a stored manifest. Helm's field manager also owns the server's
+    // defaults and Helm's ownership metadata. A replica count that was set through `/scale` is not Helm's.
     let is_comparable =
         |entry: &&Json| entry["subresource"].is_null() && entry["apiVersion"] == live["apiVersion"];
     let managed = union(entries(live).iter().filter(is_comparable));
@@ -97,6 +99,7 @@ pub(crate) fn properties(of: Type, live: &Json, prior: Option<&Json>, secrets: S
     shown
 }
 
+/// Builds the answer: the object's identity, its projected fields, and its outputs.
 fn answer(of: Type, live: &Json, prior: Option<&Json>, secrets: Secrets, extra: &Extra) -> Json {
     let changed_secrets = secret_keys::changed(of, live, prior);
     let prior = prior.filter(|prior| prior["metadata"].is_object()).map(|prior| manifest_of(of, prior));
@@ -123,9 +126,11 @@ fn answer(of: Type, live: &Json, prior: Option<&Json>, secrets: Secrets, extra: 
         more.into_iter().for_each(|(name, value)| metadata[name] = value);
     }
     shown.insert("metadata".to_owned(), metadata);
+    // A Secret's values are returned only as outputs, and only on request.
     if is_secret(live) {
         fields.retain(|name, _| name != "data" && name != "stringData");
     }
+    // A custom resource has its top-level fields other than `spec` under `extraFields`.
     for (name, value) in fields {
         if matches!(of, Type::BuiltIn(_)) || name == "spec" || shown.contains_key(&name) {
             shown.insert(name, value);
@@ -138,9 +143,12 @@ fn answer(of: Type, live: &Json, prior: Option<&Json>, secrets: Secrets, extra: 
     Json::Object(shown)
 }
 
+/// Selects the fields of a live object that belong to the resource, by their field managers and the prior properties.
 fn project(live: &Json, prior: Option<Json>, is_adoption: bool, extra: &Extra) -> Map<String, Json> {
     let entries = entries(live);
+    // A foreign object, as discovery finds it, has no prior properties, and Formwork has never applied it.
     let is_foreign = prior.is_none() && !entries.iter().any(is_ours);
+    // Whose fields count: those of people and tools, those that `kubectl apply` sent, or Formwork's own.
     let counts = |entry: &&Json| match (is_foreign, is_adoption) {
         (true, _) => is_users(entry),
         (_, true) => is_of_manifest(entry) && entry["apiVersion"] == live["apiVersion"],

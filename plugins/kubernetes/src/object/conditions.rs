@@ -39,6 +39,7 @@ pub(super) fn conventional(live: &Json) -> Readiness {
     found.or_else(reconciling).or_else(unready).unwrap_or(Readiness::Ready)
 }
 
+/// The object's condition of a type, ignoring case.
 fn find<'a>(live: &'a Json, name: &str) -> Option<&'a Json> {
     items(&live["status"]["conditions"])
         .iter()
@@ -57,6 +58,7 @@ fn stalled(live: &Json) -> Option<Readiness> {
     unobserved(live, condition).or_else(|| Some(Readiness::Stalled(with_reason("it is stalled", condition))))
 }
 
+/// Waits unless the condition `name` has this value for the current generation; `None` if it is met.
 fn unmet(live: &Json, name: &str, value: &str) -> Option<Readiness> {
     let condition = find(live, name).unwrap_or(&Json::Null);
     if text(&condition["status"]).eq_ignore_ascii_case(value) {
@@ -65,6 +67,7 @@ fn unmet(live: &Json, name: &str, value: &str) -> Option<Readiness> {
     Some(Readiness::Waiting(with_reason(&format!("waiting for the condition `{name}={value}`"), condition)))
 }
 
+/// Appends a condition's reason and message to a note.
 fn with_reason(note: &str, condition: &Json) -> String {
     match explained(condition) {
         reason if reason.is_empty() => note.to_owned(),

@@ -36,6 +36,7 @@ pub(crate) struct DeclaredObject {
 }
 
 impl DeclaredObject {
+    /// Checks declared properties, and builds their manifest. The values at `secret_paths` are redacted from messages.
     pub(crate) fn new(of: Type, properties: &Json, secret_paths: &[Path]) -> Result<Self, Failure> {
         if !properties["metadata"].is_object() {
             return Err(Failure::invalid("metadata", "`metadata` must be an object with a `name`"));
@@ -49,6 +50,7 @@ impl DeclaredObject {
                 }
                 manifest[field] = value.into();
             }
+            // Server-side apply rejects a container port that is listed twice with the same spelling of its protocol.
             super::ports::respell_repeated(&mut manifest);
         }
         let identity = Identity {
@@ -65,6 +67,7 @@ impl DeclaredObject {
             .iter()
             .filter_map(|path| path.get(properties))
             .for_each(|secret| secrets.add_json(secret));
+        // The keys are recorded first, while `data` and `stringData` are still apart.
         if is_secret(&manifest) {
             manifest["metadata"]["annotations"][KEYS_ANNOTATION] = secret_keys::annotation(&manifest).into();
             encode_secret(&mut manifest, &mut secrets)?;
@@ -84,6 +87,7 @@ impl DeclaredObject {
     pub(crate) fn path_of(of: Type, properties: &Json, failure: &Failure) -> Path {
         let path =
             field_path::find(failure.field.as_deref().unwrap_or_default(), &manifest_of(of, properties));
+        // A top-level field of the manifest that is not a property is declared under `extraFields`.
         match path.segments().first() {
             Some(Segment::Key(name)) if properties.get(&**name).is_none() => {
                 Path::of([EXTRA_FIELDS]).join(&path)
@@ -107,6 +111,7 @@ pub(crate) fn manifest_of(of: Type, properties: &Json) -> Json {
     Json::Object(members)
 }
 
+/// Rejects malformed values of the `formwork/…` annotations that users set.
 fn check_annotations(manifest: &Json) -> Result<(), Failure> {
     let annotations = &manifest["metadata"]["annotations"];
     if !annotations.is_null() && !annotations.is_object() {
@@ -176,6 +181,7 @@ pub(crate) fn timeout(object: &Json) -> Duration {
     duration(text(&object["metadata"]["annotations"][TIMEOUT_ANNOTATION])).unwrap_or(DEFAULT_TIMEOUT)
 }
 
+/// Parses a timeout; `None` if it is malformed or longer than [`LONGEST_TIMEOUT`].
 fn duration(text: &str) -> Option<Duration> {
     formwork_rules::parse_duration(text).filter(|timeout| *timeout <= LONGEST_TIMEOUT)
 }

@@ -85,6 +85,7 @@ const DEFAULTS: &[(&str, &str, &str)] = &[
 pub(super) fn is_default(path: &[&str], value: &Json, parent: &Map<String, Json>) -> bool {
     let [.., within, name] = *path else { return false };
     match (within, name) {
+        // Inside a CRD's schema, these names are the user's own.
         _ if path.contains(&"openAPIV3Schema") => false,
         ("labels", "kubernetes.io/metadata.name") => true,
         ("ports", "targetPort") => parent.get("port") == Some(value),
@@ -102,6 +103,7 @@ pub(super) fn is_default(path: &[&str], value: &Json, parent: &Map<String, Json>
     }
 }
 
+/// The default `imagePullPolicy` of an image: `Always` for the tag `latest`, or with neither a tag nor a digest.
 fn pull_policy(image: &str) -> &'static str {
     let name = image.rsplit('/').next().unwrap_or(image);
     let (tagged, has_digest) = name.split_once('@').map_or((name, false), |(tagged, _)| (tagged, true));

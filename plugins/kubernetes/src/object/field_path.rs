@@ -4,7 +4,7 @@
 use super::items;
 use formwork_core_model::{Json, Path, as_text};
 
-/// The longest start of a field's path that a manifest has.
+/// Converts the server's name of a field into a path, as far as the manifest has that path.
 pub(super) fn find(field: &str, manifest: &Json) -> Path {
     let mut path = Path::root();
     let mut value = manifest;
@@ -31,6 +31,7 @@ pub(super) fn find(field: &str, manifest: &Json) -> Path {
     }
 }
 
+/// The index of the list item that a step names, as `0` or as `name="web"`.
 fn position(step: &str, items: &[Json]) -> Option<usize> {
     if let Ok(index) = step.parse::<usize>() {
         return (index < items.len()).then_some(index);

@@ -20,10 +20,12 @@ const SYSTEM_MANAGERS: [&str; 7] = [
     "clusterrole-aggregation-controller",
 ];
 
+/// The entries of an object's `managedFields`.
 pub(super) fn entries(live: &Json) -> &[Json] {
     items(&live["metadata"]["managedFields"])
 }
 
+/// Whether an entry is that of Formwork's server-side apply.
 pub(super) fn is_ours(entry: &Json) -> bool {
     entry["manager"] == MANAGER && entry["operation"] == "Apply"
 }
@@ -69,6 +71,7 @@ pub(super) fn union<'a>(entries: impl IntoIterator<Item = &'a Json>) -> Json {
     all
 }
 
+/// Adds the field set `other` to the field set `into`.
 pub(super) fn merge(into: &mut Json, other: &Json) {
     let (Some(into), Some(other)) = (into.as_object_mut(), other.as_object()) else { return };
     for (key, child) in other {
@@ -108,6 +111,7 @@ pub(super) enum Selector {
 }
 
 impl Selector {
+    /// Parses a `k:` or `v:` key of a field set; `None` for any other key.
     pub(super) fn parse(key: &str) -> Option<Self> {
         match key.split_once(':')? {
             ("k", keys) => serde_json::from_str(keys).ok().map(Self::Keys),
@@ -132,6 +136,7 @@ impl Selector {
         keys.iter().all(fits) && keys.keys().any(|key| item.get(key).is_some())
     }
 
+    /// Whether an item has exactly these keys, or this value.
     pub(super) fn selects(&self, item: &Json) -> bool {
         match self {
             Self::Keys(keys) => keys.iter().all(|(key, value)| same(&item[key], value)),

@@ -13,6 +13,7 @@ pub(crate) enum Type {
 }
 
 impl Type {
+    /// Looks a type up by its name, such as `K8S::Apps::Deployment`.
     pub(crate) fn named(name: &TypeName) -> Result<Self, Failure> {
         match kinds::by_type(name.as_str()) {
             Some(kind) => Ok(Self::BuiltIn(kind)),
@@ -44,6 +45,7 @@ impl Identity {
         }
     }
 
+    /// Parses the native id of an object of a type.
     pub(crate) fn parse(of: Type, id: &NativeId) -> Result<Self, Failure> {
         let parts: Vec<&str> = id.as_str().split('/').collect();
         let identity = match (of, &parts[..]) {

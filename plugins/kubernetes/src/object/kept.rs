@@ -24,6 +24,7 @@ impl DeclaredObject {
                     }
                 }
                 [Segment::Key(field), rest @ ..]
+                    // The members of a custom resource's `extraFields` are top-level fields of the manifest.
                     if matches!(self.identity.of, Type::Custom)
                         && **field == *EXTRA_FIELDS
                         && !rest.is_empty() =>
@@ -43,10 +44,12 @@ impl DeclaredObject {
     }
 }
 
-fn copy(segments: &[Segment], live: &Json, manifest: &mut Json, conceal: &mut dyn FnMut(&Json)) {
+/// Copies the live value at a path into the manifest, or removes the member if the live object lacks it. `redact` is
+/// given each copied value.
+fn copy(segments: &[Segment], live: &Json, manifest: &mut Json, redact: &mut dyn FnMut(&Json)) {
     match (segments, manifest) {
         ([], manifest) => {
-            conceal(live);
+            redact(live);
             manifest.clone_from(live);
         }
         ([Segment::Key(name)], Json::Object(members)) if live[&**name].is_null() => {
@@ -57,7 +60,7 @@ fn copy(segments: &[Segment], live: &Json, manifest: &mut Json, conceal: &mut dy
             let is_new = !members.contains_key(&**name);
             if !(is_new && live.is_null()) {
                 let member = members.entry(&**name).or_insert_with(|| Json::Object(serde_json::Map::new()));
-                copy(rest, live, member, conceal);
+                copy(rest, live, member, redact);
             }
         }
         ([Segment::Index(index), rest @ ..], Json::Array(declared)) => {
@@ -68,7 +71,7 @@ fn copy(segments: &[Segment], live: &Json, manifest: &mut Json, conceal: &mut dy
                 None => live.get(*index),
             };
             if let Some(partner) = partner {
-                copy(rest, partner, item, conceal);
+                copy(rest, partner, item, redact);
             }
         }
         _ => {}

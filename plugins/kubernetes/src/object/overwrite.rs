@@ -48,6 +48,7 @@ pub(crate) fn check_overwrite(
 /// The live keys that a manifest changes or removes. A value that is not known yet is `null`, and does not count.
 fn overwritten<'l>(live: &'l Json, manifest: &Json) -> Vec<&'l str> {
     let decoded = |value: &str| STANDARD.decode(value.replace(['\r', '\n'], "")).ok();
+    // Compare bytes, since `data` is in base64 and `stringData` is not.
     let mut declared: BTreeMap<&str, Option<Vec<u8>>> = BTreeMap::new();
     for field in SECRET_FIELDS {
         for (key, value) in manifest[field].as_object().into_iter().flatten() {

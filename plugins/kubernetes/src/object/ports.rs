@@ -31,6 +31,7 @@ pub(super) fn respell_repeated(manifest: &mut Json) {
     }
 }
 
+/// In one container, sets the protocol of a port's second entry to `""`, and that of later ones to `null`.
 fn respell(ports: &mut [Json]) {
     let mut numbers = Vec::new();
     for port in ports.iter_mut().filter(|port| protocol_of(port) == "TCP") {

@@ -37,12 +37,14 @@ pub(super) struct Guide<'a> {
 }
 
 impl<'a> Guide<'a> {
+    /// The guide for the member or item under a key of the field sets, whose prior value is `prior`.
     fn child(self, key: &str, prior: Option<&'a Json>) -> Self {
         let owned = self.owned.and_then(|node| node.get(key));
         let all = self.all.and_then(|node| node.get(key));
         Self { owned, all, prior: prior.filter(|prior| !prior.is_null()), is_atomic: self.is_atomic }
     }
 
+    /// Whether the value is part of the resource: it is inside an atomic value, is owned, or was there before.
     fn is_wanted(self) -> bool {
         self.is_atomic || self.owned.is_some() || self.prior.is_some()
     }
@@ -63,6 +65,7 @@ impl Projection {
                 continue;
             }
             path.push(name);
+            // Leave out the server's defaults where they were not declared and, if asked, fields that no schema has.
             let is_noise = self.kind.is_some_and(|kind| {
                 let may_be_default =
                     child.prior.is_none() && (guide.is_atomic || self.owns_defaults || self.has_additions);
@@ -84,6 +87,7 @@ impl Projection {
         shown
     }
 
+    /// Projects any value; `None` if nothing is left of a collection that had no prior value.
     fn value<'a>(&self, live: &'a Json, guide: Guide<'_>, path: &mut Vec<&'a str>) -> Option<Json> {
         let guide = Guide { is_atomic: guide.is_atomic || guide.all.is_some_and(is_leaf), ..guide };
         let (shown, was_emptied) = match live {
@@ -101,6 +105,7 @@ impl Projection {
                 (Json::Array(shown), was_emptied)
             }
             scalar => {
+                // Keep the declared spelling of a quantity, such as `0.5` for `500m`.
                 let is_respelled = |prior: &&Json| {
                     *prior != scalar
                         && self.kind.is_some_and(|kind| kind.is_quantity(path))
@@ -112,6 +117,7 @@ impl Projection {
         if was_emptied && guide.prior.is_none() { None } else { Some(shown) }
     }
 
+    /// Projects a list that is replaced as a whole: every item is shown, and is matched with a prior one by position.
     fn atomic_list<'a>(&self, live: &'a [Json], guide: Guide<'_>, path: &mut Vec<&'a str>) -> Vec<Json> {
         let project = |(index, item): (usize, &'a Json)| {
             let prior = guide.prior.and_then(|prior| prior.get(index));
@@ -122,6 +128,7 @@ impl Projection {
         live.iter().enumerate().map(project).collect()
     }
 
+    /// Projects a list whose items are identified by keys or values. `nodes` has the field set of each managed item.
     fn keyed_list<'a>(
         &self,
         live: &'a [Json],
@@ -132,6 +139,7 @@ impl Projection {
         let selectors: Vec<_> = nodes.keys().filter_map(|key| Some((key, Selector::parse(key)?))).collect();
         let prior = guide.prior.map(items).unwrap_or_default();
         let mut shown = Vec::new();
+        // Whether the prior item at an index is still in the live list.
         let is_left = |index: usize| {
             let finds = |selector: &Selector| {
                 selector.position(prior) == Some(index) && selector.position(live).is_some()
@@ -184,6 +192,7 @@ fn differs_only_in(keys: &Map<String, Json>, prior: &Json, live: &Json) -> bool 
     })
 }
 
+/// Whether a value is a zero value of Go, which the server omits.
 fn is_zero(value: &Json) -> bool {
     match value {
         Json::Null => true,

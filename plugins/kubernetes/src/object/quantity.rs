@@ -15,6 +15,7 @@ fn nanos(text: &str) -> Option<i128> {
     let digits: i128 = format!("{whole}{fraction}").parse().ok()?;
     let rank =
         |all: &[&str]| all.iter().position(|known| *known == suffix).and_then(|at| i32::try_from(at).ok());
+    // The suffix as powers of two and of ten, in billionths: a decimal unit, a binary unit, or an exponent.
     let (twos, tens) = if let Some(rank) = rank(&["n", "u", "m", "", "k", "M", "G", "T", "P", "E"]) {
         (0, rank * 3)
     } else if let Some(rank) = rank(&["Ki", "Mi", "Gi", "Ti", "Pi", "Ei"]) {

@@ -18,12 +18,14 @@ use Readiness::{Failed, Ready, Stalled, Waiting};
 
 /// Judges an object by its status. Built-in kinds that are not named here are ready once they exist.
 pub(crate) fn readiness(live: &Json) -> Readiness {
+    // The conditions that the user names replace the kind's own rule, but do not hide a failure.
     match (of_kind(live), conditions::declared(live)) {
         (failed @ (Failed(_) | Stalled(_)), _) => failed,
         (own, declared) => declared.unwrap_or(own),
     }
 }
 
+/// Judges an object by the rule for its kind.
 fn of_kind(live: &Json) -> Readiness {
     let spec = &live["spec"];
     let status = &live["status"];
@@ -68,11 +70,13 @@ fn of_kind(live: &Json) -> Readiness {
     }
 }
 
+/// Judges a Deployment: it is ready when all its pods are updated and available, and no old one is left.
 fn deployment(live: &Json) -> Readiness {
     let spec = &live["spec"];
     let status = &live["status"];
     let wanted = count(&spec["replicas"]);
     let cannot_create = reason(status, "ReplicaFailure", "True");
+    // The rollout has passed its progress deadline, unless the condition is left over from the previous rollout.
     if let Some(late) = reason(status, "Progressing", "False") {
         let reason = cannot_create.map_or(late.clone(), |reason| format!("{late} {reason}"));
         return if progress_predates_spec(live) { Stalled(reason) } else { Failed(reason) };
@@ -90,8 +94,9 @@ fn deployment(live: &Json) -> Readiness {
     }
 }
 
-/// The controller can report a new generation before it clears the previous rollout's `Progressing` condition.
-/// Kubernetes writes times in UTC, in one format, so they compare as text.
+/// Whether the `Progressing` condition is older than the last change of the `spec`. The controller can report a new
+/// generation before it clears the previous rollout's condition. Kubernetes writes times in UTC, in one format, so they
+/// compare as text.
 fn progress_predates_spec(live: &Json) -> bool {
     let writes = items(&live["metadata"]["managedFields"]).iter();
     let written = writes
@@ -102,6 +107,7 @@ fn progress_predates_spec(live: &Json) -> bool {
     progress.zip(written).is_some_and(|(progress, written)| text(&progress["lastUpdateTime"]) < written)
 }
 
+/// Judges a `StatefulSet`: it is ready when all its pods are ready, and those that its strategy updates are updated.
 fn stateful_set(spec: &Json, status: &Json) -> Readiness {
     let wanted = count(&spec["replicas"]);
     let held_back = if is_on_delete(spec) {
@@ -117,6 +123,7 @@ fn stateful_set(spec: &Json, status: &Json) -> Readiness {
     }
 }
 
+/// Judges a Job: it is ready when it is complete or suspended.
 fn job(spec: &Json, status: &Json) -> Readiness {
     if let Some(reason) = reason(status, "Failed", "True") {
         return Failed(reason);
@@ -128,6 +135,7 @@ fn job(spec: &Json, status: &Json) -> Readiness {
     Waiting(format!("waiting for the job: {active} active, {succeeded} succeeded, {failed} failed"))
 }
 
+/// Judges a Pod by its phase.
 fn pod(live: &Json) -> Readiness {
     let trouble = pod_trouble(live);
     match text(&live["status"]["phase"]) {
@@ -176,7 +184,8 @@ pub(crate) fn deletion(live: &Json) -> String {
     if reasons.is_empty() { "waiting for the deletion".to_owned() } else { reasons.join("; ") }
 }
 
-/// Waits for the first count of the status that is below its goal.
+/// Waits for the first count of the status that is below its goal. Each goal is a field of the status, the wanted
+/// number, and the word for such pods in the message.
 fn counts(status: &Json, goals: &[(&str, u64, &str)]) -> Readiness {
     let mut short = goals.iter().filter(|(field, goal, _)| count(&status[field]) < *goal);
     short.next().map_or(Ready, |(field, goal, state)| {
@@ -190,11 +199,13 @@ fn reason(status: &Json, condition: &str, value: &str) -> Option<String> {
     conditions.find(|entry| entry["type"] == condition && entry["status"] == value).map(explained)
 }
 
+/// Joins the `reason` and the `message` of a condition or a container's state.
 pub(super) fn explained(state: &Json) -> String {
     let parts = [text(&state["reason"]), text(&state["message"])];
     parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(": ")
 }
 
+/// Whether a workload updates a pod only when that pod is deleted.
 fn is_on_delete(spec: &Json) -> bool {
     spec["updateStrategy"]["type"] == "OnDelete"
 }

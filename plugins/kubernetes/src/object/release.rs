@@ -16,12 +16,13 @@ const SHARED: [&str; 6] =
 /// The `managedFields` that must be written before `desired` is applied, if they differ from the live ones.
 pub(crate) fn released(live: &Json, prior: &Json, desired: &Json) -> Option<Vec<Json>> {
     let mut prior = prior.clone();
+    // The field set that is moved to our entry.
     let mut taken = json!({});
     // Prior properties lack a Secret's keys. Those that we applied last are in our own entry.
     if is_secret(live) && prior.is_object() {
         let ours = entries(live).iter().filter(|entry| is_ours(entry));
         let keys = ours.filter_map(|entry| entry["fieldsV1"]["f:data"].as_object()).flat_map(Map::keys);
-        // One that was changed by hand is no longer there.
+        // A key that was changed by hand has left our entry, but the annotation of the last write still names it.
         let recorded = secret_keys::recorded(live).into_iter().flatten().map(|(_, key)| key);
         prior["data"] =
             keys.filter_map(|key| key.strip_prefix("f:")).chain(recorded).map(|key| (key, "")).collect();
@@ -60,6 +61,7 @@ pub(crate) fn released(live: &Json, prior: &Json, desired: &Json) -> Option<Vec<
     if is_leaf(&taken) {
         return None;
     }
+    // Drop the managers that have no fields left.
     entries.retain(|entry| !is_leaf(&entry["fieldsV1"]));
     match entries.iter_mut().find(|entry| is_ours(entry)) {
         Some(ours) => merge(&mut ours["fieldsV1"], &taken),

@@ -36,7 +36,7 @@ pub(crate) struct ScaleTarget<'a> {
 }
 
 impl<'a> ScaleTarget<'a> {
-    /// The defaults are those of KEDA.
+    /// Reads an autoscaler's `scaleTargetRef`. The defaults are those of KEDA.
     pub(crate) fn of(autoscaler: &'a Json) -> Self {
         let target = &autoscaler["spec"]["scaleTargetRef"];
         Self {
@@ -46,6 +46,7 @@ impl<'a> ScaleTarget<'a> {
         }
     }
 
+    /// Whether this is the given workload, in any version of its group. Namespaces are not compared.
     pub(crate) fn is(&self, workload: &Json) -> bool {
         workload["kind"] == self.kind
             && workload["metadata"]["name"] == self.name
@@ -53,6 +54,7 @@ impl<'a> ScaleTarget<'a> {
     }
 }
 
+/// Whether an entry of `managedFields` has `spec.replicas`.
 fn owns_count(entry: &Json) -> bool {
     !entry["fieldsV1"]["f:spec"]["f:replicas"].is_null()
 }

@@ -38,7 +38,8 @@ pub(super) fn recorded(live: &Json) -> Option<impl Iterator<Item = (&str, &str)>
     Some(keys.filter_map(|entry| entry.split_once('.')).filter(|(field, _)| SECRET_FIELDS.contains(field)))
 }
 
-/// The output [`CHANGED_SECRETS`] of a Secret that Formwork has written.
+/// The output [`CHANGED_SECRETS`]: the keys of a Secret that were changed (`true`) or removed (`false`) outside
+/// Formwork. `None` unless the object is a Secret that Formwork has written.
 pub(super) fn changed(of: Type, live: &Json, prior: Option<&Json>) -> Option<Json> {
     if !is_secret(live) {
         return None;

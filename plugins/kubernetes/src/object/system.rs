@@ -18,6 +18,7 @@ pub(crate) fn is_system(live: &Json) -> bool {
     SYSTEM_NAMESPACES.contains(&text(&metadata["namespace"]))
         || is_terminating(live)
         || !items(&metadata["ownerReferences"]).is_empty()
+        // Only the control plane has written it.
         || entries.iter().any(|entry| entry["subresource"] != "status") && !entries.iter().any(is_users)
         || !metadata["annotations"]["meta.helm.sh/release-name"].is_null()
         || metadata["labels"]["kubernetes.io/bootstrapping"] == "rbac-defaults"

@@ -54,6 +54,7 @@ pub fn fetch<'a>(
     })
 }
 
+/// Reads the cluster's version, and the OpenAPI document of each built-in or wanted API version.
 async fn read(session: &Session, is_wanted: &(dyn Fn(&str) -> bool + Sync)) -> Result<Fetched, Failure> {
     let host = session.host().to_owned();
     let minor = live_minor(session).await?;
@@ -74,11 +75,13 @@ async fn read(session: &Session, is_wanted: &(dyn Fn(&str) -> bool + Sync)) -> R
             format!("the cluster has over {MAX_DOCUMENTS} API versions: choose some with `--groups`");
         return Err(Failure::new(Cause::Invalid, message));
     }
-    // An aggregated API may repeat Kubernetes' schemas, from another release.
+    // Built-in APIs come first, since the first schema of a name stays. An aggregated API may repeat Kubernetes'
+    // schemas, from another release.
     wanted.sort_by_key(|api_version| !is_built_in(api_version));
     let get = |api_version: String| async move {
         let root = if group_of(&api_version).is_empty() { "api" } else { "apis" };
         let document = session.get(&format!("/openapi/v3/{root}/{api_version}")).await;
+        // For an extension, discovery reveals the kinds that its OpenAPI document lacks.
         let discovery = if document.is_ok() && !is_built_in(&api_version) {
             session.get(&format!("/{root}/{api_version}")).await.unwrap_or_default()
         } else {
@@ -105,6 +108,7 @@ async fn read(session: &Session, is_wanted: &(dyn Fn(&str) -> bool + Sync)) -> R
                     fetched.unread.push((format!("{api_version}/{kind}"), reason.to_owned()));
                 }
             }
+            // A failing extension is only reported, but a built-in API is required.
             Err(failure) if is_built_in(&api_version) || Instant::now() >= session.deadline => {
                 return Err(failure);
             }

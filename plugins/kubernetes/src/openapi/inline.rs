@@ -30,6 +30,7 @@ struct Inliner<'a> {
 }
 
 impl<'a> Inliner<'a> {
+    /// Copies a schema, with its references replaced by their schemas. Beyond a limit it returns the untyped `{}`.
     fn part(&mut self, schema: &'a Json, depth: usize) -> Json {
         self.left = self.left.saturating_sub(1);
         if self.left == 0 || self.bytes > MAX_BYTES || depth > MAX_DEPTH {
@@ -63,11 +64,13 @@ impl<'a> Inliner<'a> {
         part.into()
     }
 
+    /// Clones a value, and counts its size against [`MAX_BYTES`].
     fn copy(&mut self, value: &Json) -> Json {
         self.bytes += value.as_str().map_or_else(|| value.to_string().len(), str::len);
         value.clone()
     }
 
+    /// Inlines the schema that a reference names; the untyped `{}` if the reference is recursive.
     fn referred(&mut self, name: &'a str, depth: usize) -> Json {
         if is_quantity(name) {
             return json!({ "x-kubernetes-int-or-string": true, "pattern": "" });

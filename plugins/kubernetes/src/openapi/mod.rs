@@ -46,11 +46,13 @@ impl OpenApi {
     pub fn add(&mut self, mut document: Json) {
         let place = if document["definitions"].is_object() { "/definitions" } else { "/components/schemas" };
         let Some(Json::Object(schemas)) = document.pointer_mut(place).map(Json::take) else { return };
+        // The name of each kind's schema.
         let mut names = BTreeMap::new();
         for (name, schema) in &schemas {
             names.extend(items(&schema[KIND_KEY]).iter().map(|kind| (identity(kind), name)));
         }
         let paths = &document["paths"];
+        // A kind counts if its objects can be patched and deleted, and its collection allows creating and listing.
         for (path, object) in members(paths) {
             let Some(collection) = path.strip_suffix("/{name}") else { continue };
             let operations = [&object["delete"], &paths[collection]["post"], &paths[collection]["get"]];
@@ -108,6 +110,7 @@ impl ServedKind {
         OWN_SCHEMAS.iter().any(|prefix| self.schema.starts_with(prefix))
     }
 
+    /// Whether it is a built-in kind that users do not declare.
     fn is_left_out(&self) -> bool {
         self.is_own() && is_system_kind(&self.api_version, &self.kind)
     }
@@ -119,6 +122,7 @@ impl ServedKind {
     }
 }
 
+/// Whether only the cluster's components write a kind, or a later API version supersedes it.
 fn is_system_kind(api_version: &str, kind: &str) -> bool {
     api_version == SUPERSEDED || SYSTEM_KINDS.split_whitespace().any(|name| name == kind)
 }

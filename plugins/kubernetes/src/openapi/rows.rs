@@ -48,6 +48,7 @@ impl Rows {
     /// The text is not a valid table.
     pub fn before(text: &str, minor: u32) -> Result<Self, String> {
         let Table { kinds, classes } = table::of_text(text)?;
+        // The part of a range of versions that is before `minor`.
         let earlier = |minors: &RangeInclusive<u32>| {
             (*minors.start() < minor).then(|| *minors.start()..=(*minors.end()).min(minor - 1))
         };
@@ -75,6 +76,7 @@ impl Rows {
         self.add_kinds(minor, api, api.kinds().filter(|kind| kind.is_stable()));
     }
 
+    /// Adds these kinds of a version, and every class that their fields lead to.
     pub(crate) fn add_kinds<'a>(
         &mut self,
         minor: u32,
@@ -111,6 +113,7 @@ impl Rows {
             let required = items(&schema["required"]).iter().any(|required| required == name);
             let shape = shape(property, api, waiting, 0);
             let rows = class.fields.entry(name.clone()).or_default();
+            // If the field is the same as in the previous version, that row is extended.
             let earlier = rows.pop_if(|last| {
                 last.shape == shape && last.required == required && last.minors.end() + 1 == minor
             });

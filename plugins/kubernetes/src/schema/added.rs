@@ -32,6 +32,7 @@ pub fn added_tree(version: &str, text: &str) -> Result<Vec<(String, String)>, St
     Ok(modules::tree(checked(minor, text)?))
 }
 
+/// Parses a table, and checks that it describes the core kinds of this version.
 fn checked(minor: u32, text: &str) -> Result<Api, String> {
     let table = table::of_text(text)?;
     let namespace = kinds::by_manifest("v1", "Namespace").and_then(|kind| table.row(kind));

@@ -48,6 +48,7 @@ pub fn describe(type_name: &str, version: &str) -> Option<ResourceDescriptor> {
     let properties = resource.properties(api);
     for Property { name, description, required, constant, shape, .. } in &properties {
         let name = (*name).to_owned();
+        // The class has a default for a constant, and for the required objects of a namespaced kind.
         if constant.is_some() || *required && matches!(shape, Shape::Object(_)) && resource.is_namespaced() {
             descriptor.defaults.push(name.clone());
         }
@@ -59,6 +60,7 @@ pub fn describe(type_name: &str, version: &str) -> Option<ResourceDescriptor> {
     Some(descriptor)
 }
 
+/// The descriptor of a type, without its properties and its parent.
 fn outline(resource: Resource) -> ResourceDescriptor {
     let secret = resource.is_secret().then_some(DECODED_DATA);
     let outputs = secret.into_iter().chain(resource.outputs().iter().map(|(name, _)| *name));
@@ -115,6 +117,7 @@ fn add_hints(
             format: String::new(),
             co_owned: None,
         };
+        // `*` stands for the keys of a map. The hints below a map are kept apart, in `member_hints`.
         let within = format!("{path}.{}", if matches!(property.shape, Shape::Map(_)) { "*." } else { "" });
         let hints =
             if prefix.contains('*') { &mut descriptor.member_hints } else { &mut descriptor.schema.hints };

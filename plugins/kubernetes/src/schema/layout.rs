@@ -67,6 +67,7 @@ pub(super) struct Layout {
 }
 
 impl Layout {
+    /// Decides where each class of a version is declared, and under which name.
     pub(super) fn of(api: Api) -> Self {
         let up_to = api.minor.max(COMMON_UP_TO);
         let mut users = BUILT_IN.clone();
@@ -74,9 +75,11 @@ impl Layout {
             kinds.retain(|_, since| *since <= up_to);
         }
         users.retain(|_, kinds| !kinds.is_empty());
+        // The uses in a version that a project has added count as later than all built-in ones.
         if !std::ptr::eq(api.table, &raw const *TABLE) {
             add_users(&mut users, api.table, api.minor, u32::MAX);
         }
+        // Older classes choose their names first, so that a later version renames none of them.
         let mut classes: Vec<_> = users.iter().collect();
         classes.sort_by_key(|(_, kinds)| kinds.values().min().copied());
         let mut taken = HashSet::new();
@@ -86,6 +89,7 @@ impl Layout {
             let home = if kinds.len() == 1 { kinds.keys().next().copied() } else { None };
             let (group, _) = class.split_once('.').unwrap_or_default();
             let mut name = usual_name(class).to_owned();
+            // Append the API group until the name is free in its module.
             while RESERVED.contains(&name.as_str())
                 || home == Some(name.as_str())
                 || !taken.insert((home, name.clone()))
@@ -97,6 +101,7 @@ impl Layout {
         Self { users, renamed }
     }
 
+    /// Whether a class is declared in the shared `k8s.pkl`.
     pub(super) fn is_shared(&self, class: &str) -> bool {
         self.users.get(class).is_none_or(|kinds| kinds.len() > 1)
     }
@@ -124,6 +129,7 @@ pub(super) fn classes_of(resource: Resource, api: Api) -> IndexSet<&'static str>
     classes
 }
 
+/// The name in Pkl of a class, unless that name is taken: `PodSpec` for `core.PodSpec`.
 fn usual_name(class: &str) -> &str {
     match class {
         // A stateful set's claims, which are not resources of their own.

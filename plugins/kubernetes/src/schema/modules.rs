@@ -1,4 +1,5 @@
-//! Writes the Pkl modules of one minor version.
+//! Writes the Pkl modules of one minor version of Kubernetes. *Formae* are the Pkl files in which users declare
+//! resources, and some classes and aliases exist because such files use them.
 
 use super::layout::{self, Layout};
 use super::properties::{self, METADATA, Property, Resource};
@@ -89,6 +90,7 @@ struct Module<'a> {
 }
 
 impl Module<'_> {
+    /// Writes `k8s.pkl`, with the classes that several kinds use.
     fn shared_module(&mut self, classes: &BTreeSet<&'static str>) {
         let minor = self.api.minor;
         _ = write!(
@@ -102,6 +104,8 @@ impl Module<'_> {
         }
     }
 
+    /// Writes the module of a type: its class, its reference class, aliases of some `shared` classes, and its `own`
+    /// nested classes.
     fn resource_module(&mut self, resource: Resource, own: &[&'static str], shared: &[&'static str]) {
         let name = resource.class();
         let type_name = resource.type_name();
@@ -156,6 +160,7 @@ impl Module<'_> {
         }
     }
 
+    /// Writes the class of references to a type, with a member for each value that a reference can select.
     fn resolvable(&mut self, resource: Resource) {
         let name = resource.class();
         let type_name = resource.type_name();
@@ -183,6 +188,7 @@ impl Module<'_> {
         self.text.push_str("}\n");
     }
 
+    /// Writes a class of the table that is not a resource.
     fn nested_class(&mut self, class: &'static str) {
         let modifier = if [METADATA, CLAIM_RESOURCES].contains(&class) { "open " } else { "" };
         let layout = self.layout;
@@ -209,6 +215,7 @@ impl Module<'_> {
         })
     }
 
+    /// Writes one property: its doc comment, its `FieldHint` annotation, and its declaration.
     fn property(&mut self, property: &Property, is_immutable: bool, is_top_level: bool) {
         let (update_method, index_field) = property.comparison();
         let is_quantity = *property.shape.innermost() == Shape::Quantity;
@@ -245,6 +252,7 @@ impl Module<'_> {
         _ = writeln!(self.text, "  {}: {declared}", quoted(property.name));
     }
 
+    /// The Pkl type of a shape, as this module must spell it.
     fn type_of(&self, shape: &Shape) -> String {
         match shape {
             Shape::String | Shape::Bytes => "values.Text".to_owned(),

@@ -46,6 +46,7 @@ impl Resource {
         kinds::all().iter().map(Self::BuiltIn).chain([Self::Custom])
     }
 
+    /// Whether a version has this type.
     pub(super) fn is_in(self, api: Api) -> bool {
         self.kind().is_none_or(|kind| api.table.row(kind).is_some_and(|row| row.minors.contains(&api.minor)))
     }
@@ -111,6 +112,7 @@ impl Resource {
         }
     }
 
+    /// The top-level properties of its class, with `waitForReady` last.
     pub(super) fn properties(self, api: Api) -> Vec<Property> {
         let mut properties = self.kind().map_or_else(custom_properties, |kind| of_class(kind.class, api));
         for property in &mut properties {
@@ -137,6 +139,7 @@ impl Resource {
     }
 }
 
+/// The properties of a custom resource, whose `spec` is untyped.
 fn custom_properties() -> Vec<Property> {
     vec![
         Property::new("apiVersion", "", &Shape::String),

@@ -14,8 +14,8 @@ pub(super) fn mark(mut manifests: Vec<&mut Json>) {
         .collect();
     for autoscaler in &autoscalers {
         for workload in &mut manifests {
-            // With a declared count, the end of the mark is the update that sets the count again. KEDA's autoscaler is
-            // created only after the update that would reset the count.
+            // If the workload declares a count, removing the annotation causes the update that sets the count again.
+            // KEDA's autoscaler needs the annotation too: it is created only after the update that would reset the count.
             let is_needed = !workload["spec"]["replicas"].is_null() || autoscaler["kind"] == "ScaledObject";
             let annotations = &workload["metadata"]["annotations"];
             if is_needed
@@ -30,7 +30,7 @@ pub(super) fn mark(mut manifests: Vec<&mut Json>) {
     }
 }
 
-/// An object of an unknown kind has no namespace where it would be the default one.
+/// An object's namespace. An object of an unknown kind names none if it is in the default one.
 fn namespace_of(manifest: &Json) -> &str {
     manifest["metadata"]["namespace"].as_str().unwrap_or(DEFAULT_NAMESPACE)
 }

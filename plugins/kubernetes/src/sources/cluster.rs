@@ -46,6 +46,7 @@ pub(super) fn rendered(
     render: Render<'_>,
     expansion: &mut Expansion,
 ) -> Result<(Rendered, Capabilities), Vec<Diagnostic>> {
+    // The cluster is asked only if the source reads something that its settings do not supply.
     let asks = needs.reads_apis || needs.reads_version && needs.given_version.is_none();
     let facts = match call.surroundings.reader {
         Some(reader) if asks => ClusterLookup { call, needs, reader }.ask(request.minor),
@@ -69,6 +70,7 @@ pub(super) fn rendered(
     }
     // Helm's own list is the best guess for a cluster that is older than the schema.
     capabilities.is_exact |= request.minor >= *MINORS.start();
+    // The kinds that the user lists, or that other parts of the forma define, are always visible to the source.
     let mut installed = facts.installed_kinds;
     for entry in &needs.given_apis {
         capabilities.apis.insert(entry.clone());
@@ -78,12 +80,14 @@ pub(super) fn rendered(
         capabilities.add_kind(&entry);
         installed.remove(&entry);
     }
+    // Render, repeatedly if necessary, so that the source sees the kinds of its own CRDs.
     let outcome = definitions::settle(&mut capabilities, &installed, &needs.definitions, render);
     expansion.interest = Some(Box::new(SeenApis(capabilities.apis.clone())));
     let rendered = outcome?;
     if request.command != "destroy"
         && let Some(reader) = call.surroundings.reader
     {
+        // Record the CRDs that the source leaves out because the cluster has them: it relies on them.
         for name in definitions::withheld(&capabilities, &rendered, needs, render) {
             reader.rely_on(call, CRD_TYPE, &name);
         }
@@ -113,6 +117,7 @@ struct ClusterLookup<'a> {
 }
 
 impl ClusterLookup<'_> {
+    /// Asks the cluster for its version and APIs, or falls back to an earlier answer, and records the answer used.
     fn ask(&self, assumed_minor: u32) -> ClusterFacts {
         let assumed = format!("a new cluster of the version 1.{assumed_minor}");
         let mut facts = match self.reader.capabilities(self.call, CAPABILITIES) {
@@ -145,6 +150,7 @@ impl ClusterLookup<'_> {
         facts
     }
 
+    /// The cluster's answer as the last apply recorded it.
     fn applied(&self) -> Option<Json> {
         self.reader.applied_capabilities(self.call, CAPABILITIES)
     }
@@ -193,6 +199,7 @@ impl ClusterLookup<'_> {
         ClusterFacts { capabilities: exact_capabilities(&discovery), values: Some(json!(discovery)), ..facts }
     }
 
+    /// Adds the kinds of the CRDs that the source's stack has in the state, or a warning if they cannot be listed.
     fn add_installed_kinds(&self, facts: &mut ClusterFacts) {
         let Some(stored) = self.reader.stored(self.call, CRD_TYPE, "") else {
             let warning = self
@@ -216,6 +223,7 @@ impl ClusterLookup<'_> {
         self.needs.reads_apis && self.needs.mentions(group) && !is_given
     }
 
+    /// A warning about the chart. `predicate` continues the sentence "The chart `LABEL` …".
     fn warning(&self, predicate: &str) -> Diagnostic {
         let message = format!("The chart `{}` {predicate}", self.call.label);
         Diagnostic::warning(DiagnosticCode::EvaluationFailed, Path::root(), message)
@@ -223,6 +231,7 @@ impl ClusterLookup<'_> {
     }
 }
 
+/// The capabilities of a cluster, to which the renderer may add nothing; `None` if its version is malformed.
 fn exact_capabilities(discovery: &Discovery) -> Option<Capabilities> {
     Some(Capabilities { is_exact: true, ..Capabilities::of_cluster(discovery)? })
 }

@@ -42,6 +42,7 @@ pub(super) fn kinds_of(definition: &Expr) -> Vec<String> {
     }
 }
 
+/// [`kinds_of`] for a CRD in plain JSON.
 fn served_kinds(definition: &Json) -> Vec<String> {
     let spec = &definition["spec"];
     let served = items(&spec["versions"]).iter().filter(|version| version["served"] == true);
@@ -49,6 +50,7 @@ fn served_kinds(definition: &Json) -> Vec<String> {
     names.filter(|names| names.iter().all(|name| is_word(name))).map(|names| names.join("/")).collect()
 }
 
+/// The CRDs among the rendered documents.
 fn definitions(rendered: &Rendered) -> impl Iterator<Item = &Document> {
     rendered.documents.iter().filter(|document| {
         let kind = document.object.at(&Path::of(["kind"])).and_then(Expr::into_plain);
@@ -56,6 +58,7 @@ fn definitions(rendered: &Rendered) -> impl Iterator<Item = &Document> {
     })
 }
 
+/// The kinds that the rendered CRDs define.
 fn defined(rendered: &Rendered) -> BTreeSet<String> {
     definitions(rendered).flat_map(|document| kinds_of(&document.object)).collect()
 }
@@ -91,6 +94,8 @@ pub(super) fn settle(
 ) -> Result<Rendered, Vec<Diagnostic>> {
     let mut outcome = render_with_packaged(capabilities, packaged, render);
     let mut hidden_versions = BTreeSet::new();
+    // If the rendering lacks CRDs that the stack has installed, the chart may have dropped them because it saw their
+    // kinds. Render it again with their API versions hidden, and take that result if it brings a CRD back.
     let dropped = installed - &outcome.as_ref().map(defined).unwrap_or_default();
     if !dropped.is_empty() {
         let versions = api_versions(&dropped);
@@ -134,7 +139,7 @@ pub(super) fn withheld(
         }
         render(&narrower).map(|other| names(&other))
     };
-    // A chart may insist on one of the APIs.
+    // Hide all suspects at once. If the chart then fails, because it requires one of them, hide one group at a time.
     let found = names_without(&Vec::from_iter(&suspects)).unwrap_or_else(|_| {
         let mut found = BTreeSet::new();
         for group in suspects.iter().map(|entry| group_of(entry)).collect::<BTreeSet<_>>() {
@@ -155,7 +160,7 @@ fn suspects(capabilities: &Capabilities, rendered: &Rendered, needs: &Needs) -> 
         let Some((group, _)) = api_version.split_once('/') else { continue };
         let is_built_in = !group.contains('.') || kinds::all().iter().any(|known| known.group == group);
         let is_given = needs.given_apis.iter().any(|given| given == entry || given == api_version);
-        // A subresource has it.
+        // `Scale` is the kind of a subresource, which no CRD defines.
         if is_built_in || is_given || kind == "Scale" || own.contains(entry) {
             continue;
         }
@@ -166,6 +171,7 @@ fn suspects(capabilities: &Capabilities, rendered: &Rendered, needs: &Needs) -> 
     suspects
 }
 
+/// The names of the rendered CRDs.
 fn names(rendered: &Rendered) -> BTreeSet<String> {
     let name = |document: &Document| {
         Some(document.object.at(&Path::of(["metadata", "name"]))?.as_plain()?.as_str()?.to_owned())
@@ -194,6 +200,8 @@ fn render_with_packaged(
     })
 }
 
+/// Renders a source again with the kinds of its own CRDs, until it defines no new ones. An API version stays hidden if
+/// seeing it makes the source drop a CRD.
 fn show_own_kinds(
     capabilities: &mut Capabilities,
     mut rendered: Rendered,

@@ -58,6 +58,7 @@ pub(super) fn unreadable(path: &Path, cause: &io::Error) -> Diagnostic {
 pub(super) struct Files;
 
 impl Renderer for Files {
+    /// Reads the manifests of every file and folder in `path`, except those that match `exclude`.
     fn render(&self, request: &Request<'_>) -> Result<Rendered, Vec<Diagnostic>> {
         let roots = texts(request, "path");
         let excluded = texts(request, "exclude");
@@ -73,12 +74,13 @@ impl Renderer for Files {
                 if root.is_dir() { list(&root, request.is_set("recursive")) } else { Ok(vec![root.clone()]) };
             let mut paths = listed.map_err(|(path, cause)| vec![unreadable(&path, &cause)])?;
             paths.retain(|path| {
+                // `inside` is empty for a file that `path` names directly, which is never excluded.
                 let inside = path.strip_prefix(&root).unwrap_or(path).to_string_lossy();
                 let matches = |pattern: &String| Wildcards::StarAndQuestionMark.matches(pattern, &inside);
                 unused.retain(|pattern| inside.is_empty() || !matches(pattern));
                 inside.is_empty() || !excluded.iter().any(matches)
             });
-            // One of several paths may have become empty, too.
+            // Each path must contribute something, even if there are others: it may have become empty by mistake.
             let mut is_empty = true;
             for path in paths {
                 let before = (rendered.documents.len(), mistakes.len());
@@ -111,6 +113,7 @@ fn texts(request: &Request<'_>, name: &str) -> Vec<String> {
     items.iter().filter_map(Json::as_str).map(str::to_owned).collect()
 }
 
+/// Adds the objects of one file to `into`.
 fn read(path: &Path, into: &mut Rendered) -> Result<(), Diagnostic> {
     // Opening a pipe would wait for ever.
     if !path.metadata().map_err(|cause| unreadable(path, &cause))?.is_file() {

@@ -67,6 +67,7 @@ impl Renderer for Kustomize {
         render(request).map_err(|mistake| vec![mistake])
     }
 
+    /// Checks the fields that differ between renderings, if Helm is enabled, and applies Helm's annotations.
     fn arrange(
         &self,
         request: &Request<'_>,
@@ -79,6 +80,7 @@ impl Renderer for Kustomize {
     }
 }
 
+/// Checks the kustomization's folder, and builds it.
 fn render(request: &Request<'_>) -> Result<Rendered, Diagnostic> {
     let path = request.text("path").ok_or_else(|| {
         error("path", "`path` cannot contain a secret or a reference").hint("write the folder's path itself")
@@ -93,6 +95,7 @@ fn render(request: &Request<'_>) -> Result<Rendered, Diagnostic> {
     let enables_helm = request.is_set("enableHelm");
     let mut objects = build(&directory, enables_helm)?;
     if enables_helm {
+        // Charts may generate random values. A second build shows which fields differ.
         let again = build(&directory, enables_helm)?;
         if again.len() != objects.len() {
             let message = format!("The number of objects in `{name}` is different at each rendering");

@@ -34,6 +34,7 @@ fn guard(object: &mut Object, mark: Mark, is_chart: bool) {
     let options = &mut object.options;
     let is_confirmed = mark.asks_for_confirmation() && options.protect == Some(false);
     if options.retain == Some(false) || is_confirmed {
+        // A delete is sent no properties, so the override is recorded on the object.
         object.annotate(MAY_DELETE_ANNOTATION, "true");
     } else if !mark.asks_for_confirmation() {
         options.retain = Some(true);

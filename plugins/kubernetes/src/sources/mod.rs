@@ -1,5 +1,5 @@
-//! Sources: YAML, kustomizations and charts that a forma includes. This code runs in the client, not in the plugin's
-//! process.
+//! Sources: YAML, kustomizations and charts that a forma (a Pkl file of declarations) includes. This code runs in the
+//! client, not in the plugin's process.
 //!
 //! A [`Renderer`] produces documents. They get their namespaces, pass through the forma's rules, are checked, and become
 //! resources with the labels that `import manifests` would give them.
@@ -114,6 +114,7 @@ impl Request<'_> {
         self.setting(name)?.as_str().map(str::to_owned)
     }
 
+    /// Whether a setting is `true`.
     fn is_set(&self, name: &str) -> bool {
         self.setting(name) == Some(Json::Bool(true))
     }
@@ -193,6 +194,7 @@ pub fn problem(problem: &Problem, is_file: bool) -> Diagnostic {
     located(error("", message), &problem.place, is_file)
 }
 
+/// Points a diagnostic at a line of the user's file. A place in a program's output becomes a note instead.
 fn located(diagnostic: Diagnostic, place: &Place, is_file: bool) -> Diagnostic {
     if !is_file {
         return diagnostic.note(format!("in: {place}"));
@@ -247,6 +249,7 @@ impl Sources {
         self
     }
 
+    /// Adds the secret settings of a call to those of earlier calls for the same source, and returns them all.
     fn secret_settings(&self, call: &SourceCall<'_>) -> Vec<Path> {
         let mut all = self.secret_settings.lock().unwrap_or_else(PoisonError::into_inner);
         let known = all.entry(call.label.to_owned()).or_default();
@@ -282,10 +285,12 @@ impl Sources {
             command: &self.command,
             target_config: call.target_config,
         };
+        // Render the documents for the cluster's version and APIs.
         let render = |seen: &Capabilities| self.render(call.renderer, &**renderer, &request, seen);
         let needs = renderer.needs(&request)?;
         let (mut rendered, capabilities) = cluster::rendered(call, &request, &needs, &render, expansion)?;
         cluster::drop_known_warning(call, &request, &mut rendered);
+        // Apply namespaces and rules, let the renderer arrange the result, and convert it into resources.
         let Rendered { documents, warnings: mut found } = rendered;
         let objects = objects::prepared(documents, &request, renderer.is_chart(), &mut found)?;
         let documents = renderer.arrange(&request, objects)?;
@@ -298,6 +303,7 @@ impl Sources {
         Ok(())
     }
 
+    /// Renders a source, or returns the cached output of an equal request. An output without objects is an error.
     fn render(
         &self,
         name: &str,
@@ -347,6 +353,7 @@ fn minor(call: &SourceCall<'_>) -> Result<Option<u32>, Diagnostic> {
 }
 
 impl Expander for Sources {
+    /// Turns a source into its resources, or into diagnostics if it cannot be rendered.
     fn expand(&self, call: &SourceCall<'_>) -> Expansion {
         let mut expansion = Expansion::default();
         if let Err(mut found) = self.expand_into(call, &mut expansion) {

@@ -43,6 +43,7 @@ pub(super) struct Object {
 type Scopes = HashMap<(String, String), bool>;
 
 impl Object {
+    /// Converts documents into objects, and moves their secrets and references into `leaves`.
     fn all(documents: Vec<Document>, minor: u32, leaves: &mut Leaves) -> Vec<Self> {
         let object = |Document { place, is_file, object, options }| Self {
             place,
@@ -75,6 +76,7 @@ impl Object {
         self.minor.clamp(*MINORS.start(), *MINORS.end())
     }
 
+    /// Its `apiVersion` and its `kind`.
     fn type_fields(&self) -> [&str; 2] {
         ["apiVersion", "kind"].map(|field| text(&self.manifest[field]))
     }
@@ -91,6 +93,7 @@ impl Object {
         manifests::in_any_version(group_of(api_version), kind)
     }
 
+    /// Whether its kind is namespaced; `None` if the kind is neither built in nor defined by the source.
     fn is_namespaced(&self, scopes: &Scopes) -> Option<bool> {
         let [api_version, kind] = self.type_fields();
         let defined = || scopes.get(&(group_of(api_version).to_owned(), kind.to_owned())).copied();
@@ -108,13 +111,14 @@ impl Object {
         Suggest::default().nearest(kind, siblings)
     }
 
-    /// A Secret with a mistyped version or kind is as secret.
+    /// Whether it is a Secret, even one with a mistyped version or kind.
     fn is_secret(&self) -> bool {
         let [api_version, kind] = self.type_fields();
         let is_core = matches!(group_of(api_version), "" | "core");
         is_core && (kind == "Secret" || self.meant_kind() == Some("Secret"))
     }
 
+    /// Checks the object, and converts it into a resource, or returns its mistakes.
     fn converted(&self, namespaced: Option<bool>, namespace: &str) -> Result<FoundResource, Vec<String>> {
         let metadata = &self.manifest["metadata"];
         let [api_version, kind] = self.type_fields();
@@ -139,6 +143,7 @@ impl Object {
         };
         let options =
             Options { minor: self.known_minor(), namespace: namespace.to_owned(), target: "".into() };
+        // If the target's version has no schema, unknown fields are left for the cluster to judge.
         manifests::resource(manifest, self.kind(), namespaced, &options, self.minor != options.minor)
     }
 
@@ -182,6 +187,7 @@ impl fmt::Display for Object {
     }
 }
 
+/// The scopes of the kinds that the CRDs among these objects define.
 fn scopes(objects: &[Object]) -> Scopes {
     objects.iter().filter_map(|object| manifests::defined_scope(&object.manifest)).collect()
 }
@@ -195,6 +201,7 @@ pub(super) fn prepared(
 ) -> Result<Vec<Document>, Vec<Diagnostic>> {
     let mut leaves = Leaves::default();
     let mut objects = Object::all(documents, request.minor, &mut leaves);
+    // The checks for an empty source do not count the namespace that `createNamespace` adds.
     let rendered = objects.len();
     if request.is_set("createNamespace") {
         add_namespace(&mut objects, request).map_err(|diagnostic| vec![diagnostic])?;
@@ -243,6 +250,7 @@ pub(super) fn prepared(
     Ok(objects.into_iter().filter(|object| !object.is_omitted).map(document).collect())
 }
 
+/// Adds a Namespace object for `createNamespace`, unless the source has that namespace itself.
 fn add_namespace(objects: &mut Vec<Object>, request: &Request<'_>) -> Result<(), Diagnostic> {
     let name =
         request.namespace.ok_or_else(|| error("createNamespace", "`createNamespace` needs a `namespace`"))?;
@@ -339,6 +347,7 @@ pub(super) fn resources(
         };
         let [api_version, kind] = object.type_fields();
         let names = ["namespace", "name"].map(|field| text(&object.manifest["metadata"][field]));
+        // Two API versions of a group name the same object, so only the group is compared.
         if let Some(first) = places.insert((group_of(api_version), kind, names), &object.place) {
             let twice = object.error(&format!("it is also declared at {first}"), &mut files);
             mistakes.push(twice.hint("remove one of the two"));
@@ -383,6 +392,7 @@ fn properties(object: &Object, mut plain: Json, leaves: &Leaves) -> Expr {
     if !object.is_secret() {
         return properties;
     }
+    // A Secret with a mistyped version or kind is a custom resource, whose values are under `extraFields`.
     let values = |manifest| changed(manifest, &SECRET_FIELDS, &secret_values);
     if object.kind().is_some() { values(properties) } else { changed(properties, &[EXTRA_FIELDS], &values) }
 }
@@ -420,6 +430,7 @@ fn as_property(object: &Object, path: &PathPattern) -> PathPattern {
 pub(super) struct Schemas(Mutex<HashMap<(String, u32), Arc<TypeSchema>>>);
 
 impl Schemas {
+    /// The schema of a type in a minor version; `None` if that version lacks the type.
     fn of(&self, type_name: &str, minor: u32) -> Option<Arc<TypeSchema>> {
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let key = (type_name.to_owned(), minor);

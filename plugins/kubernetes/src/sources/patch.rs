@@ -6,6 +6,7 @@ use serde_json::Map;
 
 /// Removes what a path selects. Returns whether there was anything.
 pub(super) fn remove(value: &mut Json, path: &[Selector]) -> bool {
+    // In a list, a name that is not a position applies to every element.
     let Some((first, rest)) = path.split_first() else { return false };
     match (value, first) {
         (Json::Array(items), Selector::Name(_)) if first.position().is_none() => {
@@ -71,6 +72,7 @@ fn parts<'v>(value: &'v mut Json, step: &Selector) -> Vec<&'v mut Json> {
     }
 }
 
+/// Whether a step selects the list element at a position: as a wildcard, by its `name`, or by that position.
 fn selects(step: &Selector, position: usize, element: &Json) -> bool {
     match step {
         Selector::Each => true,
@@ -105,6 +107,7 @@ pub(super) fn merge<'p>(
                 path.pop();
             }
         }
+        // A keyed list is merged element by element. Any other list is replaced.
         (Json::Array(changes), Some(ListType::Map(keys)), Json::Array(items)) if !changes.is_empty() => {
             for change in changes {
                 if let Some(key) = keys.first().filter(|key| change[**key].is_null()) {

@@ -58,7 +58,7 @@ pub fn run(mut command: Command, input: Option<&[u8]>) -> Result<Output, Failure
     let stdin = if input.is_some() { Stdio::piped() } else { Stdio::null() };
     let mut child = command.stdin(stdin).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
     if let Some((mut stdin, input)) = child.stdin.take().zip(input.map(<[u8]>::to_vec)) {
-        // A program that does not read its input says why.
+        // A write error is ignored: a program that does not read its input reports the reason itself.
         thread::spawn(move || stdin.write_all(&input));
     }
     let output = finish(&mut child);
@@ -74,6 +74,7 @@ fn boxed(stream: impl Read + Send + 'static) -> Box<dyn Read + Send> {
     Box::new(stream)
 }
 
+/// Collects a program's output and waits for its exit, within the limits on time and size.
 fn finish(child: &mut Child) -> Result<Output, Failure> {
     let end = Instant::now() + TIME_LIMIT;
     let (sender, receiver) = mpsc::channel();

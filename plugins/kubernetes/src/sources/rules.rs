@@ -60,6 +60,7 @@ fn matches(pattern: &str, text: &str) -> bool {
     Wildcards::StarAndQuestionMark.matches(pattern, text)
 }
 
+/// Parses a path pattern that a rule has in the property `property`.
 fn parsed(property: &str, path: &str) -> Result<PathPattern, Diagnostic> {
     path.parse().map_err(|problem| error(&[property], format!("`{path}` in `{property}` {problem}")))
 }
@@ -72,6 +73,7 @@ fn selected_by(object: &Json) -> [&str; 4] {
 }
 
 impl Rule {
+    /// The rule's patterns for kind, group, namespace and name, each with the name of its property.
     fn selectors(&self) -> [(&'static str, Option<&String>); 4] {
         [
             ("kind", self.kind.as_ref()),
@@ -81,6 +83,7 @@ impl Rule {
         ]
     }
 
+    /// Whether the rule changes manifests.
     fn patches(&self) -> bool {
         self.merge.is_some() || !self.remove.is_empty() || !self.set.is_empty()
     }
@@ -92,12 +95,13 @@ impl Rule {
             || !self.ignore_changes.is_empty()
     }
 
+    /// Checks the rule, selects its objects, and then sets their options and patches them.
     fn apply(&self, objects: &mut [Object], source: &str) -> Result<(), Diagnostic> {
         if self.omit && (self.patches() || self.sets_options()) {
             return Err(error(&["omit"], "A rule that leaves objects out can do nothing else").hint(TO_KEEP));
         }
         let mut selected = self.select(objects, source)?;
-        // The option would never reach the state, so the object would be deleted in spite of it.
+        // The `retain` or `protect` of an omitted object would never reach the state, so it would be deleted anyway.
         let is_guarded = |object: &Object| object.is_retained_by_rule || object.options.protect == Some(true);
         if let Some(object) = selected.iter().find(|object| self.omit && is_guarded(object)) {
             let verb = if object.is_retained_by_rule { "retains" } else { "protects" };
@@ -131,6 +135,7 @@ impl Rule {
         for (at, (property, pattern)) in self.selectors().into_iter().enumerate() {
             let Some(pattern) = pattern else { continue };
             tried.push(format!("the {property} `{pattern}`"));
+            // The values before this selector is applied, for the suggestion if it matches none.
             let known: BTreeSet<String> =
                 selected.iter().map(|object| selected_by(&object.manifest)[at].to_owned()).collect();
             selected.retain(|object| matches(pattern, selected_by(&object.manifest)[at]));
@@ -150,6 +155,7 @@ impl Rule {
         for (key, pattern) in &self.labels {
             tried.push(format!("the label `{key}={pattern}`"));
             let has = |labels: &Json| {
+                // A marker stands for a secret or a reference, which no pattern matches.
                 labels[key].as_str().is_some_and(|value| !is_marker(value) && matches(pattern, value))
             };
             selected.retain(|object| has(&object.manifest["metadata"]["labels"]));
@@ -161,6 +167,7 @@ impl Rule {
         }
     }
 
+    /// Gives an object the options that the rule sets. Fails if an `ignoreChanges` path is not a field of its kind.
     fn set_options(&self, object: &mut Object) -> Result<(), Diagnostic> {
         object.is_omitted = self.omit;
         object.is_retained_by_rule = self.retain.unwrap_or(object.is_retained_by_rule);

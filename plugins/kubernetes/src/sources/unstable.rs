@@ -61,6 +61,7 @@ pub(super) fn check(documents: &mut [Document]) -> Result<(), Vec<Diagnostic>> {
     for document in documents {
         let mut leaves = Leaves::default();
         let mut object = leaves.hide(std::mem::take(&mut document.object));
+        // In a copy, blank the ignored paths. The flags that remain there are the mistakes.
         let mut compared = object.clone();
         for pattern in &document.options.ignore_changes {
             patch::set(&mut compared, pattern.selectors(), &Json::Null);

@@ -45,6 +45,7 @@ fn is_name(name: &str) -> bool {
         && name.chars().all(|character| character.is_ascii_alphanumeric() || matches!(character, '-' | '_'))
 }
 
+/// Whether the keys of a keyed list are valid names. Any other shape passes.
 fn has_valid_keys(shape: &Shape) -> bool {
     match shape {
         Shape::List(ListType::Map(keys), _) => keys.iter().all(|key| is_name(key)),
@@ -61,6 +62,7 @@ pub(super) fn table(text: &'static str) -> Result<Table, &'static str> {
     Ok(table)
 }
 
+/// Adds one line to the table; `None` if it is malformed.
 fn add_row(table: &mut Table, line: &'static str) -> Option<()> {
     let mut columns = line.split('\t');
     let mut next = || columns.next();

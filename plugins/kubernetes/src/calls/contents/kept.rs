@@ -44,12 +44,14 @@ pub(super) struct Findings {
     pub(super) failure: Option<Failure>,
 }
 
-/// Checks the deletes of a plan. Remaining `managed` objects are left to the host.
+/// Finds the deletes of a plan that must be refused because of a mark. Cascades to the `managed` objects are not
+/// reported here, since Formwork itself checks those.
 pub(super) async fn check_plan(
     session: &Session,
     deletes: &Deletes,
     managed: &BTreeSet<Key>,
 ) -> Result<Findings, Failure> {
+    // First, the marked objects that a delete would cascade to.
     let searched = async {
         cascade_refusals(session, deletes, managed, find_marked(session, deletes, Extent::Dependents).await?)
             .await
@@ -61,11 +63,13 @@ pub(super) async fn check_plan(
         }
         Err(failure) => return Err(failure),
     };
+    // Then the marks of the deleted objects themselves, whose refusal replaces that of a cascade.
     for (identity, live) in read_deleted(session, deletes).await {
         let Some(Delete { index, .. }) = deletes.by_key.get(&Key::of(&identity)) else { continue };
         if let Some(reason) = own_mark_refusal(&identity, &live) {
             findings.refusals.insert(*index, reason);
         }
+        // Remember which deletes have passed a complete search, so that the apply can search less.
         let uid = text(&live["metadata"]["uid"]);
         if findings.failure.is_none() && !findings.refusals.contains_key(index) {
             session.cleared().insert(uid.to_owned());
@@ -76,7 +80,8 @@ pub(super) async fn check_plan(
     Ok(findings)
 }
 
-/// The reason to reject the delete of one object, which is all that `deletes` holds. Fails if it cannot be read.
+/// Checks one delete during the apply, and returns the reason to refuse it, if any. `deletes` holds only that delete.
+/// Fails if the object cannot be read.
 pub(super) async fn check_delete(
     session: &Session,
     deletes: &Deletes,
@@ -95,6 +100,7 @@ pub(super) async fn check_delete(
     } else {
         find_marked(session, deletes, Extent::Dependents).await?
     };
+    // The object's own mark was checked above.
     let managed = BTreeSet::from([Key::of(identity)]);
     Ok(cascade_refusals(session, deletes, &managed, objects).await?.into_values().next())
 }
@@ -107,6 +113,8 @@ async fn marked_beside(
 ) -> Result<Objects, Failure> {
     let arrival = Instant::now();
     let place = (identity.namespace.clone(), identity.namespace.is_empty() && is_operated(identity));
+    // The lock is held for the whole search. A cached result is reused only if its search began after this call did,
+    // so it cannot miss a mark that was set before the call.
     let mut searches = session.searches().await;
     if let Some((start, objects)) = searches.get(&place)
         && *start > arrival
@@ -134,6 +142,7 @@ async fn cascade_refusals(
             continue;
         }
         let Some(mark) = mark_of(&identity, &live) else { continue };
+        // An object is lost with its namespace or its CRD, or else through garbage collection.
         let mut causes = deletes.containers_of(&key);
         if causes.is_empty() {
             causes = match through_owners(&mut owners, &identity, &live).await {
@@ -166,13 +175,15 @@ async fn through_owners(
     } else {
         owners.record(identity, Some(metadata)).await?;
     }
+    // The object is unmanaged, so it has neither prior nor desired properties.
     owners.causes(identity, &Json::Null, &Json::Null).await
 }
 
-/// The deleted objects that exist. One that cannot be read is left to its delete.
+/// Reads the objects that are to be deleted. One that is missing or unreadable is skipped; its delete checks it again.
 async fn read_deleted(session: &Session, deletes: &Deletes) -> Objects {
     let mut groups: BTreeMap<_, Vec<Identity>> = BTreeMap::new();
     for (key, Delete { identity, .. }) in &deletes.by_key {
+        // The phase of a Helm release is a resource, but not an object of the cluster.
         if identity.api_version != phase::API_VERSION {
             groups.entry((&key.group, &key.kind, &key.namespace)).or_default().push(identity.clone());
         }
@@ -219,13 +230,15 @@ async fn find_marked(session: &Session, deletes: &Deletes, extent: Extent) -> Re
     Ok(objects)
 }
 
+/// Lists the objects of some kinds in a namespace, or in the whole cluster if `namespace` is empty.
 async fn search_in(
     session: &Session,
     deletes: &Deletes,
     namespace: String,
     listables: Vec<Listable>,
 ) -> Result<Objects, Failure> {
-    // The cluster could not complete the delete of their container without this list either.
+    // If the namespace or the kind's CRD is deleted, a failed list is an error even for an extension API. The cluster
+    // needs the same list to complete that delete.
     let is_needed = |listable: &Listable| {
         let defined = (group_of(&listable.api.api_version).to_owned(), listable.kind.clone());
         deletes.namespaces.contains_key(&namespace) || deletes.definitions.contains_key(&defined)
@@ -238,6 +251,7 @@ async fn search_in(
 struct Searches(BTreeMap<String, BTreeMap<(String, String), Listable>>);
 
 impl Searches {
+    /// Adds kinds to list in a namespace, each only once.
     fn add(&mut self, namespace: &str, listables: &[Listable]) {
         for listable in listables {
             let key = (listable.api.api_version.clone(), listable.kind.clone());
@@ -252,6 +266,7 @@ async fn searches(session: &Session, deletes: &Deletes, extent: Extent) -> Resul
     let identities = deletes.by_key.values().map(|delete| &delete.identity);
     let objects: Vec<&Identity> =
         identities.filter(|identity| identity.api_version != phase::API_VERSION).collect();
+    // Discovery is needed only where every kind is listed.
     let kinds = if is_wide && !objects.is_empty() || !deletes.namespaces.is_empty() {
         Kinds::try_discover(session).await?
     } else {
@@ -259,13 +274,16 @@ async fn searches(session: &Session, deletes: &Deletes, extent: Extent) -> Resul
     };
     let claims = Listable::core(CLAIM);
     let mut searches = Searches::default();
+    // A deleted namespace takes all its objects with it.
     for namespace in deletes.namespaces.keys() {
         searches.add(namespace, &kinds.namespaced);
         searches.add(namespace, claims.as_slice());
     }
+    // A deleted CRD takes the objects of its kind in every namespace.
     for (_, definition) in deletes.definitions.values() {
         searches.add("", Listable::defined_by(definition).as_slice());
     }
+    // Any other object takes its dependents. Claims hold data, so even a narrow search lists them for likely owners.
     for identity in objects {
         if is_wide || is_operated(identity) || is_stateful_set(identity) {
             searches.add(&identity.namespace, claims.as_slice());
@@ -281,7 +299,8 @@ async fn searches(session: &Session, deletes: &Deletes, extent: Extent) -> Resul
             searches.add(&identity.namespace, &kinds.namespaced);
         }
     }
-    // These are the longest lists, and count only without an owner, so only with their namespace.
+    // Derived kinds, such as pods, have the longest lists. Their marks count only on objects without an owner, and
+    // those are lost only with their namespace.
     for (namespace, listables) in &mut searches.0 {
         if !deletes.namespaces.contains_key(namespace) {
             listables.retain(|_, listable| !is_derived(&listable.api.api_version, &listable.kind));
@@ -299,6 +318,7 @@ fn has_owner(live: &Json) -> bool {
     !items(&live["metadata"]["ownerReferences"]).is_empty()
 }
 
+/// Whether a kind is one of the built-in [`DERIVED`] kinds.
 fn is_derived(api_version: &str, kind: &str) -> bool {
     DERIVED.contains(&kind) && kinds::by_manifest(api_version, kind).is_some()
 }
@@ -318,6 +338,7 @@ pub(crate) async fn scale_down_refusal(
     prior: &Json,
     desired: &Json,
 ) -> Result<Option<String>, Failure> {
+    // The range of the pods' ordinals.
     let ordinals = |properties: &Json| {
         let start = properties["spec"]["ordinals"]["start"].as_u64().unwrap_or_default();
         Some(start..start + properties["spec"]["replicas"].as_u64()?)
@@ -325,6 +346,7 @@ pub(crate) async fn scale_down_refusal(
     let Some(after) = ordinals(desired) else { return Ok(None) };
     // The prior properties lack the count if it was not declared.
     let before = ordinals(prior).unwrap_or(0..u64::MAX);
+    // A claim is named `TEMPLATE-SET-ORDINAL`.
     let is_scaled_away = |claim: &str| {
         template_names(desired).iter().any(|template| {
             let rest = claim.strip_prefix(format!("{template}-{}-", set.name).as_str());
@@ -334,6 +356,7 @@ pub(crate) async fn scale_down_refusal(
     };
     let claims = Listable::core(CLAIM);
     let mut lost = Vec::new();
+    // `|_| true`: the check cannot do without this list.
     for (claim, live) in search(session, claims.as_slice(), &set.namespace, &|_| true).await? {
         if is_scaled_away(&claim.name)
             && let Some(mark) = mark_of(&claim, &live)

@@ -32,7 +32,7 @@ impl Listable {
     pub(super) fn defined_by(definition: &Json) -> Option<Self> {
         let spec = &definition["spec"];
         let served = items(&spec["versions"]).iter().filter(|version| version["served"] == true);
-        // Any other version may need a webhook.
+        // Prefer the storage version, since any other may need a conversion webhook.
         let version = served.min_by_key(|version| version["storage"] != true)?;
         let api = Route {
             api_version: format!("{}/{}", text(&spec["group"]), text(&version["name"])),
@@ -75,6 +75,8 @@ impl Kinds {
         }
     }
 
+    /// Records that some kinds could not be discovered. The failure is kept only if it is transient and concerns a
+    /// built-in API.
     fn skip(&mut self, description: String, api_version: &str, failure: Failure) {
         self.unlisted.push(description);
         if !is_permanent(&failure) && !is_extension(api_version) {
@@ -82,9 +84,11 @@ impl Kinds {
         }
     }
 
+    /// Asks the server for its kinds. Those that cannot be determined are described in `unlisted`.
     pub(super) async fn discover(session: &Session) -> Self {
         let mut kinds = Self::default();
         let (core, groups) = join(index(session, "/api"), index(session, "/apis")).await;
+        // Without aggregated discovery, each API version needs a request of its own.
         let mut versions = Vec::new();
         match core {
             Ok(document) if document["items"].is_array() => kinds.add_aggregated(&document),
@@ -151,6 +155,7 @@ impl Kinds {
         }
     }
 
+    /// Adds a kind if its objects can be listed and deleted. Events are left out.
     fn add(&mut self, kind: &str, api: Route, verbs: &Json) {
         let can = |wanted: &str| items(verbs).iter().any(|verb| verb == wanted);
         if can("list") && can("delete") && kind != "Event" {
@@ -161,14 +166,14 @@ impl Kinds {
 }
 
 /// The objects of a kind, each with its metadata.
-pub(super) type Listed = Result<Vec<(Identity, Json)>, Failure>;
+pub(super) type ListOutcome = Result<Vec<(Identity, Json)>, Failure>;
 
 /// Lists some kinds in a namespace, or in all if that is empty.
 pub(super) async fn list_each<'k>(
     session: &Session,
     kinds: &'k [Listable],
     namespace: &str,
-) -> Vec<(&'k Listable, Listed)> {
+) -> Vec<(&'k Listable, ListOutcome)> {
     let mut lists = Vec::new();
     for kind in kinds {
         lists.push(list(session, kind, namespace));
@@ -177,14 +182,14 @@ pub(super) async fn list_each<'k>(
     kinds.iter().zip(listed).collect()
 }
 
-/// The objects of some kinds, as far as they can be listed at all. It does without those of an extension that fails,
-/// unless `is_needed` says otherwise.
+/// Lists the objects of some kinds. A kind is skipped if its list fails permanently, or if it belongs to an extension
+/// API that fails and `is_needed` is false for it. Any other failure is an error.
 pub(super) async fn search(
     session: &Session,
     kinds: &[Listable],
     namespace: &str,
     is_needed: &(dyn Fn(&Listable) -> bool + Sync),
-) -> Listed {
+) -> ListOutcome {
     let mut found = Vec::new();
     for (kind, listed) in list_each(session, kinds, namespace).await {
         match listed {
@@ -200,10 +205,11 @@ pub(super) async fn search(
     Ok(found)
 }
 
-async fn list(session: &Session, kind: &Listable, namespace: &str) -> Listed {
+/// Lists the metadata of one kind's objects, and retries after a transient failure.
+async fn list(session: &Session, kind: &Listable, namespace: &str) -> ListOutcome {
     let mut listed = list_all(session, &kind.api, namespace).await;
     for pause in PAUSES {
-        // The session has waited for a server that names a pause.
+        // A response with `Retry-After` has already been retried by the session.
         if listed.as_ref().is_err_and(|failure| {
             failure.code().may_pass() && failure.retry_after.is_none() && !is_permanent(failure)
         }) {
@@ -215,6 +221,7 @@ async fn list(session: &Session, kind: &Listable, namespace: &str) -> Listed {
     Ok(objects.map(|live| (identity_in_list(&kind.api.api_version, &kind.kind, &live), live)).collect())
 }
 
+/// The identity of an item of a list, which does not name its own kind.
 pub(super) fn identity_in_list(api_version: &str, kind: &str, live: &Json) -> Identity {
     named(api_version, kind, text(&live["metadata"]["namespace"]), text(&live["metadata"]["name"]))
 }

@@ -21,7 +21,7 @@ use formwork_plugin::{Contents, ContentsRequest, Fate, ManagedObject};
 use owners::Owners;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// An object, whatever version or resource type it is declared with.
+/// The identity of an object, independent of the API version and the resource type that it is declared with.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Key {
     group: String,
@@ -55,13 +55,14 @@ struct Deletes {
     by_key: BTreeMap<Key, Delete>,
     /// The existing namespaces among them, by name.
     namespaces: BTreeMap<String, usize>,
-    /// The existing definitions among them, by the group and the kind that they define.
+    /// The existing CRDs among them, with their live objects, by the group and the kind that they define.
     definitions: BTreeMap<(String, String), (usize, Json)>,
     /// The answers for the resources of namespaces that stay, or that another delete stands for.
     spared: Vec<Contents>,
 }
 
 impl Deletes {
+    /// Collects the deletes of a request, and sets aside those of namespaces that will stay.
     async fn read(
         session: &Session,
         request: &ContentsRequest,
@@ -73,6 +74,7 @@ impl Deletes {
                 continue;
             }
             let used = use_of(object);
+            // Several resources may share one namespace. Only the first of them stands for its deletion.
             if let Some(used) = &used {
                 let spared = if deletes.by_key.contains_key(&Key::of(&used.namespace)) {
                     Some(Contents::of(index))
@@ -92,6 +94,7 @@ impl Deletes {
         Ok(deletes)
     }
 
+    /// Adds a delete. A namespace or a CRD is also read, and indexed as a container if it exists.
     async fn add(&mut self, session: &Session, delete: Delete) -> Result<(), Failure> {
         let key = Key::of(&delete.identity);
         if key.is("", "Namespace") {
@@ -121,6 +124,7 @@ pub(crate) async fn contents(session: &Session, request: &ContentsRequest) -> Re
     let managed: BTreeSet<Key> =
         request.objects.iter().filter_map(identity_of).map(|identity| Key::of(&identity)).collect();
     let deletes = Deletes::read(session, request, &managed).await?;
+    // Start with an empty result for each delete.
     let mut all: BTreeMap<usize, Contents> =
         deletes.spared.iter().map(|contents| (contents.deleted, contents.clone())).collect();
     for (key, Delete { index, .. }) in &deletes.by_key {
@@ -131,6 +135,7 @@ pub(crate) async fn contents(session: &Session, request: &ContentsRequest) -> Re
         }
         all.insert(*index, contents);
     }
+    // Refuse the deletes that would remove an object that is marked to be kept.
     let findings = kept::check_plan(session, &deletes, &managed).await?;
     if let Some(failure) = findings.failure
         && let Some(first) = deletes.by_key.values().next()
@@ -143,11 +148,14 @@ pub(crate) async fn contents(session: &Session, request: &ContentsRequest) -> Re
     for (index, reason) in findings.refusals {
         all.entry(index).or_insert_with(|| Contents::of(index)).refusal = Some(reason);
     }
+    // Refuse the deletes that would uninstall a Helm release only because it is renamed.
     for (index, reason) in super::helm::renames(session, request).await? {
         all.entry(index).or_insert_with(|| Contents::of(index)).refusal = Some(reason);
     }
 
-    // An owner is in its dependent's namespace, or in none. Only a volume depends on an object in a namespace.
+    // Find the managed objects that should remain, but would be lost. `exposed` collects those that could be lost
+    // through an owner. An owner is in its dependent's namespace, or is cluster-scoped. The only cluster-scoped object
+    // that depends on a namespaced one is a volume.
     let namespaces: BTreeSet<&str> = deletes.by_key.keys().map(|key| key.namespace.as_str()).collect();
     let mut exposed = Vec::new();
     for (index, object) in request.with_fate(Fate::Remains) {
@@ -180,6 +188,7 @@ pub(crate) async fn contents(session: &Session, request: &ContentsRequest) -> Re
         add_managed(&mut all, &causes, index);
     }
 
+    // Finally, the objects that no resource declares.
     unmanaged::add(session, &deletes, &mut owners, request, &managed, &mut all).await;
     Ok(all.into_values().collect())
 }
@@ -201,11 +210,12 @@ pub(crate) async fn check_unmarked(
     }
 }
 
-/// The relation of a resource to its object, if that is an existing namespace.
+/// How a resource relates to its namespace, as creator or as user; `None` unless it is an existing namespace resource.
 fn use_of(object: &ManagedObject) -> Option<NamespaceUse> {
     NamespaceUse::of(&object.resource_type, object.native_id.as_ref()?)
 }
 
+/// Adds the managed object at an index of the request to the contents of each of these deletes.
 fn add_managed(all: &mut BTreeMap<usize, Contents>, deletes: &BTreeSet<usize>, object: usize) {
     for delete in deletes {
         all.entry(*delete).and_modify(|contents| contents.managed.push(object));

@@ -80,6 +80,7 @@ impl<'a> Owners<'a> {
         desired: &Json,
     ) -> Result<BTreeSet<usize>, Failure> {
         let mut links = self.known.get(&Key::of(identity)).cloned().flatten().unwrap_or_default();
+        // Judge the object as it will be after its update: the desired owners replace those declared before.
         if !desired.is_null() {
             let released: Vec<Key> = self.owners_in(identity, prior).await?.iter().map(Key::of).collect();
             links.owners.retain(|owner| !released.contains(&Key::of(owner)));
@@ -88,7 +89,7 @@ impl<'a> Owners<'a> {
             links.bound_to =
                 if is_retained { None } else { links.bound_to.or_else(|| bound_to(identity, desired)) };
         }
-        // Read the chain of owners level by level, so that `through` can follow it without requests.
+        // Read the chain of owners level by level, so that `deletes_through` can follow it without requests.
         let mut level: Vec<Identity> = links.all().cloned().collect();
         for _ in 0..MAX_DEPTH {
             self.read(level.clone()).await?;
@@ -96,22 +97,24 @@ impl<'a> Owners<'a> {
             let above = keys.iter().filter_map(|key| self.known.get(key)?.as_ref());
             level = above.flat_map(Links::all).cloned().collect();
         }
-        Ok(self.through(&identity.kind, &links, MAX_DEPTH))
+        Ok(self.deletes_through(&identity.kind, &links, MAX_DEPTH))
     }
 
-    /// The deletes that remove an object of a kind through its links.
-    fn through(&self, kind: &str, links: &Links, depth: usize) -> BTreeSet<usize> {
+    /// The deletes that remove an object of a kind through its links. `depth` limits the chain of owners.
+    fn deletes_through(&self, kind: &str, links: &Links, depth: usize) -> BTreeSet<usize> {
         let Some(depth) = depth.checked_sub(1) else { return BTreeSet::new() };
+        // The deletes that remove one owner: empty if the owner stays, and `None` if it does not exist.
         let of = |owner: &Identity| {
             let key = Key::of(owner);
             let mut causes = self.deletes.containers_of(&key);
             match (self.deletes.by_key.get(&key), self.known.get(&key)) {
                 (Some(delete), _) => {
+                    // A replaced StatefulSet may leave its claims and pods to its successor.
                     if !delete.handover.keeps(kind) {
                         causes.insert(delete.index);
                     }
                 }
-                (None, Some(Some(links))) => causes.extend(self.through(&key.kind, links, depth)),
+                (None, Some(Some(links))) => causes.extend(self.deletes_through(&key.kind, links, depth)),
                 (None, _) => return None,
             }
             Some(causes)
@@ -138,6 +141,7 @@ impl<'a> Owners<'a> {
             if owner.check().is_err() {
                 continue;
             }
+            // An owner reference has no namespace: a namespaced owner is in that of its dependent.
             match resolve(self.session, &owner).await {
                 Ok(api) if api.namespaced => owner.namespace.clone_from(&identity.namespace),
                 Ok(_) => {}
@@ -151,12 +155,14 @@ impl<'a> Owners<'a> {
 }
 
 impl Links {
+    /// Every linked object.
     fn all(&self) -> impl Iterator<Item = &Identity> {
         self.owners.iter().chain(&self.bound_to)
     }
 }
 
-/// The claim of a volume, the Service of endpoints, or the account of a token.
+/// The object with which the control plane deletes this one without an owner reference: the claim of a volume, the
+/// Service of an `Endpoints`, or the service account of a token Secret.
 fn bound_to(identity: &Identity, object: &Json) -> Option<Identity> {
     if identity.api_version != "v1" {
         return None;
@@ -202,6 +208,7 @@ pub(super) async fn read_group(
     try_join_all(reads).await
 }
 
+/// Reads one object; `None` if it does not exist.
 async fn read_one(session: &Session, identity: Identity) -> Result<(Identity, Option<Json>), Failure> {
     match find(session, &identity).await {
         Ok(found) => Ok((identity, found.map(|found| found.live))),

@@ -1,4 +1,7 @@
 //! Decides whether a namespace stays although a resource of it is deleted. A plan and the delete itself both ask here.
+//!
+//! Several resources can share a namespace through `createNamespace`. The one that created it is its *owner*, and those
+//! that found it there are its *users*.
 
 use super::listing::{Kinds, search};
 use super::{Key, named, use_of};
@@ -22,6 +25,7 @@ pub(crate) struct Leaving {
 }
 
 impl Leaving {
+    /// Adds a deleted resource, as the owner or as a user.
     pub(crate) fn add(&mut self, used: &NamespaceUse) {
         match &used.user {
             Some(user) => _ = self.users.insert(user.clone()),
@@ -50,7 +54,7 @@ impl fmt::Display for Remaining {
     }
 }
 
-/// The answer for a deleted resource of a request, if its namespace stays.
+/// If the namespace of the deleted resource at `index` stays, returns a result that says why. Otherwise `None`.
 pub(super) async fn spared(
     session: &Session,
     request: &ContentsRequest,
@@ -60,6 +64,7 @@ pub(super) async fn spared(
     let object = &request.objects[index];
     let Some(used) = use_of(object) else { return Ok(None) };
     let Some(found) = find(session, &used.namespace).await? else { return Ok(None) };
+    // Judge all deletes of this namespace's resources together.
     let mut leaving = Leaving::default();
     for other in request.objects.iter().filter(|other| other.fate != Fate::Remains).filter_map(use_of) {
         if other.namespace.name == used.namespace.name {
@@ -68,6 +73,7 @@ pub(super) async fn spared(
     }
     let Some(reason) = remaining(session, &found.live, &leaving, managed).await? else { return Ok(None) };
     let mut contents = Contents::of(index);
+    // The owner is being replaced by a namespace of the same name, whose create needs the old one to be gone.
     if used.user.is_none() && object.desired_properties["metadata"]["name"] == used.namespace.name {
         contents.refusal =
             Some(format!("the namespace cannot be replaced, since {reason}. Remove that first"));
@@ -87,6 +93,7 @@ pub(in crate::calls) async fn remaining(
 ) -> Result<Option<Remaining>, Failure> {
     let users = users_of(live);
     let is_leaving = |user: &&str| leaving.users.contains(*user);
+    // Only the owner may delete the namespace, or a user to which a deleted owner has left it.
     let has_heir = is_left_to_users(live) && users.iter().any(is_leaving);
     if !leaving.has_owner && !has_heir {
         return Ok(Some(Remaining::Foreign));
@@ -99,6 +106,7 @@ pub(in crate::calls) async fn remaining(
     if !is_of_sources || is_terminating(live) {
         return Ok(None);
     }
+    // Another project may use the namespace without being listed, so look for objects that Formwork has applied in it.
     let kinds = Kinds::try_discover(session).await?;
     let objects = search(session, &kinds.namespaced, text(&live["metadata"]["name"]), &|_| false).await?;
     let other =

@@ -49,6 +49,7 @@ pub(super) async fn add(
         }
     }
     for (namespace, holders) in holders {
+        // Report the claims that are lost, and then warn about those that a replaced StatefulSet keeps.
         let claims = add_claims(session, owners, namespace, managed, all).await;
         for delete in holders.into_iter().filter(|delete| is_stateful_set(&delete.identity)) {
             let Some(contents) = all.get_mut(&delete.index) else { continue };
@@ -121,7 +122,7 @@ async fn add_claims(
     Ok(names)
 }
 
-/// The fate of the existing claims of a replaced set. They are named `TEMPLATE-SET-ORDINAL`.
+/// The warning that a replaced `StatefulSet` keeps its existing claims, which are named `TEMPLATE-SET-ORDINAL`.
 fn handover_warning(delete: &Delete, set: &Json, claims: &[String]) -> Option<String> {
     let pods = match delete.handover {
         Handover::Nothing => return None,
@@ -156,6 +157,7 @@ fn is_generated(identity: &Identity, live: &Json) -> bool {
     }
 }
 
+/// Joins the first [`MAX_NAMED`] names, and counts the rest.
 fn truncated_list(names: &[String]) -> String {
     let shown = names[..names.len().min(MAX_NAMED)].join(", ");
     match names.len().saturating_sub(MAX_NAMED) {

@@ -28,7 +28,8 @@ struct Earlier {
     values: Data,
 }
 
-/// [`settle`] for an update. In a restore, the Secret gets the data that it had before the failed apply.
+/// Fills the Secret of generated values for an update, as [`settle`] does, and records the values that it replaces. In
+/// a restore, the Secret instead gets the data that it had before the failed apply.
 pub(crate) async fn settle_update(
     session: &Session,
     context: &CallContext,
@@ -43,6 +44,7 @@ pub(crate) async fn settle_update(
     };
     let found = find(session, &declared.identity).await?;
     let stored = found.and_then(|found| found.live["data"].as_object().cloned()).unwrap_or_default();
+    // If this operation is a restore, the id of the apply that it rolls back.
     let apply = restored_apply(operation);
     let before = data_before(stored, apply.as_ref().unwrap_or(operation).as_str());
     if apply.is_some() {
@@ -52,11 +54,13 @@ pub(crate) async fn settle_update(
         let after = declared.manifest["data"].as_object().cloned().unwrap_or_default();
         declared.manifest["data"][EARLIER] = note(&before, &after, operation.as_str()).into();
     }
+    // These values were not in the declaration, so the redactor does not know them yet.
     declared.secrets.add_json(&declared.manifest["data"]);
     Ok(())
 }
 
-/// Data with each declared key, since a missing one is drift. A key that only the state had recorded is stored empty anyway.
+/// Adds an empty value for each declared key that `data` lacks, since a missing key is drift. A key that only the state
+/// had recorded is stored empty anyway.
 fn with_declared_keys(mut data: Data, declared: &Json) -> Data {
     for key in declared.as_object().into_iter().flat_map(Map::keys) {
         data.entry(key.as_str()).or_insert_with(|| "".into());
@@ -75,7 +79,7 @@ fn data_before(mut data: Data, operation: &str) -> Data {
     data
 }
 
-/// The value of [`EARLIER`] for an update.
+/// Encodes the value of [`EARLIER`] for an update: the previous values of the keys that differ.
 fn note(before: &Data, after: &Data, operation: &str) -> String {
     let changed = before.keys().chain(after.keys()).filter(|key| before.get(*key) != after.get(*key));
     let values = changed.map(|key| (key.clone(), before.get(key).cloned().unwrap_or_default())).collect();

@@ -19,10 +19,12 @@ use formwork_plugin::{Opinion, PropertyChange};
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
+/// Decodes a Secret's base64 value as UTF-8 text.
 fn decoded(value: &str) -> Option<String> {
     String::from_utf8(STANDARD.decode(value).ok()?).ok()
 }
 
+/// Decodes a Secret's base64 value as JSON.
 fn parsed<T: DeserializeOwned>(value: &Json) -> Option<T> {
     serde_json::from_str(&decoded(value.as_str()?)?).ok()
 }
@@ -45,6 +47,7 @@ pub(crate) async fn try_settle(session: &Session, declared: &mut DeclaredObject)
     let Some(Filled { entries, known, settled }) = fill(session, declared).await? else {
         return Ok(Opinion::default());
     };
+    // An entry is edited if the write changes its stored value.
     let is_edited = |entry: &&Entry| {
         known.stored.get(&entry.key).is_some_and(|stored| Some(stored) != settled.values.get(&entry.key))
     };
@@ -52,6 +55,7 @@ pub(crate) async fn try_settle(session: &Session, declared: &mut DeclaredObject)
         check_hooks_run(session, &declared.identity, edited).await?;
     }
     let mut opinion = settled.warnings.iter().cloned().fold(Opinion::default(), Opinion::warn);
+    // The chart generates new values at each rendering, so tell the planner which of them will not be written.
     let unchanged = |path: Path| PropertyChange::new(Path::of([Step::UNCHANGED]).join(&path), None, None);
     if known.has(&settled) {
         opinion.changes.push(unchanged(Path::of(["stringData"])));
@@ -72,6 +76,7 @@ async fn check_hooks_run(session: &Session, secret: &Identity, edited: &Entry) -
         let record = Record::load(session, &phase_of(&secret.namespace, release, stage)).await?;
         let is_hook = |hook: &Json| runs_at(hook, &["-upgrade"]);
         let Some(record) = record.filter(|record| record.spec.hooks.iter().any(is_hook)) else { continue };
+        // A new revision or an unfinished run makes the hooks run anyway.
         if record.spec.revision != *revision || record.run.is_some() {
             return Ok(());
         }
@@ -88,10 +93,13 @@ async fn check_hooks_run(session: &Session, secret: &Identity, edited: &Entry) -
     Err(Failure::new(Cause::Invalid, message))
 }
 
+/// The name of the release to which a Secret of generated values belongs.
 fn release_of(secret: &Identity) -> Option<&str> {
     secret.name.strip_prefix("formwork.helm.")?.strip_suffix(".generated")
 }
 
+/// Chooses each generated value, and writes it into the manifest. `None` unless the object is a release's Secret of
+/// generated values.
 async fn fill(session: &Session, declared: &mut DeclaredObject) -> Result<Option<Filled>, Failure> {
     let DeclaredObject { identity, manifest, secrets, .. } = declared;
     if identity.kind != "Secret" || manifest["type"] != SECRET_TYPE || identity.namespace.is_empty() {
@@ -106,6 +114,7 @@ async fn fill(session: &Session, declared: &mut DeclaredObject) -> Result<Option
     // Helm may have generated other values since it got the release back.
     let found = if is_owned_by_helm { None } else { find(session, identity).await? };
     let mut known = candidates(&found.map(|found| found.live).unwrap_or_default(), manifest);
+    // A value that is not stored yet may already be in use in the cluster, as after an installation by Helm.
     for entry in &entries {
         if !known.stored.contains_key(&entry.key)
             && let Some(live) = live_object(session, entry).await?
@@ -117,6 +126,7 @@ async fn fill(session: &Session, declared: &mut DeclaredObject) -> Result<Option
         }
     }
     let settled = settle::settle(&entries, &known).map_err(|reason| Failure::new(Cause::Invalid, reason))?;
+    // Write the chosen values and their index, and have both forms of each redacted from messages.
     let index = json!(settled.entries).to_string();
     for (key, value) in
         settled.values.iter().map(|(key, value)| (key.as_str(), value)).chain([(INDEX, &index)])
@@ -154,6 +164,7 @@ async fn live_object(session: &Session, entry: &Entry) -> Result<Option<Json>, F
     Ok(find(session, &identity).await?.map(|found| found.live))
 }
 
+/// The value of a generated field in its live object. The server stores a Secret's `stringData` encoded, in `data`.
 fn live_value(entry: &Entry, live: &Json) -> Option<String> {
     match &entry.path[..] {
         [field, key] if entry.kind == "Secret" && field == "stringData" => {

@@ -1,4 +1,5 @@
-//! Runs hooks as Helm does: one after another, each as a new object, and deleted by its policy.
+//! Runs a chart's hooks as Helm does: one after another, each as a new object, and deleted by its policy. A *run* is
+//! one pass through the hooks of an event, such as `pre-install`.
 
 use super::identity_of;
 use super::record::Run;
@@ -28,6 +29,7 @@ pub(super) enum Progress {
     Failed(String),
 }
 
+/// The identity of a hook's object. `default` is its namespace if it names none.
 fn identity(hook: &Json, default: &str) -> Identity {
     let metadata = &hook["metadata"];
     let namespace =
@@ -35,6 +37,7 @@ fn identity(hook: &Json, default: &str) -> Identity {
     identity_of(text(&hook["apiVersion"]), text(&hook["kind"]), namespace, text(&metadata["name"]))
 }
 
+/// The id of the run that created a live hook object.
 fn run_of(live: &Json) -> Option<&str> {
     live["metadata"]["annotations"][RUN_ANNOTATION].as_str()
 }
@@ -49,7 +52,8 @@ fn is_in_the_way(hook: &Json, live: &Json) -> bool {
     !may_go && !is_terminating(live) && hook["kind"] != "CustomResourceDefinition"
 }
 
-/// Rejects the hooks of an event if an object is in the way of one. Even if the plan deletes that, it does so after them.
+/// Rejects the hooks of an event if an existing object has the name of one and may not be replaced. A plan that deletes
+/// that object does so only after the hooks. Objects created by the `unfinished` run do not count.
 pub(super) async fn check_names_are_free(
     session: &Session,
     namespace: &str,
@@ -89,6 +93,7 @@ pub(super) async fn advance(
     {
         let identity = identity(hook, namespace);
         let subject = format!("the {} hook {identity}", run.event);
+        // A rejection fails the hook. Any other error is retried at the next poll, until the hook's timeout.
         let progress =
             step(session, hook, &identity, run).await.unwrap_or_else(|failure| match failure.cause {
                 Cause::Credentials | Cause::Denied | Cause::Invalid | Cause::Malformed => {
@@ -110,6 +115,7 @@ pub(super) async fn advance(
             }
             Progress::Waiting(note) => return Ok(Progress::Waiting(format!("{subject}: {note}"))),
         }
+        // Stop while the caller still has time to save the progress.
         if Instant::now() + MARGIN > session.deadline {
             return Ok(Progress::Waiting(format!("running the {} hooks", run.event)));
         }
@@ -133,6 +139,7 @@ async fn step(
     identity.check()?;
     let live = find(session, identity).await?.map(|found| found.live);
     let live = match (live, &run.uid) {
+        // This run has created the object in an earlier poll.
         (Some(live), _) if run_of(&live) == Some(&run.id) => live,
         // A Job may be removed as soon as it ends.
         (_, Some(uid)) => {
@@ -142,6 +149,7 @@ async fn step(
                 _ => Progress::Failed("it was deleted before it was seen to finish".to_owned()),
             });
         }
+        // An existing CRD is never replaced, since deleting it would delete its objects.
         (Some(_), None) if identity.kind == "CustomResourceDefinition" => return Ok(Progress::Done),
         (Some(live), None) => {
             if is_in_the_way(hook, &live) {
@@ -157,6 +165,7 @@ async fn step(
         (None, None) => create(session, hook, identity, run).await?,
     };
     run.uid = Some(text(&live["metadata"]["uid"]).to_owned());
+    // Only a Job or a Pod is awaited. Any other hook is done once it exists.
     Ok(match (&*identity.api_version, &*identity.kind, readiness(&live)) {
         ("v1", "Pod", Readiness::Ready) if live["status"]["phase"] != "Succeeded" => {
             Progress::Waiting("waiting for the pod to end".to_owned())
@@ -171,6 +180,7 @@ async fn step(
     })
 }
 
+/// Creates a hook's object, annotated with the id of the run, and returns it.
 async fn create(session: &Session, hook: &Json, identity: &Identity, run: &Run) -> Result<Json, Failure> {
     let mut manifest = hook.clone();
     // It has annotations, or it would not be a hook.
@@ -180,6 +190,7 @@ async fn create(session: &Session, hook: &Json, identity: &Identity, run: &Run) 
     Ok(session.send(objects.create(&parameters, manifest.to_string().into_bytes())).await?.body)
 }
 
+/// Deletes an object if it exists and `is_ours` accepts it.
 async fn remove(
     session: &Session,
     identity: &Identity,

@@ -36,6 +36,7 @@ const REQUEST: &str = "helm ";
 /// The event of the run that sets Helm's records aside.
 const TAKE_OVER: &str = "take-over";
 
+/// Parses the `spec` of a phase's properties.
 fn spec_of(properties: &Json) -> Result<Spec, Failure> {
     // The error could quote a secret.
     let invalid = |_| {
@@ -47,8 +48,9 @@ fn spec_of(properties: &Json) -> Result<Spec, Failure> {
 /// Checks a write against the release that Helm may have under its name, the last write, and the objects in its hooks' way.
 pub(crate) async fn dry_run(session: &Session, properties: &Json, is_new: bool) -> Result<Opinion, Failure> {
     let mut known = properties.clone();
-    // These may have unknown values.
+    // The hooks may have values that are not known yet, so the rest is parsed without them.
     known["spec"].as_object_mut().into_iter().for_each(|spec| spec.retain(|key, _| key != "hooks"));
+    // Tells the plan which hooks the write will run.
     let mut announced = None;
     let checked = async {
         let spec = spec_of(&known)?;
@@ -63,6 +65,7 @@ pub(crate) async fn dry_run(session: &Session, properties: &Json, is_new: bool) 
         } else if is_new && releases::is_visibly_owned_by_helm(session, namespace, &spec.release).await? {
             return Ok(None);
         }
+        // Decide on the run as `write` would, but save nothing.
         let old = Record::load(session, &phase_of(namespace, &spec.release, spec.stage)).await?;
         old.iter().try_for_each(|old| check_has_templates(&old.spec, &spec))?;
         let mut record = Record::new(Spec { hooks: items(&properties["spec"]["hooks"]).to_vec(), ..spec });
@@ -111,6 +114,7 @@ fn check_has_templates(old: &Spec, new: &Spec) -> Result<(), Failure> {
     Err(Failure::new(Cause::Invalid, message))
 }
 
+/// The identity of one of a release's two phases.
 fn phase_of(namespace: &str, release: &str, stage: Stage) -> Identity {
     identity_of(phase::API_VERSION, phase::KIND, namespace, &stage.name(release))
 }
@@ -138,6 +142,7 @@ pub(crate) async fn write(
     secret_paths: &[Path],
 ) -> Result<ProgressResult, Failure> {
     let identity = DeclaredObject::new(Type::Custom, properties, &[])?.identity;
+    // The properties that are returned to Formwork have their secrets taken out.
     let mut answer = properties.clone();
     let secrets = secret_paths.iter().filter_map(|path| Some(path.get_mut(&mut answer)?.take())).collect();
     let mut record = Record {
@@ -148,6 +153,7 @@ pub(crate) async fn write(
         ..Record::new(spec_of(properties)?)
     };
     match current(session, &identity).await? {
+        // A record of another create. A repetition of this create would have the same token.
         Some(old) if operation == Operation::Create && old.token != record.token && !old.is_replaced => {
             let message = format!(
                 "Formwork has already installed the release `{}` in `{}`; to take it over, set `adopt = true`",
@@ -163,6 +169,7 @@ pub(crate) async fn write(
         None if operation == Operation::Update => {
             return Err(Failure::new(Cause::Missing, format!("{identity} does not exist")));
         }
+        // Helm has installed the release, so it is taken over, and no hook runs.
         None if releases::check(session, &identity.namespace, &record.spec).await?.is_some() => {
             // The record of an earlier takeover would make this one look complete.
             let last = phase_of(&identity.namespace, &record.spec.release, Stage::After);
@@ -173,6 +180,7 @@ pub(crate) async fn write(
         }
         None => record.start_write(),
     }
+    // The last phase exists again, so clear any note that its delete left on the first.
     if operation == Operation::Create && record.spec.stage == Stage::After {
         note_left_objects(session, &identity.namespace, &record.spec.release, None).await?;
     }
@@ -183,6 +191,7 @@ pub(crate) async fn write(
     })
 }
 
+/// Whether the call is part of a restore: the rollback of a failed apply.
 fn is_restore(context: &CallContext) -> bool {
     context.operation.as_ref().and_then(restored_apply).is_some()
 }
@@ -212,6 +221,7 @@ pub(crate) fn without_instruction(config: &Secret<Json>) -> Option<Secret<Json>>
     Some(Secret::new(members.into()))
 }
 
+/// A result that asks to be polled, with a request id that [`request`] can parse.
 fn in_progress(operation: Operation, id: NativeId, note: String) -> ProgressResult {
     let request = format!("{REQUEST}{}", serde_json::json!([operation, id]));
     ProgressResult { status_message: Some(note), ..ProgressResult::in_progress(operation, request, Some(id)) }
@@ -238,12 +248,14 @@ pub(crate) async fn read(
     if secrets == Secrets::Show {
         properties["spec"] = serde_json::json!(spec);
     }
-    // An operation must find the first phase as its plan did, although it has deleted the last one since.
+    // A note that this operation has made itself does not count: the operation must find the first phase as its plan
+    // did, although it has deleted the last phase since.
     let has_left_objects = record.left_objects_in.is_some()
         && record.left_objects_in != context.operation.as_ref().map(ToString::to_string);
     let is_owned_by_helm = record.taken_over_in.is_some()
         && releases::is_visibly_owned_by_helm(session, &identity.namespace, &spec.release).await?;
     let runs_delete_hooks = record.is_installed && !has_left_objects && !is_owned_by_helm;
+    // If a run is unfinished, or a delete would run no hooks, say so, so that a plan names the right hooks.
     if let Some(members) = properties.as_object_mut() {
         members.shift_remove(UNFINISHED);
         if record.run.is_some() || !runs_delete_hooks {
@@ -279,30 +291,35 @@ pub(crate) async fn delete(
     let operation = context.operation.as_ref().map(ToString::to_string);
     let restored = context.operation.as_ref().and_then(restored_apply).map(|apply| apply.to_string());
     if record.taken_over_in.is_some() {
+        // This delete rolls back the takeover, so Helm gets the release back.
         if record.taken_over_in == operation || record.taken_over_in == restored {
             releases::return_to_helm(session, namespace, &record.spec.release).await?;
         }
+        // A release that Helm has again is not uninstalled.
         if releases::is_owned_by_helm(session, namespace, &record.spec.release).await? {
             return Record::remove(session, &identity).await.and(deleted);
         }
     }
-    // The objects that hooks have left stay too, since the others may use them.
+    // If the release's objects stay, no delete hook runs. Objects that hooks have left stay too, since the others may
+    // use them.
     if request.target_config.expose()[StepHooks::LEAVES_OBJECTS] == true || record.left_objects_in.is_some() {
         if record.spec.stage == Stage::After {
             note_left_objects(session, namespace, &record.spec.release, operation).await?;
         }
         return forget(session, &identity, &record).await.and(deleted);
     }
+    // The phase's delete event: `pre-delete` or `post-delete`.
     let event = record.spec.stage.events()[2];
     // Helm's uninstall of a failed release runs the delete hooks, even if the install hooks have failed.
     record.is_installed |= restored.is_some() && record.run.as_ref().is_none_or(|run| run.event != event);
+    // Resume an interrupted run of the delete hooks, but start a failed one again.
     let unfinished = record.run.take().filter(|run| run.event == event && run.failure.is_none());
     record.run = Some(unfinished.map_or_else(|| Run::new(event), Run::resumed));
     record.save(session, &identity).await?;
     poll(session, context, Operation::Delete, id.clone()).await
 }
 
-/// Deletes the record of a phase, and with the first one those that Helm has left.
+/// Deletes the record of a phase. With the first phase of a release that was taken over, also deletes Helm's records.
 async fn forget(session: &Session, identity: &Identity, record: &Record) -> Result<(), Failure> {
     if record.spec.stage == Stage::Before && record.taken_over_in.is_some() {
         releases::remove(session, &identity.namespace, &record.spec.release).await?;
@@ -335,6 +352,7 @@ pub(crate) async fn poll(
         _ if run.event == TAKE_OVER => {
             releases::hide_from_helm(session, namespace, &spec.release).await.map(|()| Progress::Done)
         }
+        // A release whose install hooks never succeeded runs no delete hooks.
         Operation::Delete if !record.is_installed => Ok(Progress::Done),
         _ => hooks::advance(session, namespace, spec, &mut run).await,
     };
@@ -348,12 +366,14 @@ pub(crate) async fn poll(
         }
         return forget(session, &identity, &record).await.map(|()| ProgressResult::deleted(id));
     }
+    // Save any progress. A finished run is removed from the record, and marks the release as installed.
     let run = if matches!(progress, Ok(Progress::Done)) { None } else { Some(run) };
     if run != record.run {
         record.is_installed |= run.is_none();
         record.run = run;
         record.save(session, &identity).await?;
     }
+    // Redacts and shortens a message.
     let shown = |message: String| Failure::new(Cause::Invalid, message).shown(&secrets).message;
     Ok(match progress.map_err(|failure| failure.shown(&secrets))? {
         Progress::Done => ProgressResult::success(operation, id, record.answer),

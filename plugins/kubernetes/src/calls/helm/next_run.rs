@@ -8,11 +8,12 @@ use crate::helm::phase::Spec;
 use formwork_core_model::Json;
 
 impl Record {
-    /// The event of an apply.
+    /// The event that an apply triggers: the install event until the release is installed, and then the upgrade event.
     fn write_event(&self) -> &'static str {
         self.spec.stage.events()[usize::from(self.is_installed)]
     }
 
+    /// Starts a run of an event's hooks. If there are none, the release counts as installed at once.
     fn start(&mut self, event: &str) {
         self.run = (!hooks_of(&self.spec.hooks, event).is_empty()).then(|| Run::new(event));
         self.is_installed |= self.run.is_none();
@@ -23,6 +24,7 @@ impl Record {
         self.start(self.write_event());
     }
 
+    /// Copies the release's history from the record of the last write.
     fn inherit(&mut self, old: &Self) {
         self.is_installed = old.is_installed;
         self.taken_over_in.clone_from(&old.taken_over_in);
@@ -35,12 +37,15 @@ impl Record {
         // An operation writes a resource a second time only to roll it back.
         let is_undo = !is_same && old.operation.is_some() && old.operation == self.operation;
         self.inherit(&old);
+        // An unfinished run of the delete hooks is dropped.
         match old.run.filter(|run| run.event != self.spec.stage.events()[2]) {
             Some(run) if run.event == TAKE_OVER => self.run = Some(Run::new(TAKE_OVER)),
             _ if is_undo => {}
+            // An interrupted run of the same revision continues where it stopped.
             Some(run) if is_same && run.failure.is_none() && run.event == self.write_event() => {
                 self.run = Some(run.resumed());
             }
+            // Nothing has changed, so no hook runs.
             None if is_same && !old.is_replaced => {}
             _ => self.start_write(),
         }
@@ -53,7 +58,7 @@ impl Record {
             // The call is repeated.
             run if old.operation == self.operation => self.run = run.map(Run::resumed),
             Some(run) if run.event == TAKE_OVER => self.run = Some(Run::new(TAKE_OVER)),
-            // A success would keep the next apply from running them.
+            // The install hooks have never succeeded. Record a failure, or the next apply would not run them.
             _ if !self.is_installed => {
                 let event = self.write_event();
                 let failure = Some(format!("the {event} hooks had not succeeded before this apply either"));

@@ -73,6 +73,7 @@ impl Run {
     }
 }
 
+/// The Secret that stores a phase's record.
 fn secret_of(phase: &Identity) -> Identity {
     identity_of("v1", "Secret", &phase.namespace, &format!("formwork.helm.{}", phase.name))
 }
@@ -120,6 +121,7 @@ impl Record {
         }
     }
 
+    /// Reads a phase's record from its Secret; `None` if there is none.
     pub(super) async fn load(session: &Session, phase: &Identity) -> Result<Option<Self>, Failure> {
         let secret = secret_of(phase);
         let Some(found) = find(session, &secret).await? else { return Ok(None) };
@@ -128,6 +130,7 @@ impl Record {
         unpacked(text(&found.live["data"]["record"]).as_bytes()).map(Some).ok_or_else(unreadable)
     }
 
+    /// Writes the record to the phase's Secret, as compressed JSON.
     pub(super) async fn save(&self, session: &Session, phase: &Identity) -> Result<(), Failure> {
         let mut packed = Vec::new();
         GzEncoder::new(json!(self).to_string().as_bytes(), Compression::fast())

@@ -33,7 +33,7 @@ struct Revision {
     status: String,
 }
 
-/// The records of a release that have an owner, oldest first.
+/// The records of a release whose `owner` label has this value, oldest first.
 async fn revisions(
     session: &Session,
     namespace: &str,
@@ -60,6 +60,7 @@ async fn revisions(
     Ok(found)
 }
 
+/// Helm's newest record of a release; `None` if Helm has none, or has uninstalled the release.
 async fn latest(session: &Session, namespace: &str, release: &str) -> Result<Option<Revision>, Failure> {
     Ok(revisions(session, namespace, release, HELM)
         .await?
@@ -92,6 +93,7 @@ pub(super) async fn is_visibly_owned_by_helm(
 async fn load(session: &Session, identity: &Identity) -> Result<Option<Json>, Failure> {
     let live = find(session, identity).await?.map(|found| found.live).unwrap_or_default();
     let stored = text(&live["data"]["release"]);
+    // Helm encodes its record in base64, and a Secret encodes that again.
     Ok(match &*identity.kind {
         "Secret" => STANDARD.decode(stored).ok().and_then(|inner| unpacked(&inner)),
         _ => unpacked(stored.as_bytes()),
@@ -101,6 +103,7 @@ async fn load(session: &Session, identity: &Identity) -> Result<Option<Json>, Fa
 /// The manifests that Helm has stored of a live object: that of the deployed revision, and those of failed upgrades since.
 /// There are none if Helm does not have its release, or if the user may not read the records.
 pub(crate) async fn stored_manifests(session: &Session, live: &Json) -> Result<Vec<Json>, Failure> {
+    // Helm names the release in the annotations of each object that it installs.
     let annotations = &live["metadata"]["annotations"];
     let release = text(&annotations["meta.helm.sh/release-name"]);
     let namespace = text(&annotations["meta.helm.sh/release-namespace"]);
@@ -121,6 +124,7 @@ pub(crate) async fn stored_manifests(session: &Session, live: &Json) -> Result<V
                 .as_str()
                 .is_none_or(|name| name == own_namespace.unwrap_or(namespace))
     };
+    // The parsed objects of each record are cached by the record's uid.
     let mut known = session.stored_objects().await;
     let mut manifests = Vec::new();
     for revision in &all[deployed..] {
@@ -151,6 +155,7 @@ pub(super) async fn check(
     namespace: &str,
     spec: &Spec,
 ) -> Result<Option<Vec<String>>, Failure> {
+    // Permission to list Helm's records is required only if a takeover is requested.
     let revision = match latest(session, namespace, &spec.release).await {
         Err(failure) if failure.cause == Cause::Denied && spec.take_over.is_none() => None,
         found => found?,
@@ -175,6 +180,7 @@ pub(super) async fn check(
     }
     let mut warnings =
         vec![format!("takes over {subject}. No hook runs, and Helm no longer lists the release")];
+    // Warn about each object that Helm installed and that is not declared.
     match read_rendered("release", text(&record["manifest"])) {
         Ok(objects) => warnings.extend(
             (objects
@@ -190,12 +196,14 @@ pub(super) async fn check(
     Ok(Some(warnings))
 }
 
+/// Sends a merge patch to one of Helm's records.
 async fn patch(session: &Session, record: &Identity, changes: Json) -> Result<(), Failure> {
     let parameters = PatchParams { field_manager: Some(MANAGER.to_owned()), ..PatchParams::default() };
     let records = collection(&resolve(session, record).await?, &record.namespace);
     session.send(records.patch(&escaped(&record.name), &parameters, &Patch::Merge(changes))).await.map(drop)
 }
 
+/// Sets the `owner` label of these records.
 async fn relabel(session: &Session, revisions: &[Revision], owner: &str) -> Result<(), Failure> {
     for revision in revisions {
         patch(session, &revision.identity, json!({"metadata": {"labels": {"owner": owner}}})).await?;

@@ -18,6 +18,7 @@ pub(crate) async fn renames(
     request: &ContentsRequest,
 ) -> Result<Vec<(usize, String)>, Failure> {
     let mut refused = Vec::new();
+    // The phases (the resources that run a release's hooks) that the plan creates.
     let mut created: Vec<&Json> = Vec::new();
     for object in &request.objects {
         if object.fate == Fate::Remains
@@ -51,10 +52,12 @@ pub(crate) async fn renames(
 
 /// Why a phase may not be deleted by a plan that creates these phases.
 fn refusal(old: &Spec, namespace: &str, created: &[&Json]) -> Option<String> {
+    // The third event is that of the delete. Without delete hooks, a rename is not refused.
     if hooks_of(&old.hooks, old.stage.events()[2]).is_empty() {
         return None;
     }
     let release = old.release.as_str();
+    // `chart` is `NAME VERSION`, and only the name is compared.
     let chart = old.chart.split(' ').next();
     let successor = created.iter().find(|properties| {
         text(&properties["metadata"]["namespace"]) == namespace

@@ -45,10 +45,12 @@ struct Phase {
 }
 
 impl Phase {
+    /// The phase that stored properties describe; `None` if they are of another resource.
     fn stored(properties: &Stored) -> Option<Self> {
         is_phase(properties).then(|| properties.masked()).and_then(Self::new)
     }
 
+    /// The phase that planned properties describe; `None` if they are of another resource.
     fn planned(properties: &Planned) -> Option<Self> {
         is_phase(properties).then(|| properties.masked()).and_then(Self::new)
     }
@@ -57,6 +59,7 @@ impl Phase {
         Some(Self { stage: Stage::deserialize(&properties["spec"]["stage"]).ok()?, properties })
     }
 
+    /// Its hooks for an event, in the order in which they run.
     fn hooks(&self, event: &str) -> Vec<Hook> {
         named(items(&self.properties["spec"]["hooks"]), event)
     }
@@ -85,6 +88,7 @@ fn is_phase<L: Clone>(properties: &Tree<L>) -> bool {
     plain_text(properties, &Path::of(["apiVersion"])).is_some_and(|version| version == phase::API_VERSION)
 }
 
+/// The string at a path; `None` if it is missing, or is a secret or a reference.
 fn plain_text<L: Clone>(properties: &Tree<L>, path: &Path) -> Option<String> {
     Some(properties.at(path)?.as_plain()?.as_str()?.to_owned())
 }
@@ -119,10 +123,12 @@ pub fn hooks(query: &HookQuery<'_>) -> Option<StepHooks> {
     let phase = Phase::planned(step.after.as_ref()?)?;
     let mut hooks =
         if step.action == Action::Create { undo_of_create(query, &phase) } else { StepHooks::default() };
+    // A restore runs the rollback hooks, not those of an upgrade.
     if is_restore(query) && step.action != Action::Create {
         hooks.run = phase.hooks(phase.stage.rollback_event());
         return Some(hooks);
     }
+    // The dry run has said which event the write triggers. Without a dry run, that is predicted.
     let announced = query.announced.and_then(|announced| Announcement::deserialize(announced).ok());
     let Announcement { event, done } = announced.unwrap_or_else(|| predicted_run(query, &phase));
     if let Some(event) = event.and_then(|position| phase.stage.events().get(position).copied()) {
@@ -134,15 +140,18 @@ pub fn hooks(query: &HookQuery<'_>) -> Option<StepHooks> {
     Some(hooks)
 }
 
+/// Whether the plan is a restore: the rollback of a failed apply.
 fn is_restore(query: &HookQuery<'_>) -> bool {
     matches!(query.plan.restore, Some(RestoreRole::Restore { .. }))
 }
 
+/// The row (the record in the state) of a step's resource, if it has one.
 fn row_of<'a>(query: &HookQuery<'a>, step: &Step) -> Option<&'a Row> {
     let id = step.row.existing()?;
     query.rows.iter().find(|row| row.id == *id)
 }
 
+/// The unfinished state that the read of the phase has reported, if any.
 fn unfinished(query: &HookQuery<'_>) -> Option<Unfinished> {
     let state = query.observed?.at(&Path::of([UNFINISHED]))?;
     serde_json::from_value(state.masked()).ok()
@@ -180,7 +189,7 @@ fn rollback_hooks(query: &HookQuery<'_>, phase: &Phase) -> Vec<Hook> {
     hooks
 }
 
-/// The delete hooks of a failed installation.
+/// Decides whether the rollback of a phase's create would run its delete hooks, or leave the release's objects.
 fn undo_of_create(query: &HookQuery<'_>, phase: &Phase) -> StepHooks {
     let step = query.step;
     let remains = staying::after_undo(query, phase);
@@ -194,6 +203,7 @@ fn undo_of_create(query: &HookQuery<'_>, phase: &Phase) -> StepHooks {
     hooks
 }
 
+/// The hooks that the delete of a phase runs. There are none if the release or one of its objects stays.
 fn of_delete(query: &HookQuery<'_>, phase: &Phase) -> StepHooks {
     let own = query.step;
     if own.deletion_policy == DeletionPolicy::Retain {

@@ -1,4 +1,6 @@
-//! Finds the objects of a release that outlive its phases. Its delete hooks would act on a live application.
+//! Finds the objects of a Helm release that outlive its *phases*, the two resources that run its hooks. If an object
+//! stays, the delete hooks must not run, since they would act on a live application. A *row* is a resource's record in
+//! the state.
 //!
 //! The last phase depends on every object of its release, and both phases depend on the chart's own `dependsOn`. So the
 //! objects are the dependencies that only the last phase has.
@@ -24,6 +26,7 @@ enum Treatment {
     Namespace,
 }
 
+/// Classifies an object by its kind and by the annotations and labels that ask to keep it.
 fn treatment<L: Clone>(type_name: Option<&TypeName>, properties: Option<&Tree<L>>) -> Treatment {
     let plain_members = |field: &str| -> Json {
         let value = properties.and_then(|properties| properties.at(&Path::of(["metadata", field])));
@@ -40,6 +43,7 @@ fn treatment<L: Clone>(type_name: Option<&TypeName>, properties: Option<&Tree<L>
     }
 }
 
+/// Groups the plan's steps by their rows, without the steps that run only after a collision.
 fn steps_by_row<'a>(query: &HookQuery<'a>) -> BTreeMap<&'a RowRef, Vec<&'a Step>> {
     let mut by_row: BTreeMap<&RowRef, Vec<&Step>> = BTreeMap::new();
     for step in query.plan.steps.iter().filter(|step| !matches!(step.when, Condition::Collided(_))) {
@@ -57,6 +61,7 @@ pub(super) struct Remains {
     pub(super) has_others: bool,
 }
 
+/// Finds which objects would remain if the apply that installs a release failed and were rolled back.
 pub(super) fn after_undo(query: &HookQuery<'_>, phase: &Phase) -> Remains {
     let write_of = |stage| query.plan.steps.iter().find(|step| phase.is_written_by(stage, step, query.step));
     let (Some(first), Some(last)) = (write_of(Stage::Before), write_of(Stage::After)) else {
@@ -67,6 +72,7 @@ pub(super) fn after_undo(query: &HookQuery<'_>, phase: &Phase) -> Remains {
     for row in last.references.iter().filter(|row| **row != first.row && !first.references.contains(row)) {
         let step = by_row.get(row).and_then(|steps| steps.first());
         let is_new = step.is_some_and(|step| step.action == Action::Create);
+        // The rollback deletes an object that this plan creates, unless it has a safeguard.
         if is_new && step.is_some_and(|step| step.deletion_policy == DeletionPolicy::Delete) {
             continue;
         }
@@ -82,6 +88,7 @@ pub(super) fn after_undo(query: &HookQuery<'_>, phase: &Phase) -> Remains {
 /// An object of the release that a plan does not delete, although it deletes a phase and Helm would delete that object.
 pub(super) fn after_delete(query: &HookQuery<'_>, phase: &Phase) -> Option<Label> {
     let own = row_of(query, query.step)?;
+    // The row of the release's other phase. `is_tied` checks that one of the two depends on the other.
     let sibling = |stage: Stage, is_tied: &dyn Fn(&Row) -> bool| {
         let id = phase.id_of(stage);
         let has_id = |row: &Row| row.current.as_ref().is_some_and(|object| object.native_id.as_str() == id);
@@ -124,6 +131,7 @@ fn staying_dependency(
     let is_among = |row: &Row, names: &[RefTarget]| {
         names.iter().any(|name| matches!(name, RefTarget::Resource { label, .. } if *label == row.label))
     };
+    // The first phase and its dependencies are not objects of the release.
     let is_shared = |id: &RowId| first.is_some_and(|first| first.id == *id || first.references.contains(id));
     let rows: BTreeMap<&RowId, &Row> = query.rows.iter().map(|row| (&row.id, row)).collect();
     for id in last.references.iter().filter(|id| !is_shared(id)) {
@@ -174,6 +182,7 @@ impl<'a> Fates<'a> {
     fn stays(&self, row: &Row) -> bool {
         let Some(object) = &row.current else { return false };
         let steps = self.by_row.get(&RowRef::Existing(row.id.clone())).map_or(&[][..], Vec::as_slice);
+        // An object that another step adopts or creates again stays, even if its own row is deleted.
         let has_successor = self.arrivals.iter().any(|step| is_arrival_of(step, object));
         if !has_successor && steps.iter().any(|step| self.ends(step, object)) {
             return false;
@@ -181,6 +190,7 @@ impl<'a> Fates<'a> {
         match treatment(Some(&object.type_name), Some(&object.sent)) {
             Treatment::Namespace => false,
             Treatment::Deleted => true,
+            // Helm would leave these too, so they count only if they are still declared.
             Treatment::Kept | Treatment::Definition => {
                 let is_declared = |step: &&Step| {
                     matches!(
@@ -193,6 +203,7 @@ impl<'a> Fates<'a> {
         }
     }
 
+    /// Whether the object is gone from the cluster after this step.
     fn ends(&self, step: &Step, object: &Object) -> bool {
         let is_unguarded = step.deletion_policy == DeletionPolicy::Delete;
         match &step.action {

@@ -20,6 +20,7 @@ impl<'t> Cursor<'t> {
         Self { text, at: 0, line_start: 0, line }
     }
 
+    /// A syntax error at the current line.
     pub(super) fn mistake(&self, reason: &'static str) -> YamlError {
         YamlError { line: self.line, reason }
     }
@@ -45,6 +46,7 @@ impl<'t> Cursor<'t> {
         self.at - self.line_start
     }
 
+    /// A copy of the cursor, some bytes further along the line.
     fn ahead(&self, bytes: usize) -> Self {
         Self { at: self.at + bytes, ..*self }
     }
@@ -57,6 +59,7 @@ impl<'t> Cursor<'t> {
         self.at >= self.text.len()
     }
 
+    /// The line break that is next, if one is.
     fn line_break(&self) -> Option<&'static str> {
         match self.peek() {
             b'\n' => Some("\n"),
@@ -87,6 +90,7 @@ impl<'t> Cursor<'t> {
         self.peek() == byte && self.ahead(1).is_at_space()
     }
 
+    /// Whether a document marker, `---` or `...`, is next at the start of a line.
     fn is_at_marker(&self, marker: &str) -> bool {
         self.column() == 0 && self.is_at(marker) && self.ahead(marker.len()).is_at_space()
     }
@@ -115,6 +119,7 @@ impl<'t> Cursor<'t> {
         }
     }
 
+    /// Passes a line break if one is next, and returns it.
     fn skip_break(&mut self) -> Option<&'static str> {
         let line_break = self.line_break()?;
         self.at += line_break.len();
@@ -183,6 +188,7 @@ impl<'t> Cursor<'t> {
         self.skip_blanks();
         let Some(first) = self.skip_break() else { return self.text[start..self.at].into() };
         let further = self.empty_lines();
+        // A single line feed folds into a space. Of several, the first is dropped.
         match first {
             "\n" if further.is_empty() => " ".into(),
             "\n" => further.into(),
@@ -200,6 +206,7 @@ impl<'t> Cursor<'t> {
         }
     }
 
+    /// Whether a scalar without quotes can begin here.
     pub(super) fn begins_plain_scalar(&self, is_in_brackets: bool) -> bool {
         match self.peek() {
             b'?' | b':' if is_in_brackets => false,
@@ -222,6 +229,7 @@ impl<'t> Cursor<'t> {
             while !ends_word(self) {
                 self.advance();
             }
+            // Look past the white space with a copy of the cursor, which is adopted only if the scalar continues.
             let mut next = *self;
             let space = next.folded_space();
             let is_new_line = next.line_start != self.line_start;
@@ -257,6 +265,7 @@ impl<'t> Cursor<'t> {
             }
             text.push_str(&self.text[start..self.at]);
             if self.skip(quote) {
+                // Between single quotes, `''` stands for one quote.
                 if quote == b'"' || !self.skip(quote) {
                     return Ok(text);
                 }
@@ -287,6 +296,7 @@ impl<'t> Cursor<'t> {
             b'u' => 4,
             b'U' => 8,
             _ => {
+                // The first string has the escape codes, and the second their characters, in the same order.
                 let position = "0abtnvfreN_LP\t \"'/\\".find(char::from(code))?;
                 return "\0\x07\x08\t\n\x0b\x0c\r\x1b\u{85}\u{a0}\u{2028}\u{2029}\t \"'/\\"
                     .chars()
@@ -302,6 +312,7 @@ impl<'t> Cursor<'t> {
     pub(super) fn block_scalar(&mut self, least_column: usize) -> Result<String, YamlError> {
         let folds = self.peek() == b'>';
         self.advance();
+        // The header may have a chomping indicator and an indentation digit, in either order.
         let mut chomping = None;
         let mut stated_column = None;
         loop {
@@ -322,6 +333,7 @@ impl<'t> Cursor<'t> {
         self.skip_break();
 
         let mut empty_lines = String::new();
+        // Unless the header states the indentation, the first lines set it.
         let widest = self.skip_indentation(stated_column.unwrap_or(usize::MAX), &mut empty_lines);
         let column = stated_column.unwrap_or(widest.max(least_column).max(1));
         let mut text = String::new();
@@ -329,6 +341,7 @@ impl<'t> Cursor<'t> {
         let mut was_indented = false;
         while self.column() == column && !self.is_at_end() {
             let is_indented = self.is_at_blank();
+            // `>` folds a line feed only between two lines that have no extra indentation.
             if !folds || last_break != "\n" || is_indented || was_indented {
                 text.push_str(last_break);
             } else if empty_lines.is_empty() {
@@ -344,6 +357,7 @@ impl<'t> Cursor<'t> {
         if self.peek() == b'\t' {
             return Err(self.mistake("a line is indented with a tab: use spaces"));
         }
+        // `-` strips the final line break, and `+` also keeps the empty lines after it.
         if chomping != Some(b'-') {
             text.push_str(last_break);
         }

@@ -145,8 +145,10 @@ impl<'t> Parser<'t> {
             may_begin_collection |= self.cursor.is_first_on_line();
             let column = self.cursor.column();
             let is_item = self.cursor.is_at_indicator(b'-');
+            // A block scalar, or the list of a key, may begin in the column of its parent.
             let may_be_level = matches!(self.cursor.peek(), b'|' | b'>')
                 || is_item && matches!(follows, Follows::Key | Follows::ExplicitKey);
+            // The next token belongs to an outer node, so this one is empty.
             if self.cursor.is_at_boundary() || column + usize::from(may_be_level) < least_column {
                 return self.finish(Content::Plain("".into()), outer, line);
             }
@@ -170,6 +172,7 @@ impl<'t> Parser<'t> {
                 let text = self.cursor.block_scalar(least_column)?;
                 return self.finish(Content::Quoted(text), own.or(outer), line);
             }
+            // The content is the node itself, unless a colon follows and makes it the first key of a mapping.
             let content = self.content(Some(least_column), own)?;
             self.cursor.skip_blanks();
             if !self.cursor.is_at_indicator(b':') {
@@ -184,6 +187,7 @@ impl<'t> Parser<'t> {
         }
     }
 
+    /// Reads a list whose dashes are in a column. The cursor is at the first dash.
     fn block_sequence(&mut self, column: usize) -> Result<Node, YamlError> {
         let mut sequence = self.open(Json::Array(Vec::new()))?;
         loop {
@@ -200,6 +204,7 @@ impl<'t> Parser<'t> {
     fn block_mapping(&mut self, column: usize, mut first_key: Option<Node>) -> Result<Node, YamlError> {
         let mut mapping = self.open(Json::Object(Map::new()))?;
         loop {
+            // An explicit key, `? KEY`, whose `: VALUE` is optional.
             if first_key.is_none() && self.cursor.is_at_indicator(b'?') {
                 self.cursor.advance();
                 let key = self.block_node(column + 1, Follows::ExplicitKey)?;
@@ -277,6 +282,7 @@ impl<'t> Parser<'t> {
         })
     }
 
+    /// Reads a list or a mapping in brackets into `empty`, up to and including the bracket `closer`.
     fn flow_collection(&mut self, empty: Json, closer: u8) -> Result<Node, YamlError> {
         let mut collection = self.open(empty)?;
         let line = self.cursor.line;
@@ -295,6 +301,7 @@ impl<'t> Parser<'t> {
             if collection.value.is_object() {
                 self.insert(&mut collection, first, value)?;
             } else if has_colon || is_explicit {
+                // In a list, `KEY: VALUE` is a mapping with one member.
                 let mut pair = Node::new(Json::Object(Map::new()), first.lines.line);
                 self.insert(&mut pair, first, value)?;
                 self.push(&mut collection, pair);
@@ -318,6 +325,7 @@ impl<'t> Parser<'t> {
         Ok(self.cursor.peek())
     }
 
+    /// Reads a node, with its anchor and tag, inside the brackets that were opened at a line.
     fn flow_node(&mut self, opened_at: usize) -> Result<Node, YamlError> {
         let mut properties = Properties::default();
         while matches!(self.flow_token(opened_at)?, b'&' | b'!') {
@@ -341,6 +349,7 @@ impl<'t> Parser<'t> {
         }
     }
 
+    /// Reads `*NAME`, and returns a copy of its anchor's value.
     fn alias(&mut self) -> Result<Node, YamlError> {
         let name = self.cursor.anchor_name()?;
         let Some(value) = self.anchors.get(name) else {
@@ -353,6 +362,7 @@ impl<'t> Parser<'t> {
         Ok(Node::new(value, self.cursor.line))
     }
 
+    /// Counts a copy of a value against [`MAX_COPIED_BYTES`], and fails beyond that limit.
     fn count_copy(&mut self, value: &Json) -> Result<(), YamlError> {
         self.copied = self.copied.saturating_add(weight(value, self.depth));
         if self.copied > MAX_COPIED_BYTES {
@@ -361,6 +371,7 @@ impl<'t> Parser<'t> {
         Ok(())
     }
 
+    /// Makes a node of its content: resolves a scalar by its tag, and stores the value under its anchor.
     fn finish(
         &mut self,
         content: Content<'t>,
@@ -396,6 +407,7 @@ impl<'t> Parser<'t> {
         Ok(node)
     }
 
+    /// Begins a collection, and fails if it is nested too deep.
     fn open(&mut self, empty: Json) -> Result<Node, YamlError> {
         self.depth += 1;
         if self.depth > MAX_DEPTH {
@@ -404,11 +416,13 @@ impl<'t> Parser<'t> {
         Ok(Node::new(empty, self.cursor.line))
     }
 
+    /// Ends the collection that [`Self::open`] has begun.
     fn close(&mut self, collection: Node) -> Node {
         self.depth -= 1;
         collection
     }
 
+    /// Appends an item to a list.
     fn push(&self, sequence: &mut Node, item: Node) {
         let Json::Array(items) = &mut sequence.value else { return };
         if self.records_lines {
@@ -426,6 +440,7 @@ impl<'t> Parser<'t> {
                 Json::Array(merged) => merged,
                 merged => vec![merged],
             };
+            // In reverse, so that the first mapping of a list wins.
             for inherited in merged.into_iter().rev() {
                 let Json::Object(inherited) = inherited else {
                     return Err(YamlError { line, reason: "`<<` must be given mappings" });

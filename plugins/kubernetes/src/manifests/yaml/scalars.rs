@@ -20,6 +20,7 @@ fn is_not_finite(text: &str) -> bool {
         || matches!(text.strip_prefix(['+', '-']).unwrap_or(text), ".inf" | ".Inf" | ".INF")
 }
 
+/// Parses an integer or a float, which may have underscores; `None` if the text is not a number.
 fn number(text: &str) -> Option<Json> {
     if !text.starts_with(|first: char| first.is_ascii_digit() || "+-.".contains(first)) {
         return None;
@@ -40,6 +41,7 @@ fn number(text: &str) -> Option<Json> {
     })
 }
 
+/// Parses a decimal, hexadecimal, octal or binary integer. As in YAML 1.1, a leading zero means octal.
 fn integer(text: &str) -> Option<Json> {
     let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
     let (radix, digits) = match unsigned.as_bytes() {
@@ -49,6 +51,7 @@ fn integer(text: &str) -> Option<Json> {
         [b'0', ..] => (8, unsigned),
         _ => (10, unsigned),
     };
+    // `from_str_radix` would accept a second sign.
     if digits.starts_with('+') {
         return None;
     }

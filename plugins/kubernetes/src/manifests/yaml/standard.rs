@@ -15,6 +15,7 @@ pub(crate) fn parse_standard(text: &str) -> Option<Vec<Json>> {
     yaml::parse_all(text, &options).ok()?.into_iter().map(|tree| json(tree, 0)).collect()
 }
 
+/// Converts a parsed value to JSON; `None` if JSON cannot hold it, or it is nested too deep.
 fn json(tree: Tree, depth: usize) -> Option<Json> {
     match tree {
         _ if depth > MAX_DEPTH => None,
@@ -46,6 +47,7 @@ fn object(entries: Vec<(Tree, Tree)>, depth: usize) -> Option<Map<String, Json>>
                 continue;
             }
         };
+        // A merged member never replaces one that is already there.
         for inherited in merged {
             let Json::Object(inherited) = inherited else { return None };
             for (key, value) in inherited {
