@@ -90,6 +90,7 @@ impl<'a> Fields<'a> {
         self.extent == Extent::Whole
     }
 
+    /// The member of a name, unless it is missing or `null`.
     fn value(&self, name: &str) -> Option<&'a Json> {
         self.members?.get(name).filter(|value| !value.is_null())
     }
@@ -98,6 +99,7 @@ impl<'a> Fields<'a> {
         self.problems.push(PropertyProblem { path, message: message.into() });
     }
 
+    /// Returns all problems, with one more for each member that was never read.
     fn finish(mut self) -> Vec<PropertyProblem> {
         let unknown = self.members.into_iter().flat_map(Map::keys);
         let unknown: Vec<&String> = unknown.filter(|name| !self.known.contains(&name.as_str())).collect();

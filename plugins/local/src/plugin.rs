@@ -118,11 +118,13 @@ impl LocalPlugin {
 fn lock_object<'a>(changing: &'a [Mutex<()>; LOCKS], id: &NativeId) -> MutexGuard<'a, ()> {
     let mut hasher = DefaultHasher::new();
     id.hash(&mut hasher);
+    // Ids share a fixed number of locks, by their hashes.
     let place = usize::try_from(hasher.finish() % LOCKS as u64).unwrap_or(0);
     // Nothing is guarded that a panic could have left half done.
     changing[place].lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+/// Looks up a resource type by its name.
 fn type_of(name: &TypeName) -> Result<&'static dyn LocalType, Fault> {
     let found = TYPES.iter().find(|(known, _)| *known == name.as_str());
     found.map(|(_, found)| *found).ok_or_else(|| {
@@ -131,6 +133,7 @@ fn type_of(name: &TypeName) -> Result<&'static dyn LocalType, Fault> {
     })
 }
 
+/// Converts the outcome of a create or an update into the protocol's result.
 fn progress(operation: Operation, outcome: Result<Object, Fault>) -> ProgressResult {
     match outcome {
         Ok(Object { native_id, properties }) => {
@@ -192,6 +195,7 @@ impl ResourcePlugin for LocalPlugin {
         }
     }
 
+    /// Identifies the target by a hash of its root's real path.
     async fn scope(&self, _: &CallContext, request: ScopeRequest) -> Result<Scope, PluginError> {
         let failed =
             |message| PluginError::Failed { code: WireCode::RequestRejected, message, meta: Json::Null };
@@ -209,6 +213,7 @@ impl ResourcePlugin for LocalPlugin {
         let token = context.token;
         let act = move |found: &dyn LocalType, local: &LocalContext| {
             let created = found.create(local, properties.expose(), token);
+            // Each write also removes the temporary files that killed processes have left nearby.
             created.inspect(|object| local.root.remove_leftovers(&object.native_id))
         };
         let outcome = self.run_at_target(&resource_type, target_config, act).await?;
@@ -219,7 +224,8 @@ impl ResourcePlugin for LocalPlugin {
         let ReadRequest { resource_type, native_id, target_config, redact_sensitive, prior_properties } =
             request;
         let id = native_id.clone();
-        // Recovery may need nothing but a read. A plan's read changes nothing.
+        // Leftovers are removed by the reads of an operation too, since recovery after a crash may make no other call.
+        // A plan's read must change nothing.
         let in_operation = context.operation.is_some();
         let act = move |found: &dyn LocalType, local: &LocalContext| {
             if in_operation {
@@ -266,12 +272,14 @@ impl ResourcePlugin for LocalPlugin {
         })
     }
 
+    /// Finds the entries that would block the planned deletes of directories.
     async fn list_contents(
         &self,
         _: &CallContext,
         request: ContentsRequest,
     ) -> Result<Vec<Contents>, PluginError> {
         let ContentsRequest { target_config, objects, .. } = request;
+        // If the root looks like a volume that is not mounted, one refusal rejects all deletes of the plan.
         if let Some(first) = objects.iter().position(|object| object.fate == Fate::Deleted) {
             let config = target_config.clone();
             let refusal = tokio::task::spawn_blocking(move || refusal_to_delete(config.expose())).await;
@@ -310,6 +318,7 @@ impl ResourcePlugin for LocalPlugin {
         Ok(listed.unwrap_or_else(|Fault { code, message }| ListResult::failure(code, message)))
     }
 
+    /// Checks the properties that are known before the plan, without touching the disk.
     async fn validate(&self, request: ValidateRequest) -> Result<Vec<PropertyProblem>, PluginError> {
         let ValidateRequest { resource_type, properties, .. } = request;
         Ok(match type_of(&resource_type) {

@@ -58,6 +58,7 @@ impl Record {
         Secret::new(serde_json::to_vec(&written).expect("values of JSON can be written"))
     }
 
+    /// Parses a record's file; `None` if it is malformed or has another version.
     fn from_bytes(bytes: &[u8]) -> Option<Self> {
         let written: Written<Json> = serde_json::from_slice(bytes).ok()?;
         let Written { version: VERSION, declared, outputs, secrets } = written else { return None };
@@ -118,6 +119,7 @@ impl<'a> RecordStore<'a> {
         Ok((page, ids.next().is_some()))
     }
 
+    /// The name of a record's file, or an error if the id is not valid.
     fn name_of(&self, id: &str) -> Result<String, Fault> {
         file_name(id).ok_or_else(|| Fault::invalid(format!("`{id}` is not the id of {}", self.name)))
     }
@@ -158,13 +160,16 @@ fn written(record: &Record) -> Result<Secret<Vec<u8>>, Fault> {
     Ok(bytes)
 }
 
+/// Attributes that set only the mode.
 fn private(mode: u32) -> Attributes {
     Attributes { mode: Some(mode), ..Attributes::default() }
 }
 
-/// Secrets are neither read from nor written to a directory that others can change or look into.
+/// Fails unless this user owns the directory and nobody else has access. Secrets are neither read from nor written to a
+/// directory that others can change or look into.
 fn ensure_private(directory: &Directory) -> Result<(), Fault> {
     let status = directory.own_status()?;
+    // The six lowest bits are the permissions of the group and of others.
     if status.owner == rustix::process::geteuid().as_raw() && status.mode.trailing_zeros() >= 6 {
         return Ok(());
     }
@@ -175,7 +180,7 @@ fn ensure_private(directory: &Directory) -> Result<(), Fault> {
     )))
 }
 
-/// Ids become file names, so they may have only characters that cannot lead out of the directory.
+/// Whether a text is a valid id. Ids become file names, so they have no character that could lead out of the directory.
 fn is_id(id: &str) -> bool {
     (1..=128).contains(&id.len())
         && id.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-')

@@ -45,6 +45,7 @@ pub(crate) fn refusal_to_delete(config: &Json) -> Option<String> {
     })
 }
 
+/// Checks a target's configuration, and returns its `Root`.
 fn configured_root(config: &Json) -> Result<&str, Fault> {
     fields::read("the target's configuration", config, |fields| {
         fields.optional("Type", |value| match text(value)? {
@@ -55,6 +56,7 @@ fn configured_root(config: &Json) -> Result<&str, Fault> {
     })
 }
 
+/// Parses `Root`: an absolute path without `..`.
 fn root_path(value: &Json) -> Result<&str, String> {
     let path = text(value)?;
     if !path.starts_with('/') || path.contains('\0') {

@@ -72,7 +72,7 @@ impl OpenFile {
     pub(crate) fn set(self, attributes: Attributes, path: &FilePath) -> Result<(), Fault> {
         let failed = |errno| Fault::system(errno, format_args!("set the mode and owner of `{path}`"));
         let descriptor = OwnedFd::from(self.file);
-        // Another link may be outside the root.
+        // Another hard link to the same file may be outside the root.
         if rustix::fs::fstat(&descriptor).map_err(failed)?.st_nlink > 1 {
             return Err(Fault::invalid(format!(
                 "`{path}` has other hard links, whose mode and owner would change too"
@@ -117,6 +117,7 @@ impl Attributes {
 }
 
 impl Directory {
+    /// Another directory of the same root, from its open descriptor.
     fn with(&self, descriptor: OwnedFd, path: FilePath) -> Self {
         Self { descriptor: Arc::new(descriptor), path, private: Arc::clone(&self.private) }
     }
@@ -132,6 +133,7 @@ impl Directory {
             .is_ok_and(|stat| self.private.has(&stat))
     }
 
+    /// The error for a name that stands for one of Formwork's own files.
     pub(super) fn refusal(&self, name: &str) -> Fault {
         refusal(format_args!("`{}`", self.path.within(name)))
     }
@@ -215,6 +217,7 @@ impl Directory {
             Some(Status { kind: Kind::File, .. }) => {}
             _ => return Ok(None),
         }
+        // The entry may have been replaced since that check, so the open descriptor is checked again below.
         let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::NOCTTY | OFlags::CLOEXEC;
         let descriptor = match rustix::fs::openat(&self.descriptor, name, flags, Mode::empty()) {
             Ok(descriptor) => descriptor,
@@ -252,6 +255,7 @@ impl Directory {
         self.removed(rustix::fs::unlinkat(&self.descriptor, name, AtFlags::REMOVEDIR), name)
     }
 
+    /// Completes a removal: flushes the directory after a success, and accepts a name that was already gone.
     fn removed(&self, removed: Result<(), Errno>, name: &str) -> Result<(), Fault> {
         match removed {
             Ok(()) => self.flush(),
@@ -285,10 +289,12 @@ impl Directory {
         Ok(!left.is_empty())
     }
 
+    /// Removes one temporary file, link or empty directory.
     pub(super) fn remove_temporary(&self, name: &str, kind: Kind) -> Result<(), Fault> {
         if kind == Kind::Directory { self.remove_directory(name) } else { self.unlink(name) }
     }
 
+    /// Calls `visit` with the name and the type of each entry, except `.`, `..` and names that are not UTF-8.
     pub(super) fn for_each_name(&self, visit: &mut dyn FnMut(String, Kind)) -> Result<(), Fault> {
         let failed = |errno| Fault::system(errno, format_args!("list `{}`", self.path));
         let listing = Dir::read_from(&self.descriptor).map_err(failed)?;
@@ -306,6 +312,7 @@ impl Directory {
                 FileType::RegularFile => Kind::File,
                 FileType::Directory => Kind::Directory,
                 FileType::Symlink => Kind::Symlink,
+                // Some file systems do not report the type in a listing.
                 FileType::Unknown => {
                     match rustix::fs::statat(&self.descriptor, name, AtFlags::SYMLINK_NOFOLLOW) {
                         Ok(stat) => Status::of(&stat).kind,
@@ -328,12 +335,13 @@ impl Directory {
             })
         };
         match rustix::fs::fstat(&self.descriptor).and_then(shared) {
-            // Some file systems can't.
+            // `INVAL`: the file system cannot flush a directory.
             Ok(()) | Err(Errno::INVAL) => Ok(()),
             Err(errno) => Err(Fault::system(errno, format_args!("flush `{}`", self.path)).after_effect()),
         }
     }
 
+    /// The error for a failed system call on an entry. `attempt` is the verb in "cannot … `PATH`".
     pub(super) fn fault(&self, errno: Errno, attempt: &str, name: &str) -> Fault {
         Fault::system(errno, format_args!("{attempt} `{}`", self.path.within(name)))
     }

@@ -70,6 +70,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 /// Returns once a flush that started after this call has ended: this caller's `flush`, or another's.
 pub(super) fn shared(directory: Identity, flush: impl FnOnce() -> Result<(), Errno>) -> Result<(), Errno> {
+    // Find this directory's shared state, or create it.
     let flushes = {
         let mut active = lock(&ACTIVE);
         active.retain(|_, flushes| flushes.strong_count() > 0);
@@ -81,10 +82,12 @@ pub(super) fn shared(directory: Identity, flush: impl FnOnce() -> Result<(), Err
     // A flush that is running may have missed this caller's change.
     let running = progress.ended + 1;
     let needed = progress.started + 1;
+    // Wait while another caller is flushing or about to. If that does not cover this change, flush below.
     while progress.ended < needed && (progress.is_gathering || progress.started > progress.ended) {
         progress = flushes.ended.wait(progress).unwrap_or_else(PoisonError::into_inner);
     }
     if progress.ended < needed {
+        // Under load, pause with the lock released, so that more callers can share this flush.
         if CALLS.load(Relaxed) >= BUSY {
             progress.is_gathering = true;
             drop(progress);

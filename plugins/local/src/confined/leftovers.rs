@@ -45,6 +45,7 @@ impl Root {
 }
 
 impl Directory {
+    /// Removes the abandoned temporary files of other processes from this directory.
     fn remove_leftovers(&self) {
         let swept = || SWEPT.lock().unwrap_or_else(PoisonError::into_inner);
         let metadata = self.descriptor.try_clone().and_then(|descriptor| File::from(descriptor).metadata());
@@ -61,6 +62,7 @@ impl Directory {
                 all_gone &= self.is_abandoned(&name, kind) && self.remove_temporary(&name, kind).is_ok();
             }
         });
+        // A directory that still has another process's temporary file is listed again by the next call.
         if listed.is_ok() && all_gone {
             swept().insert(id);
         }
@@ -77,6 +79,7 @@ impl Directory {
                 Err(_) => {}
             }
         }
+        // Without a lock to test, go by the age. The time is rounded up, since only its seconds are read.
         let stat = rustix::fs::statat(&self.descriptor, name, AtFlags::SYMLINK_NOFOLLOW);
         let seconds = stat.ok().and_then(|stat| u64::try_from(stat.st_mtime).ok());
         let modified = seconds.map(|seconds| SystemTime::UNIX_EPOCH + Duration::from_secs(seconds + 1));

@@ -99,6 +99,7 @@ impl fmt::Display for FilePath {
     }
 }
 
+/// Checks one component of a path. The error continues a sentence that begins with the property's name.
 fn check_name(name: &str) -> Result<(), String> {
     match name {
         "" => Err("must not contain an empty path component".to_owned()),

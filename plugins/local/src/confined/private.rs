@@ -28,6 +28,7 @@ impl PrivateFiles {
 
     /// Refuses a root that is within a private directory, or that leads out of a shared one.
     pub(super) fn check_root(&self, root: &OwnedFd, path: &str) -> Result<(), Fault> {
+        // The shared directories that the root's path claims to be in. Each must really be an ancestor.
         let shared = || self.paths.shared.iter().filter(|shared| Path::new(path).starts_with(shared));
         if self.existing.is_empty() && shared().next().is_none() {
             return Ok(());
@@ -66,6 +67,7 @@ impl PrivateFiles {
     }
 }
 
+/// The error for a path that belongs to Formwork itself.
 pub(super) fn refusal(subject: impl Display) -> Fault {
     Fault::denied(format!(
         "{subject} belongs to Formwork's own data directory, keys or configuration, which no target can reach"
@@ -95,6 +97,7 @@ fn up_from(directory: &OwnedFd) -> rustix::io::Result<Vec<Stat>> {
     while ancestors.len() <= MAX_DEPTH {
         up.push("..");
         let above = rustix::fs::statat(directory, &up, AtFlags::empty())?;
+        // The top of the file system is its own parent.
         if ancestors.last().is_some_and(|below| same(below, &above)) {
             return Ok(ancestors);
         }
@@ -107,6 +110,7 @@ fn stat(path: &Path) -> Option<Stat> {
     rustix::fs::stat(path).ok()
 }
 
+/// Whether two statuses are of the same file: the same device and inode.
 fn same(left: &Stat, right: &Stat) -> bool {
     (left.st_dev, left.st_ino) == (right.st_dev, right.st_ino)
 }

@@ -55,6 +55,7 @@ pub(crate) fn list(root: &Root, query: &Query<'_>) -> Result<Listing, Fault> {
     };
     let mut found = Listing::default();
     let Some(first) = frame(root, &start, query.after)? else { return Ok(found) };
+    // A depth-first walk, with one frame for each open directory.
     let mut stack = vec![first];
     let mut visited = 0;
     while let Some(Frame { directory, left }) = stack.last_mut() {
@@ -62,6 +63,7 @@ pub(crate) fn list(root: &Root, query: &Query<'_>) -> Result<Listing, Fault> {
             stack.pop();
             continue;
         };
+        // Formwork's own files are neither listed nor entered.
         if (entry.kind == query.kind || entry.kind == Kind::Directory) && directory.is_private(&entry.name) {
             continue;
         }
@@ -89,7 +91,7 @@ pub(crate) fn list(root: &Root, query: &Query<'_>) -> Result<Listing, Fault> {
     Ok(found)
 }
 
-/// The names of a directory from the place to begin; `None` if it is gone.
+/// Opens a directory for the walk, with the entries that may follow the path `after`; `None` if it is gone.
 fn frame(root: &Root, path: &FilePath, after: Option<&str>) -> Result<Option<Frame>, Fault> {
     let opened =
         root.directory(path).and_then(|directory| Ok(Frame { left: listed(&directory, after)?, directory }));
@@ -99,8 +101,8 @@ fn frame(root: &Root, path: &FilePath, after: Option<&str>) -> Result<Option<Fra
     }
 }
 
-/// The names in a directory from the place to begin, backwards, without the records of any target. The root of another target that
-/// has secret files counts as empty.
+/// The entries of a directory that may follow the path `after`, in reverse order, without any target's `.formwork`. The
+/// root of another target that has secret files counts as empty.
 fn listed(directory: &Directory, after: Option<&str>) -> Result<Vec<Entry>, Fault> {
     let notes = || directory.enter(STATE)?.enter(FILE_NOTES)?.entries();
     if !directory.path().is_root() && notes().is_ok_and(|notes| !notes.is_empty()) {

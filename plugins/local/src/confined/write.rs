@@ -28,11 +28,12 @@ impl Drop for TemporaryEntry<'_> {
 }
 
 impl<'a> TemporaryEntry<'a> {
+    /// Chooses a temporary name. Nothing is created yet.
     fn new(directory: &'a Directory) -> Self {
         Self { directory, name: temporary_name(), is_renamed: false, locked: None }
     }
 
-    /// A file with this content.
+    /// Writes a temporary file with this content, and flushes it. `shown` is its final name, for messages.
     fn file(
         directory: &'a Directory,
         content: &[u8],
@@ -46,7 +47,7 @@ impl<'a> TemporaryEntry<'a> {
         let private = Mode::from_raw_mode(0o600);
         let descriptor = rustix::fs::openat(&directory.descriptor, &entry.name, flags, private);
         let mut file = File::from(descriptor.map_err(failed)?);
-        // On a file system without locks, its age protects it.
+        // The lock keeps other processes from removing the file as a leftover. Without locks, they go by its age.
         let _ = rustix::fs::flock(&file, FlockOperation::NonBlockingLockExclusive);
         let failed_io = |error| Fault::io(&error, format_args!("write `{}`", directory.path.within(shown)));
         file.write_all(content).map_err(failed_io)?;
@@ -57,6 +58,7 @@ impl<'a> TemporaryEntry<'a> {
         Ok(entry)
     }
 
+    /// Makes a temporary symbolic link to `target`. `shown` is its final name, for messages.
     fn symlink(directory: &'a Directory, target: &str, shown: &str) -> Result<Self, Fault> {
         let entry = Self::new(directory);
         rustix::fs::symlinkat(target, &directory.descriptor, &entry.name)
@@ -72,10 +74,12 @@ impl<'a> TemporaryEntry<'a> {
             self.is_renamed = true;
             return self.directory.flush();
         }
-        // Not every file system can rename without replacing. Any other failure recurs.
+        // Not every file system can rename without replacing, so fall back to a hard link, which never replaces either.
+        // If the rename failed for another reason, the link fails too, and reports it.
         match rustix::fs::linkat(descriptor, &self.name, descriptor, name, AtFlags::empty()) {
             Ok(()) => {
                 let directory = self.directory;
+                // This removes the temporary name.
                 drop(self);
                 directory.flush()
             }
@@ -146,7 +150,8 @@ impl Directory {
         if self.make_directory_in_place(&temporary, attributes).is_ok() && rename().is_ok() {
             return self.flush();
         }
-        // Not every file system can rename without replacing. Any other failure recurs, under the right name.
+        // Not every file system can rename without replacing, so fall back to making the directory in place. Any other
+        // failure happens again there, and is reported under the real name.
         let _ = self.remove_directory(&temporary);
         self.make_directory_in_place(name, attributes)?;
         self.flush()
@@ -176,6 +181,7 @@ impl Directory {
         }
     }
 
+    /// The error for a failed creation, with a message of its own for a name that is taken.
     fn creation_fault(&self, errno: Errno, attempt: &str, name: &str) -> Fault {
         match errno {
             Errno::EXIST => {

@@ -38,6 +38,7 @@ pub(super) struct Content {
 impl ContentForm {
     pub(super) const ALL: [Self; 3] = [Self::Text, Self::Base64, Self::Secret];
 
+    /// The name of the property that declares content in this form.
     pub(super) fn property(self) -> &'static str {
         match self {
             Self::Text => "content",
@@ -57,6 +58,7 @@ impl Content {
     /// Reads the content from whichever of the three properties is declared.
     pub(super) fn declared(fields: &mut Fields<'_>) -> Option<Self> {
         let mut declared: Vec<(ContentForm, Secret<Vec<u8>>)> = Vec::new();
+        // A property that is set but invalid has its own problem, and must not also be reported as missing.
         let mut was_wrong = false;
         for form in ContentForm::ALL {
             let mut is_there = false;
@@ -88,6 +90,7 @@ impl Content {
     }
 }
 
+/// Decodes declared content, and checks its size.
 fn bytes_of(form: ContentForm, value: &Json) -> Result<Secret<Vec<u8>>, String> {
     let text = text(value)?;
     let bytes = match form {
@@ -145,6 +148,7 @@ impl<'a> FileNotes<'a> {
     ) -> Result<(), Fault> {
         let before = self.get(path)?;
         let is_secret = content.form == ContentForm::Secret;
+        // Whether plain content replaces a secret.
         let discloses = !is_secret && before.as_ref().is_some_and(|note| note.form == ContentForm::Secret);
         let digest = if is_secret { json!([sha256_hex(content.bytes.expose())]) } else { Json::Null };
         // Until the write has succeeded, the file may have either content.
@@ -155,6 +159,7 @@ impl<'a> FileNotes<'a> {
             }
             Some(_) => Json::Null,
         };
+        // Whether the note that is written before the file is already the final one.
         let is_final = !discloses && either == digest;
         if !discloses && content.needs_note() {
             self.note(path, content.form, either)?;
@@ -166,6 +171,7 @@ impl<'a> FileNotes<'a> {
         if is_final { Ok(()) } else { self.note(path, content.form, digest).map_err(Fault::after_effect) }
     }
 
+    /// Stores the note about a file.
     fn note(&self, path: &FilePath, form: ContentForm, digests: Json) -> Result<(), Fault> {
         self.0.put(
             &id_of(path),
@@ -183,6 +189,7 @@ impl<'a> FileNotes<'a> {
     }
 }
 
+/// The id of a file's note: the digest of its path.
 fn id_of(path: &FilePath) -> String {
     sha256_hex(path.as_str().as_bytes())
 }
@@ -208,6 +215,7 @@ pub(super) fn show(
     let OpenFile { mut file, status } = found;
     let size = status.size;
     shown.insert("size".to_owned(), size.into());
+    // A large file is shown without its content, and a very large one without a digest too.
     if size > MAX_CONTENT_BYTES {
         if size <= MAX_DIGESTED_BYTES {
             shown.insert("sha256".to_owned(), digest_of(&mut file)?.into());
@@ -219,6 +227,7 @@ pub(super) fn show(
         .read_to_end(&mut bytes)
         .map_err(|error| Fault::io(&error, "read the file"))?;
     shown.insert("sha256".to_owned(), sha256_hex(&bytes).into());
+    // Show the content in the form that it was declared in. Bytes that are not UTF-8 can only be Base64.
     let wanted = noted.or_else(|| ContentForm::known_to(prior)).unwrap_or(ContentForm::Text);
     let (form, value) = match (wanted, String::from_utf8(bytes)) {
         (ContentForm::Base64, Ok(text)) => (ContentForm::Base64, STANDARD.encode(text)),
@@ -238,6 +247,7 @@ fn was_secret(prior: &Json) -> bool {
         && ContentForm::known_to(Some(prior)).is_none()
 }
 
+/// The SHA-256 of a file, in hexadecimal. At most [`MAX_DIGESTED_BYTES`] are read.
 fn digest_of(file: &mut File) -> Result<String, Fault> {
     let mut digest = Sha256::new();
     let mut chunk = vec![0; 64 << 10];

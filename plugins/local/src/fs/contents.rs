@@ -20,6 +20,7 @@ pub(crate) fn is_deleted_directory(object: &ManagedObject) -> bool {
 pub(crate) fn contents(context: &LocalContext, objects: &[ManagedObject]) -> Vec<Contents> {
     let paths: Vec<Option<FilePath>> = objects.iter().map(path).collect();
     let managed: BTreeSet<&str> = paths.iter().flatten().map(FilePath::as_str).collect();
+    // First the unmanaged entries of each deleted directory. One that is already gone has no contents.
     let mut absent = Vec::new();
     let mut by_path = BTreeMap::new();
     for (index, (object, path)) in objects.iter().zip(&paths).enumerate() {

@@ -24,6 +24,7 @@ struct DeclaredDirectory {
     attributes: Attributes,
 }
 
+/// Parses the properties of a directory.
 fn declared(fields: &mut Fields<'_>) -> Option<DeclaredDirectory> {
     let path = location(fields);
     let attributes = attributes(fields, OwnerAccess::Enter);
@@ -44,6 +45,7 @@ fn desired(fields: &mut Fields<'_>) -> Option<DeclaredDirectory> {
 }
 
 impl DirectoryType {
+    /// Opens the directory with a native id; `None` if there is no directory at that path.
     pub(super) fn find(context: &LocalContext, id: &str) -> Result<Option<Directory>, Fault> {
         let Some(path) = path_of(id) else { return Ok(None) };
         if !path.is_root() {
@@ -57,6 +59,7 @@ impl DirectoryType {
         present(context.root.directory(&path).map(Some))
     }
 
+    /// A directory's properties: its location, mode and owner.
     fn show(directory: &Directory) -> Result<Json, Fault> {
         let mut shown = Map::new();
         show_location(directory.path(), &mut shown);
@@ -64,6 +67,7 @@ impl DirectoryType {
         Ok(Json::Object(shown))
     }
 
+    /// A directory's id and properties, for the response to a write.
     fn object(directory: &Directory) -> Result<Object, Fault> {
         let properties = Self::show(directory)?;
         Ok(Object { native_id: directory.path().as_str().to_owned(), properties })
@@ -132,6 +136,7 @@ impl LocalType for DirectoryType {
     /// The root is listed too, so that its entries have a parent like all others.
     fn list(&self, context: &LocalContext, page: Page<'_>) -> Result<ListResult, Fault> {
         let root = FilePath::root();
+        // The root comes first on the first page of an unfiltered list. As a page token, it means the beginning.
         if page.after.is_some() || !page.parameters.is_empty() {
             let after = page.after.filter(|after| *after != root.as_str());
             return page_of(context, Kind::Directory, Page { after, ..page });

@@ -28,6 +28,7 @@ struct DeclaredFile {
     attributes: Attributes,
 }
 
+/// Parses the properties of a file.
 fn declared(fields: &mut Fields<'_>) -> Option<DeclaredFile> {
     let path = location(fields);
     let content = Content::declared(fields);
@@ -36,12 +37,14 @@ fn declared(fields: &mut Fields<'_>) -> Option<DeclaredFile> {
 }
 
 impl FileType {
+    /// Opens the file with a native id; `None` if there is no regular file at that path.
     pub(super) fn find(context: &LocalContext, id: &str) -> Result<Option<(FilePath, OpenFile)>, Fault> {
         let Some(path) = path_of(id).filter(|path| !path.is_root()) else { return Ok(None) };
         let found = present(context.root.parent_of(&path).and_then(|parent| parent.open_file(path.name())))?;
         Ok(found.map(|found| (path, found)))
     }
 
+    /// A file's properties: its location, mode and owner, and its content unless that is secret.
     pub(super) fn show(
         context: &LocalContext,
         path: &FilePath,
@@ -96,6 +99,7 @@ impl LocalType for FileType {
         let is_secret = content.form == ContentForm::Secret;
         attributes.mode.get_or_insert(if is_secret { SECRET_MODE } else { MODE });
         let parent = with_parent_hint(context.root.parent_of(&path))?;
+        // Fail before the note is written, which would otherwise apply to the existing file.
         if let Some(status) = parent.status(path.name())? {
             let what = match status.kind {
                 Kind::File => "a file",
@@ -133,6 +137,7 @@ impl LocalType for FileType {
         Self::object(context, &path, properties)
     }
 
+    /// Updates the file, but changes only its mode and owner if its content is among the `kept` paths or is absent.
     fn update_keeping(
         &self,
         context: &LocalContext,
@@ -168,15 +173,18 @@ impl LocalType for FileType {
             parent.unlink(path.name())?;
             existed = true;
         }
+        // The note is removed even if the file was already gone.
         FileNotes::new(&context.root).forget(&path)?;
         Ok(existed)
     }
 
+    /// Lists the files below the root, or reads those that the parameter `$nativeIds` names.
     fn list(&self, context: &LocalContext, page: Page<'_>) -> Result<ListResult, Fault> {
         if let Some(ids) = page.parameters.get(NATIVE_IDS) {
             return named_files::page(context, ids, page);
         }
         let mut listed = page_of(context, Kind::File, page)?;
+        // Give private files properties without content, so that discovery does not read and store it.
         owner_only::describe(&context.root, &mut listed);
         Ok(listed)
     }

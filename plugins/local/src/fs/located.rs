@@ -61,6 +61,7 @@ pub(super) enum OwnerAccess {
     Enter,
 }
 
+/// Returns a mode if it leaves the owner the access that the plugin needs.
 fn check_owner_access(mode: u32, needed: OwnerAccess, is_superuser: bool) -> Result<u32, String> {
     let (bits, what) = match needed {
         OwnerAccess::Read => (0o400, "read it (`0400`)"),
@@ -72,6 +73,7 @@ fn check_owner_access(mode: u32, needed: OwnerAccess, is_superuser: bool) -> Res
     Err(format!("must let the owner {what}: otherwise the plugin cannot inspect or remove it"))
 }
 
+/// Parses a mode of four octal digits.
 fn mode(value: &Json) -> Result<u32, String> {
     let text = text(value)?;
     let digits = text.len() == 4 && text.bytes().all(|digit| matches!(digit, b'0'..=b'7'));

@@ -21,12 +21,14 @@ struct DeclaredSymlink {
     target: String,
 }
 
+/// Parses the properties of a symbolic link.
 fn declared(fields: &mut Fields<'_>) -> Option<DeclaredSymlink> {
     let path = location(fields);
     let target = fields.required("pointsTo", target);
     Some(DeclaredSymlink { path: path?, target: target? })
 }
 
+/// Parses `pointsTo`, the link's destination.
 fn target(value: &Json) -> Result<String, String> {
     match text(value)? {
         text if text.is_empty() || text.len() > LONGEST || text.contains('\0') => {
@@ -36,6 +38,7 @@ fn target(value: &Json) -> Result<String, String> {
     }
 }
 
+/// A link's properties: its location and its destination.
 fn shown(path: &FilePath, target: String) -> Json {
     let mut shown = Map::new();
     show_location(path, &mut shown);
@@ -43,6 +46,7 @@ fn shown(path: &FilePath, target: String) -> Json {
     Json::Object(shown)
 }
 
+/// The path and the destination of the link with a native id; `None` if there is no link at that path.
 fn find(context: &LocalContext, id: &str) -> Result<Option<(FilePath, String)>, Fault> {
     let Some(path) = path_of(id).filter(|path| !path.is_root()) else { return Ok(None) };
     let target = present(context.root.parent_of(&path).and_then(|parent| parent.read_link(path.name())))?;
@@ -87,6 +91,7 @@ impl LocalType for SymlinkType {
         match find(context, id)? {
             Some((path, _)) => {
                 let parent = context.root.parent_of(&path)?;
+                // A link on the way to Formwork's own files must not be removed.
                 parent.check_link(path.name())?;
                 parent.unlink(path.name())?;
                 Ok(true)

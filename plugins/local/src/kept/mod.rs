@@ -54,6 +54,7 @@ impl<M: Generator> RecordType<M> {
         RecordStore::new(&context.root, M::DIRECTORY)
     }
 
+    /// An object's properties: its id, its outputs, its declaration and, unless `redact` is set, its secrets.
     fn shown(&self, context: &LocalContext, id: &str, record: &Record, redact: bool) -> Json {
         let mut shown = Map::new();
         shown.insert("id".to_owned(), id.into());
@@ -66,10 +67,12 @@ impl<M: Generator> RecordType<M> {
         Json::Object(shown)
     }
 
+    /// An object's id and its properties without secrets, for the response to a write.
     fn object(&self, context: &LocalContext, id: String, record: &Record) -> Object {
         Object { properties: self.shown(context, &id, record, true), native_id: id }
     }
 
+    /// Generates new values for a declaration, as a record that is not stored yet.
     fn record(&self, context: &LocalContext, declared: &Json) -> Result<Record, Fault> {
         let GeneratedValues { outputs, secrets } = self.0.make(context, declared)?;
         let secrets = if secrets.is_empty() { Json::Null } else { Json::Object(secrets) };
@@ -90,6 +93,7 @@ impl<M: Generator> RecordType<M> {
         format!("{}-{}", M::PREFIX, &digits[..32])
     }
 
+    /// The error for an update of an object that does not exist.
     fn gone(id: &str) -> Fault {
         Fault::missing(format!("there is no {} `{id}`", M::NOUN))
     }
@@ -120,6 +124,7 @@ impl<M: Generator + 'static> LocalType for RecordType<M> {
     ) -> Result<Object, Fault> {
         let store = Self::store(context);
         let id = Self::new_id(token);
+        // The id comes from the call's token, so an existing record means that this call is a repetition.
         if let Some(record) = store.get(&id)? {
             return self.repeated(context, id, &record, declared);
         }
@@ -145,6 +150,7 @@ impl<M: Generator + 'static> LocalType for RecordType<M> {
         Ok(record.map(|record| self.shown(context, id, &record, options.redact)))
     }
 
+    /// Does nothing if the object already matches. Otherwise generates new values, if the type can change in place.
     fn update(&self, context: &LocalContext, id: &str, desired: &Json) -> Result<Object, Fault> {
         let store = Self::store(context);
         let current = store.get(id)?.ok_or_else(|| Self::gone(id))?;

@@ -20,6 +20,7 @@ struct DeclaredId {
     prefix: String,
 }
 
+/// Parses the properties of a random id.
 fn declared(fields: &mut Fields<'_>) -> Option<DeclaredId> {
     let length = fields.required("byteLength", |value| whole(value, 1, MOST));
     let prefix = fields.optional("prefix", |value| short_text(value, 255)).unwrap_or_default();
@@ -39,6 +40,7 @@ impl Generator for IdGenerator {
         fields::problems(properties, extent, declared)
     }
 
+    /// Generates the random bytes, and spells them in hexadecimal and in URL-safe Base64.
     fn make(&self, _: &LocalContext, properties: &Json) -> Result<GeneratedValues, Fault> {
         let DeclaredId { length, prefix } = fields::read("a random id", properties, declared)?;
         let mut bytes = Vec::with_capacity(length);

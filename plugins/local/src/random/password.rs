@@ -33,6 +33,7 @@ struct DeclaredPassword {
     defaults: Map<String, Json>,
 }
 
+/// For each class: the property that enables it, the property with its minimum count, and its characters.
 const CLASSES: [(&str, &str, &str); 4] = [
     ("lower", "minLower", "abcdefghijklmnopqrstuvwxyz"),
     ("upper", "minUpper", "ABCDEFGHIJKLMNOPQRSTUVWXYZ"),
@@ -40,6 +41,7 @@ const CLASSES: [(&str, &str, &str); 4] = [
     ("special", "minSpecial", SPECIAL),
 ];
 
+/// Parses the properties of a password, and checks that some password can satisfy them.
 fn declared(fields: &mut Fields<'_>) -> Option<DeclaredPassword> {
     let mut defaults = Map::new();
     let length = fields.required("length", |value| whole(value, 8, MOST));
@@ -48,6 +50,7 @@ fn declared(fields: &mut Fields<'_>) -> Option<DeclaredPassword> {
     fields.optional("keepers", keepers);
     let mut classes = Vec::new();
     for (name, least_name, letters) in CLASSES {
+        // By default each class is enabled, and an enabled class occurs at least once.
         let is_wanted = fields.optional(name, flag).unwrap_or_else(|| {
             defaults.insert(name.to_owned(), true.into());
             true
@@ -77,6 +80,7 @@ fn declared(fields: &mut Fields<'_>) -> Option<DeclaredPassword> {
     Some(DeclaredPassword { length, classes, defaults })
 }
 
+/// Parses `specialCharacters`: ASCII punctuation or a space, each at most once.
 fn special_characters(value: &Json) -> Result<String, String> {
     let text = text(value)?;
     let mut letters: Vec<char> = text.chars().collect();
@@ -112,6 +116,7 @@ fn generate(declared: &DeclaredPassword, source: &mut impl Draw) -> Secret<Strin
     }
     source.shuffle(&mut letters);
     let drawn = Secret::new(letters.iter().collect());
+    // Leave no copy of the password in this buffer.
     letters.fill('\0');
     drawn
 }

@@ -52,6 +52,7 @@ const USAGES: [(&str, Usage); 11] = [
     ("timeStamping", Usage::Extended(|| ExtendedKeyUsagePurpose::TimeStamping)),
 ];
 
+/// Parses the properties of a certificate, and collects the defaults of those that are not declared.
 fn declared<'a>(fields: &mut Fields<'a>) -> Option<DeclaredCertificate<'a>> {
     let mut defaults = Map::new();
     let key = fields.required("keyId", text);
@@ -74,6 +75,7 @@ fn declared<'a>(fields: &mut Fields<'a>) -> Option<DeclaredCertificate<'a>> {
         defaults.insert("usages".to_owned(), Json::from(names));
         names.iter().filter_map(|name| usage(name)).collect()
     });
+    // Only `false` can be declared, so that a certificate that is due differs from its declaration.
     fields.optional("readyForRenewal", |value| {
         if flag(value)? {
             return Err("must be false: it reads as true when the certificate is due for renewal".to_owned());
@@ -83,6 +85,7 @@ fn declared<'a>(fields: &mut Fields<'a>) -> Option<DeclaredCertificate<'a>> {
     Some(DeclaredCertificate { key: key?, names, valid_hours: valid_hours?, is_ca, usages, defaults })
 }
 
+/// Parses a list of the names in [`USAGES`].
 fn usages(value: &Json) -> Result<Vec<Usage>, String> {
     let known = USAGES.map(|(name, _)| name).join("`, `");
     let found = texts(value)?.into_iter().map(usage).collect::<Option<Vec<_>>>();
@@ -102,6 +105,7 @@ fn period(now: SystemTime, hours: u64) -> Result<(SystemTime, SystemTime), Fault
     Ok((begin, end))
 }
 
+/// A time as an RFC 3339 string.
 fn shown(time: SystemTime) -> Result<Json, Fault> {
     let time = Timestamp::try_from(time).map_err(|error| failed("convert a timestamp", &error))?;
     Ok(time.to_string().into())
@@ -110,6 +114,7 @@ fn shown(time: SystemTime) -> Result<Json, Fault> {
 /// A serial number: positive, and different each time (RFC 5280, section 4.1.2.2).
 fn serial() -> [u8; 16] {
     let mut bytes: [u8; 16] = formwork_secret::random_bytes();
+    // Clear the sign bit, and set the next one, so that the number always has all 16 bytes.
     bytes[0] = bytes[0] & 0x7f | 0x40;
     bytes
 }
@@ -127,6 +132,7 @@ impl Generator for CertificateGenerator {
         fields::problems(properties, extent, declared)
     }
 
+    /// Issues a certificate that is valid from the time of the call, signed with the key that `keyId` names.
     fn make(&self, context: &LocalContext, properties: &Json) -> Result<GeneratedValues, Fault> {
         let declared = fields::read("a certificate", properties, declared)?;
         let key = private_key::find(context, declared.key)?;

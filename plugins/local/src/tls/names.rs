@@ -27,6 +27,7 @@ pub(super) struct Names {
     pub(super) alternatives: Vec<SanType>,
 }
 
+/// Parses the subject and all alternative names. A complete declaration must have at least one of them.
 pub(super) fn declared(fields: &mut Fields<'_>) -> Names {
     let subject = fields.object("subject", |fields| Some(subject(fields))).unwrap_or_default();
     let mut alternatives = Vec::new();
@@ -52,6 +53,7 @@ pub(super) fn declared(fields: &mut Fields<'_>) -> Names {
     Names { subject, alternatives }
 }
 
+/// Parses the members of `subject`.
 fn subject(fields: &mut Fields<'_>) -> DistinguishedName {
     let mut subject = DistinguishedName::new();
     for (name, part, longest) in PARTS {
@@ -88,6 +90,7 @@ fn dns_name(text: &str) -> Result<SanType, String> {
     ascii(text, None).map(SanType::DnsName)
 }
 
+/// Parses an IP address, which must be in its canonical spelling.
 fn ip_address(text: &str) -> Result<SanType, String> {
     match text.parse::<IpAddr>() {
         // Otherwise what is read back would not be what was declared.
@@ -97,7 +100,7 @@ fn ip_address(text: &str) -> Result<SanType, String> {
     }
 }
 
-/// A text of ASCII letters, with a mark in it if it needs one.
+/// Checks that a name is printable ASCII, and has the separator `mark` inside it, such as the `@` of an email address.
 fn ascii(text: &str, mark: Option<char>) -> Result<Ia5String, String> {
     let is_fit = text.len() <= 2_048
         && text.bytes().all(|byte| byte.is_ascii_graphic())

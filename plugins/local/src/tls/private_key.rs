@@ -37,6 +37,7 @@ struct DeclaredKey {
     defaults: Map<String, Json>,
 }
 
+/// Parses the properties of a key, and collects the defaults of those that are not declared.
 fn declared(fields: &mut Fields<'_>) -> Option<DeclaredKey> {
     let mut defaults = Map::new();
     let name = fields.optional("algorithm", |value| one_of(value, &["ECDSA", "RSA", "ED25519"]));
@@ -86,7 +87,7 @@ fn generate(algorithm: Algorithm) -> Result<KeyPair, Fault> {
     pair.map_err(|error| failed("generate a key", &error))
 }
 
-/// The library for certificates signs with RSA keys but does not make them.
+/// Generates an RSA key with the `rsa` crate. `rcgen` signs with RSA keys, but does not generate them.
 fn rsa(bits: usize) -> Result<KeyPair, Fault> {
     let mut random = ChaCha20Rng::from_seed(formwork_secret::random_bytes());
     let key = rsa::PrivateKey::new(&mut random, bits).map_err(|error| failed("generate a key", &error))?;
@@ -101,6 +102,7 @@ fn ed25519() -> Result<KeyPair, Fault> {
     KeyPair::try_from(der.expose().as_slice()).map_err(|error| failed("generate a key", &error))
 }
 
+/// Parses a private key in PEM.
 fn read(pem: &str) -> Result<KeyPair, Fault> {
     KeyPair::from_pem(pem).map_err(|error| failed("read a key", &error))
 }
@@ -117,6 +119,7 @@ impl Generator for PrivateKeyGenerator {
         fields::problems(properties, extent, declared)
     }
 
+    /// Generates a key pair. The private key is the only secret output.
     fn make(&self, _: &LocalContext, properties: &Json) -> Result<GeneratedValues, Fault> {
         let DeclaredKey { algorithm, defaults: mut outputs } =
             fields::read("a private key", properties, declared)?;
