@@ -33,6 +33,7 @@ pub(crate) fn align(found: &mut Json, declared: &Json) {
     for (name, value) in wanted {
         match members.get_mut(name) {
             Some(found) => align_value(name, found, value),
+            // The server reports nothing for an empty value, so the declared one is no difference.
             None if is_empty_value(value) || name == "comment" && value == "" => {
                 members.insert(name.clone(), value.clone());
             }
@@ -41,6 +42,7 @@ pub(crate) fn align(found: &mut Json, declared: &Json) {
     }
 }
 
+/// Aligns the value of the member `name` with its declaration, recursively.
 fn align_value(name: &str, found: &mut Json, declared: &Json) {
     match (found, declared) {
         (Json::Array(found), Json::Array(declared)) if is_ordered(name, declared) => {
@@ -50,6 +52,7 @@ fn align_value(name: &str, found: &mut Json, declared: &Json) {
         }
         (Json::Array(found), Json::Array(declared)) => align_list(name, found, declared),
         (Json::Object(found), Json::Object(declared)) => {
+            // Drop the defaults that were not declared, and add those that were.
             found.retain(|name, value| declared.contains_key(name) || !is_default(name, value));
             for (name, value) in declared {
                 match found.get_mut(name) {
@@ -86,6 +89,7 @@ fn align_list(name: &str, found: &mut Vec<Json>, declared: &[Json]) {
     found.append(&mut rest);
 }
 
+/// Whether two list elements stand for the same thing: by schema and name if they have a name, and otherwise by value.
 fn is_same_element(found: &Json, declared: &Json) -> bool {
     let name = |value: &Json, key: &str| value.get(key).and_then(Json::as_str).map(str::to_owned);
     match (found, declared) {
@@ -109,6 +113,7 @@ fn is_empty_value(value: &Json) -> bool {
     }
 }
 
+/// Whether a member has its value in [`DEFAULTS`].
 fn is_default(name: &str, value: &Json) -> bool {
     DEFAULTS.iter().any(|(known, default)| {
         *known == name

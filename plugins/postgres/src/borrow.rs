@@ -27,6 +27,7 @@ pub(crate) async fn involved(session: &Session, models: &[&Json]) -> Result<Vec<
     let mut owners = Vec::new();
     let mut schemas = Vec::new();
     let mut tables = Vec::new();
+    // Collect the names of the owners, schemas and tables that the properties mention.
     for model in models {
         let elements = |list: &str| model.get(list).and_then(Json::as_array).into_iter().flatten();
         let keys = elements("foreignKeys").map(|key| (&key["referencedSchema"], &key["referencedTable"]));
@@ -77,6 +78,8 @@ pub(crate) async fn grant(session: &Session, oids: &[u32]) -> Result<Vec<String>
             undo.push(format!("REVOKE {quoted} FROM CURRENT_USER"));
             continue;
         }
+        // Since PostgreSQL 16 a membership has a grantor and options. Comparing them before and after the grant shows
+        // exactly what to undo: a new membership is revoked, and a changed one gets its options back.
         let before = memberships(session, &role).await?;
         session.run(&format!("GRANT {quoted} TO CURRENT_USER WITH INHERIT TRUE, SET TRUE")).await?;
         for (grantor, options) in memberships(session, &role).await? {

@@ -35,6 +35,7 @@ impl Call {
         self.begin(database, Duration::ZERO).await
     }
 
+    /// Begins a transaction in a database. Fails with `NOT_FOUND` if that does not exist, even behind a pooler.
     async fn begin(&self, database: &str, lock_timeout: Duration) -> Result<Session, Failure> {
         let limits = Limits { deadline: self.deadline, lock_timeout, effects: self.effects.clone() };
         let failure = match self.pool.begin(database, &limits).await {
@@ -65,6 +66,7 @@ impl Call {
         }
     }
 
+    /// [`Self::begin_at`] with the target's lock timeout. `own` is the object's database.
     async fn begin_write(&self, kind: &dyn Kind, own: &str) -> Result<Session, Failure> {
         self.begin_at(kind, own, self.pool.target.lock_timeout).await
     }
@@ -74,6 +76,8 @@ impl Call {
     where
         F: Future<Output = Result<T, Failure>>,
     {
+        // A write that leaves its transaction commits its borrowed roles for a moment. It runs alone, so that no other
+        // write mistakes them for lasting memberships. A superuser borrows no roles.
         let is_exclusive = leaves_transaction && !self.is_superuser().await?;
         let mut retries = 0;
         loop {
@@ -98,6 +102,7 @@ impl Call {
         }
     }
 
+    /// Whether the target's user is a superuser.
     async fn is_superuser(&self) -> Result<bool, Failure> {
         // Without the target's database, the write itself reports that.
         let Some(session) = if_database_exists(self.begin_read(&self.pool.target.database).await)? else {
@@ -119,6 +124,7 @@ impl Call {
             session => session?,
         };
         let identifier = "SELECT system_identifier::text FROM pg_control_system()";
+        // `try_out` keeps a denied query from failing the call.
         let identifier = session.try_out(session.text(identifier, &[])).await?.unwrap_or_default();
         session.roll_back().await?;
         Ok(match (identifier, &self.pool.target.clone_name) {
@@ -128,11 +134,13 @@ impl Call {
         })
     }
 
+    /// Creates an object, and returns its id and its properties as they are read back.
     pub(crate) async fn create(
         &self,
         kind: &dyn Kind,
         properties: &Json,
     ) -> Result<(NativeId, Json), Failure> {
+        // Roles and databases have ids of one part, and are in no database.
         let own = if kind.parts() == 1 { "" } else { text(properties, "database")? };
         self.write(false, || async {
             let session = self.begin_write(kind, own).await?;
@@ -151,6 +159,7 @@ impl Call {
         .await
     }
 
+    /// Reads an object's properties, spelled as in `prior` where they mean the same; `None` if it does not exist.
     pub(crate) async fn read(
         &self,
         kind: &dyn Kind,
@@ -176,6 +185,7 @@ impl Call {
         Ok(found)
     }
 
+    /// Updates an object, and returns its id, which a rename changes, and its properties as they are read back.
     pub(crate) async fn update(
         &self,
         kind: &dyn Kind,
@@ -188,6 +198,8 @@ impl Call {
             let changed = async {
                 kind.settle(&session, id).await?;
                 let found = shown(kind, &session, id, &[change.desired, prior]).await?;
+                // A grant on all objects of a schema may be invisible to a read. If it is only written again, it is
+                // assumed to be as before.
                 let is_assumed = change.is_repeat && kind.may_leave_no_trace();
                 let Some(mut current) = found.or_else(|| is_assumed.then(|| prior.clone())) else {
                     return Err(Failure::gone(&format!("`{}`", id.native())));
@@ -214,6 +226,7 @@ impl Call {
         .await
     }
 
+    /// Deletes an object. It succeeds if the object or its database is already gone.
     pub(crate) async fn delete(&self, kind: &dyn Kind, id: &Id) -> Result<(), Failure> {
         self.write(kind.leaves_transaction(None), || async {
             let Some(session) = if_database_exists(self.begin_write(kind, id.part(0)).await)? else {
@@ -221,6 +234,7 @@ impl Call {
             };
             let deleted = async {
                 kind.settle(&session, id).await?;
+                // The object is read only to learn whose roles to borrow.
                 if !session.server.is_superuser
                     && let Some(current) = kind.read(&session, id, &[]).await?
                 {
@@ -235,11 +249,13 @@ impl Call {
     }
 }
 
+/// Grants the target's user, for this transaction, the owners' roles that it needs to change such an object.
 async fn borrow_involved(session: &Session, models: &[&Json]) -> Result<(), Failure> {
     borrow::roles(session, &borrow::involved(session, models).await?).await
 }
 
-/// An object's properties with its id, spelled as in the first of the caller's models.
+/// Reads an object's properties, with its id. `known` has the caller's versions of them, the newest first, and the
+/// result is spelled as in the first.
 async fn shown(
     kind: &dyn Kind,
     session: &Session,
@@ -266,8 +282,10 @@ pub(crate) async fn respell(
     declared: &Json,
 ) -> Result<bool, Failure> {
     align(found, declared);
+    // A comparison may create temporary objects, so it runs in a savepoint that is rolled back, and on a copy.
     let mut spelled = found.clone();
     let mut outcome = session.try_out(kind.respell(session, id, &mut spelled, declared)).await?;
+    // The user may lack privileges that the owner has, so try again with borrowed roles.
     if outcome.is_err() && !session.server.is_superuser {
         spelled.clone_from(found);
         let as_owner = async {

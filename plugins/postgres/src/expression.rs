@@ -64,6 +64,7 @@ struct Scanner<'a> {
 }
 
 impl Scanner<'_> {
+    /// Reads the whole text, and checks that every bracket is closed at its end.
     fn scan(mut self) -> Result<(), String> {
         while let Some(next) = self.rest.chars().next() {
             match next {
@@ -105,6 +106,7 @@ impl Scanner<'_> {
         Ok(())
     }
 
+    /// Steps over one character outside quotes: tracks brackets, and rejects comments, semicolons and top-level commas.
     fn plain(&mut self, next: char) -> Result<(), String> {
         if self.rest.starts_with("--") || self.rest.starts_with("/*") {
             return Err("must not contain a comment".to_owned());
@@ -127,7 +129,8 @@ impl Scanner<'_> {
         Ok(())
     }
 
-    /// Steps over what is between two quotes; a doubled quote is one within.
+    /// Steps over a quoted text, in which a doubled quote stands for one. With `escapes`, as in `E'…'`, a backslash
+    /// escapes the next character.
     fn quoted(&mut self, quote: char, escapes: bool) -> Result<(), String> {
         let mut characters = self.rest.char_indices().skip(1).peekable();
         while let Some((at, next)) = characters.next() {

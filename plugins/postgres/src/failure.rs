@@ -59,6 +59,7 @@ impl Failure {
         Self::new(NotFound, format!("{what} does not exist"))
     }
 
+    /// Whether this is a refusal with the code `wanted`.
     pub(crate) fn is(&self, wanted: OperationErrorCode) -> bool {
         matches!(self, Self::Refused { code, .. } if *code == wanted)
     }
@@ -103,6 +104,7 @@ impl From<tokio_postgres::Error> for Failure {
             let cause = (*db_error.code() == SqlState::PROTOCOL_VIOLATION).then_some(Cause::Pooler);
             return Self::Refused { code: code_of(db_error), message: full_message(db_error), cause };
         }
+        // The error is the client's own. If TLS has failed, add advice on the target's settings.
         let cause = match Rejection::of(&error) {
             Some(rejection) if rejection.has_clear_cause() => {
                 format!("{}. {}", innermost(&error), crate::tls::advice(rejection))
@@ -141,13 +143,18 @@ fn code_of(db_error: &DbError) -> OperationErrorCode {
     }
 }
 
-/// The table in `plugins/postgres/ARCHITECTURE.md`.
+/// The protocol's code for a SQLSTATE: by the whole code, or else by its class. The table in
+/// `plugins/postgres/ARCHITECTURE.md` explains the mapping.
 fn code_of_state(state: &str) -> OperationErrorCode {
     match state {
+        // A duplicate database, schema, table, object or function.
         "42P04" | "42P06" | "42P07" | "42710" | "42723" => AlreadyExists,
+        // An unknown database, schema or table.
         "3D000" | "3F000" | "42P01" => NotFound,
         "42501" => AccessDenied,
+        // A serialisation failure, a deadlock, an object in use, or a lock that is not available.
         "40001" | "40P01" | "55006" | "55P03" => NotStabilized,
+        // Too many connections, or another configured limit.
         "53300" | "53400" => Throttling,
         // A standby, which may become the primary.
         "25006" => ServiceUnavailable,
@@ -161,6 +168,7 @@ fn code_of_state(state: &str) -> OperationErrorCode {
     }
 }
 
+/// The server's message on one line, with its detail, its hint and its SQLSTATE.
 fn full_message(db_error: &DbError) -> String {
     let mut message = db_error.message().to_owned();
     for (before, more) in [("; ", db_error.detail()), ("; hint: ", db_error.hint())] {
@@ -192,6 +200,7 @@ fn causes(error: &tokio_postgres::Error) -> impl Iterator<Item = &(dyn Error + '
     std::iter::successors(error.source(), |&cause| cause.source())
 }
 
+/// The message of an error's root cause; empty if it has no cause.
 fn innermost(error: &tokio_postgres::Error) -> String {
     causes(error).last().map(ToString::to_string).unwrap_or_default()
 }

@@ -26,6 +26,7 @@ impl Id {
         }
     }
 
+    /// The id as Formwork stores it.
     pub(crate) fn native(&self) -> NativeId {
         match &self.0[..] {
             [name] => NativeId::new(name.as_str()),
@@ -39,7 +40,7 @@ impl Id {
     }
 }
 
-/// Characters beyond ASCII stay as they are, which no `AsciiSet` allows.
+/// Percent-encodes a part. Characters beyond ASCII stay as they are, which no `AsciiSet` allows.
 fn encode(part: &str) -> String {
     let mut encoded = String::with_capacity(part.len());
     for character in part.chars() {
@@ -53,6 +54,7 @@ fn encode(part: &str) -> String {
     encoded
 }
 
+/// Decodes a part; `None` if it has a malformed escape, or is not UTF-8.
 fn decode(part: &str) -> Option<String> {
     let bytes: Vec<u8> = percent_decode_str(part).collect();
     // Each escape saves two bytes; a `%` that begins none saves nothing.

@@ -22,6 +22,7 @@ pub(crate) struct Page<'a> {
 }
 
 impl<'a> Page<'a> {
+    /// Reads a list request. Its page token is the last id of the previous page.
     pub(crate) fn of(kind: &dyn Kind, request: &'a ListRequest) -> Result<Self, Failure> {
         let token = request.page_token.as_deref();
         let parameter = |name: &str| request.list_parameters.get(name).and_then(Json::as_str);
@@ -40,6 +41,7 @@ impl<'a> Page<'a> {
 /// The ids of one page.
 pub(crate) async fn list(call: &Call, kind: &dyn Kind, page: &Page<'_>) -> Result<Vec<Id>, Failure> {
     let after = page.after.as_ref();
+    // Roles and databases belong to the whole server, so one query lists them.
     if kind.parts() == 1 {
         let after = after.map(|id| id.0.clone());
         let found = list_in(call, kind, &call.pool.target.database, after, page.size, None).await?;
@@ -52,6 +54,7 @@ pub(crate) async fn list(call: &Call, kind: &dyn Kind, page: &Page<'_>) -> Resul
         if left == 0 {
             break;
         }
+        // The token applies only in the database where the previous page ended.
         let after = after.filter(|id| id.part(0) == database).map(|id| id.0[1..].to_vec());
         match list_in(call, kind, &database, after, left, page.parent).await {
             // It was dropped in the meantime.

@@ -96,7 +96,8 @@ impl PostgresPlugin {
         Self::default()
     }
 
-    /// Makes a call within its deadline.
+    /// Runs `call` with the target's connections, within the deadline. A failure is reported as having had no effect
+    /// only if that is certain.
     async fn within<T, F, C>(
         &self,
         context: &CallContext,
@@ -114,6 +115,7 @@ impl PostgresPlugin {
         let pool = self.pools.of(Target::parse(config)?)?;
         let made = Call { pool, deadline: Instant::now() + left, effects: effects.clone() };
         let outcome = tokio::time::timeout(left, call(made)).await;
+        // The deadline has passed. The outcome is unknown if a commit was sent, or something has taken effect.
         let outcome = outcome.unwrap_or_else(|_| {
             let millis = u64::try_from(left.as_millis()).unwrap_or(u64::MAX);
             if effects.is_nothing_done() {
@@ -132,7 +134,7 @@ impl PostgresPlugin {
     }
 }
 
-/// The answer of a call with effects.
+/// Converts the outcome of a create, update or delete into the protocol's result.
 fn progress(
     operation: Operation,
     outcome: Result<ProgressResult, CallError>,
@@ -169,7 +171,7 @@ impl ResourcePlugin for PostgresPlugin {
         }
     }
 
-    /// System objects.
+    /// Discovery skips the objects that a read marks as `system`: those that come with the server.
     fn discovery_filters(&self) -> Vec<MatchFilter> {
         let condition =
             FilterCondition { property_path: "$.system".to_owned(), property_value: "true".to_owned() };
@@ -179,12 +181,14 @@ impl ResourcePlugin for PostgresPlugin {
         }]
     }
 
+    /// A discovered object is labelled with its name, and a grant, which has none, with its id.
     fn label_config(&self) -> LabelConfig {
         let granted = ["Database::Grant", "Database::GrantOnAll", "Database::DefaultPrivileges"];
         let overrides = granted.map(|name| (format!("{NAMESPACE}::{name}"), "$.id".to_owned()));
         LabelConfig { default_query: "$.name".to_owned(), resource_overrides: BTreeMap::from(overrides) }
     }
 
+    /// Identifies the server by its system identifier.
     async fn scope(&self, context: &CallContext, request: ScopeRequest) -> Result<Scope, PluginError> {
         let found =
             self.within(context, &request.target_config, |call| async move { Ok(call.scope().await?) });
@@ -196,12 +200,14 @@ impl ResourcePlugin for PostgresPlugin {
         })
     }
 
+    /// Reports the first declared value of a wrong type, without contacting the server.
     async fn validate(&self, request: ValidateRequest) -> Result<Vec<PropertyProblem>, PluginError> {
         let kind =
             kind(request.resource_type.as_str()).map_err(|failure| CallError::from(failure).into_error())?;
         Ok(Vec::from_iter(wrong_value(kind, request.properties.expose())))
     }
 
+    /// Warns about the data that a planned change loses, and rejects one that would fail.
     async fn review_change(
         &self,
         context: &CallContext,
@@ -214,6 +220,7 @@ impl ResourcePlugin for PostgresPlugin {
         found.await.map_err(CallError::into_error)
     }
 
+    /// Finds the objects that each delete of a plan would remove too, or that would block it.
     async fn list_contents(
         &self,
         context: &CallContext,

@@ -62,6 +62,7 @@ pub(crate) struct ServerFacts {
 }
 
 impl ServerFacts {
+    /// Asks the server for its version and the user's status, and tests whether it can detect a lost client.
     async fn read(client: &Client) -> Result<Self, tokio_postgres::Error> {
         let facts = "SELECT pg_catalog.current_setting('server_version_num')::pg_catalog.int4, \
             pg_catalog.current_setting('is_superuser')::pg_catalog.bool";
@@ -94,6 +95,7 @@ impl Pools {
             return Ok(pool.clone());
         }
         if pools.len() >= MAX_TARGETS {
+            // Drop the pools that no call is using.
             pools.retain(|_, pool| Arc::strong_count(pool) > 1);
         }
         let tls = crate::tls::of(&target)?;
@@ -138,6 +140,7 @@ impl Pool {
             return;
         }
         locked(&self.idle).push(IdleConnection { database, connection, since: Instant::now() });
+        // Start the task that closes idle connections, unless it is running.
         if !self.watched.swap(true, Ordering::AcqRel) {
             tokio::spawn(watch(Arc::downgrade(self)));
         }
@@ -151,6 +154,7 @@ impl Pool {
         }
     }
 
+    /// Takes the most recently used idle connection to a database. Without one, closes others to make room for one.
     fn take(&self, database: &str) -> Option<Connection> {
         let mut idle = locked(&self.idle);
         idle.retain(|kept| !kept.connection.client.is_closed() && kept.since.elapsed() < IDLE_TIMEOUT);
@@ -164,11 +168,12 @@ impl Pool {
         connection
     }
 
+    /// Opens a new connection to a database, within the target's connect timeout.
     async fn connect(&self, database: &str) -> Result<Connection, Failure> {
         let Target { host, port, user, password, .. } = &self.target;
         let mut config = Config::new();
         config.host(host).port(*port).user(user).dbname(database).application_name("formwork");
-        // It would fail behind a proxy that ends TLS, and a target has no setting for it.
+        // Channel binding would fail behind a proxy that terminates TLS, and a target has no setting for it.
         config.channel_binding(ChannelBinding::Disable);
         config.connect_timeout(self.target.connect_timeout);
         if let Some(password) = password {
@@ -230,7 +235,7 @@ async fn watch(pool: Weak<Pool>) {
     }
 }
 
-/// A lock is never held across anything that can panic with its data half changed.
+/// Locks a mutex, even a poisoned one: no lock is held across anything that can panic with its data half changed.
 fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

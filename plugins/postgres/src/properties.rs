@@ -17,6 +17,7 @@ pub(crate) struct Change<'a> {
 }
 
 impl<'a> Change<'a> {
+    /// The change of an update. `patch` is its JSON Patch, which shows the top-level properties that it removes.
     pub(crate) fn new(desired: &'a Json, patch: &'a Json) -> Self {
         let removed = patch.as_array().into_iter().flatten().filter_map(|operation| {
             let path = operation.get("path")?.as_str()?.strip_prefix('/')?;

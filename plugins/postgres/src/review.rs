@@ -12,6 +12,7 @@ pub(crate) async fn review(call: &Call, kind: &dyn Kind, request: &ReviewRequest
     let id = Id::parse(&request.native_id, kind.parts())?;
     let desired = request.desired_properties.as_ref().map(Secret::expose);
     let mut review = Review::default();
+    // The declaration can be checked only if all its values are known.
     if request.unknown_paths.is_empty()
         && let Some(desired) = desired
     {
@@ -23,6 +24,7 @@ pub(crate) async fn review(call: &Call, kind: &dyn Kind, request: &ReviewRequest
     if request.kind == ChangeKind::Update {
         return kind.review_update(call, &id, request).await;
     }
+    // Any other change drops the object, which matters only for a type that holds data.
     let Some(loss) = kind.loss(&id) else { return Ok(review) };
     let obstacle = async {
         let database = if kind.parts() == 1 { call.pool.target.database.as_str() } else { id.part(0) };

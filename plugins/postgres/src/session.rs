@@ -176,6 +176,7 @@ impl Session {
         Ok(self.begin().await?)
     }
 
+    /// Returns the connection to the pool, and releases its permit.
     fn give_back(&mut self) {
         if let Some(connection) = self.connection.take() {
             self.pool.give_back(std::mem::take(&mut self.database), connection);
@@ -193,6 +194,7 @@ impl Session {
         !self.loans.lock().unwrap_or_else(PoisonError::into_inner).is_empty()
     }
 
+    /// Removes and returns the statements that give back borrowed roles.
     fn take_loans(&self) -> Vec<String> {
         std::mem::take(&mut self.loans.lock().unwrap_or_else(PoisonError::into_inner))
     }
@@ -216,6 +218,7 @@ impl Session {
         self.run_outside(sql, true).await
     }
 
+    /// Runs a statement between two transactions, and records its effect. `creates` says that it creates the object.
     async fn run_outside(&self, sql: &str, creates: bool) -> Result<(), Failure> {
         let effects = &self.limits.effects.0;
         self.run_lasting("COMMIT").await?;
@@ -229,6 +232,7 @@ impl Session {
             Err(_) => {}
         }
         self.begin().await?;
+        // The first commit has made the borrowed roles lasting, so their return is committed at once too.
         if self.has_loans() {
             self.return_borrowed_roles().await?;
             self.run_lasting("COMMIT").await?;
@@ -240,6 +244,7 @@ impl Session {
     /// Runs a statement that takes effect for good.
     async fn run_lasting(&self, sql: &str) -> Result<(), Failure> {
         let open = &self.limits.effects.0.open;
+        // Until the server responds, it is unknown whether the statement has taken effect.
         open.store(true, Ordering::Release);
         match self.client().execute_typed(sql, &[]).await {
             Err(error) if is_lost(&error) => {
@@ -349,6 +354,7 @@ impl Drop for Session {
     }
 }
 
+/// Removes the members that are null, at any depth.
 fn without_nulls(json: &mut Json) {
     match json {
         Json::Object(members) => {

@@ -62,6 +62,7 @@ const MARKED: [Marked; 2] = [
     },
 ];
 
+/// The roles and schemas of a managed service, which is recognised by the role `marker`.
 struct Marked {
     marker: &'static str,
     roles: &'static [&'static str],
@@ -71,6 +72,7 @@ struct Marked {
 /// Whether an object is a system object. The session is in the object's database.
 pub(crate) async fn is_system(session: &Session, type_name: &str, id: &Id) -> Result<bool, Failure> {
     let kind = type_name.rsplit("::").next().unwrap_or_default();
+    // An ordinary name, such as `auth`, is a system object only on a server of the service that uses it.
     let service = MARKED.iter().find(|service| match kind {
         "Role" => service.roles.contains(&id.part(0)),
         "Schema" | "Table" | "Function" => service.schemas.contains(&id.part(1)),
@@ -101,7 +103,7 @@ pub(crate) async fn is_system(session: &Session, type_name: &str, id: &Id) -> Re
         }
         _ => {}
     }
-    // Every other id begins with the name of a database.
+    // Every other id begins with the name of a database. All objects of a service's database or a template count.
     let template = "SELECT FROM pg_database WHERE datname = $1 AND datistemplate";
     Ok(SERVICE_DATABASES.contains(&id.part(0)) || session.any(template, &[&id.part(0)]).await?)
 }

@@ -85,6 +85,7 @@ impl Target {
         parsed.check().map_err(|problem| {
             Failure::invalid(format!("the target's configuration is invalid: {problem}"))
         })?;
+        // TLS is fully verified by default, except on a Unix socket, which has none.
         let is_socket = parsed.host.starts_with('/');
         let tls = parsed.ssl_mode.unwrap_or(if is_socket { TlsMode::Disable } else { TlsMode::VerifyFull });
         Ok(Self {
@@ -113,6 +114,7 @@ impl Target {
 }
 
 impl Written {
+    /// Checks the values that deserialisation cannot: empty texts, ranges, and combinations of TLS settings.
     fn check(&self) -> Result<(), String> {
         if let Some(other) = self.namespace.as_deref().filter(|name| !name.eq_ignore_ascii_case("POSTGRES")) {
             return Err(format!("`Type` is `{other}`, not `POSTGRES`"));

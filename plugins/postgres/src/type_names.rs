@@ -16,7 +16,8 @@ pub(crate) async fn without_limits(session: &Session, types: &[&TypeText]) -> Re
 pub(crate) async fn canonical_types(session: &Session, types: &[&TypeText]) -> Result<Vec<String>, Failure> {
     let oids = oids(session, types).await?;
     let is_built_in = |oid: &u32| Type::from_oid(*oid).is_some();
-    // Each of them is a type name and nothing else, or the query before had failed.
+    // Select a null of each built-in type, so that the result's columns show the modifiers, such as a length. Each text
+    // is a type name and nothing else, or the previous query would have failed.
     let null = |(text, oid): (&&TypeText, &u32)| {
         if is_built_in(oid) { format!("NULL::{}", text.as_str()) } else { "NULL".to_owned() }
     };
@@ -33,6 +34,7 @@ pub(crate) async fn canonical_types(session: &Session, types: &[&TypeText]) -> R
     Ok(names)
 }
 
+/// Resolves type names in the current search path. Fails if a text is not exactly the name of an existing type.
 async fn oids(session: &Session, types: &[&TypeText]) -> Result<Vec<u32>, Failure> {
     let texts: Vec<&str> = types.iter().map(|text| text.as_str()).collect();
     session
@@ -42,6 +44,7 @@ async fn oids(session: &Session, types: &[&TypeText]) -> Result<Vec<u32>, Failur
 
 /// The names of types, with their schema unless it is `pg_catalog`.
 async fn named(session: &Session, oids: &[u32], modifiers: &[i32]) -> Result<Vec<String>, Failure> {
+    // `format_type` leaves out a schema that is in the search path, so the path is reset and then restored.
     let path = session.text("SELECT current_setting('search_path')", &[]).await?.unwrap_or_default();
     session.reset_search_path().await?;
     let named =

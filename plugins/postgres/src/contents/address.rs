@@ -31,6 +31,8 @@ pub(super) struct Address {
 }
 
 impl Address {
+    /// Locates an object by its id or, if it is only planned, by its desired properties. `None` for an unknown type or
+    /// an invalid id.
     pub(super) fn of(object: &ManagedObject) -> Option<Self> {
         let type_name = object.resource_type.as_str();
         let short = type_name.rsplit("::").next()?;

@@ -28,6 +28,7 @@ pub(crate) async fn contents(call: &Call, request: &ContentsRequest) -> Result<V
     let mut managed = BTreeSet::new();
     for (index, object) in request.objects.iter().enumerate() {
         let Some(address) = Address::of(object) else { continue };
+        // A grant's address names the object that it is on, which the grant does not manage.
         if address.kind != "Grant" {
             managed.insert((address.database.clone(), address.object.clone()));
         }
@@ -43,6 +44,7 @@ pub(crate) async fn contents(call: &Call, request: &ContentsRequest) -> Result<V
     for (index, whole) in &deleted {
         let mut contents = Contents::of(*index);
         let database = if whole.kind == "Database" { &whole.object.name } else { &whole.database };
+        // A role concerns the whole server. Any other delete affects only its own database.
         let is_near = |other: &&Remaining<'_>| whole.kind == "Role" || other.address.database == *database;
         let near: Vec<&Remaining<'_>> = remaining.iter().filter(is_near).collect();
         let Some(facts) = CatalogFacts::read(call, whole, &near, &mut contents).await? else {
@@ -61,6 +63,7 @@ pub(crate) async fn contents(call: &Call, request: &ContentsRequest) -> Result<V
                 contents.add_unmanaged(member.to_string());
             }
         }
+        // A schema is dropped only if it is empty.
         contents.blocks = whole.kind == "Schema";
         if matches!(whole.kind.as_str(), "Role" | "Table" | "Function") {
             "is needed by".clone_into(&mut contents.relation);
@@ -79,7 +82,8 @@ struct CatalogFacts {
 }
 
 impl CatalogFacts {
-    /// `None` if the object's database is gone.
+    /// Queries the catalog about the deleted object `whole`, as far as the remaining objects `near` it make that
+    /// necessary. `None` if its database is gone.
     async fn read(
         call: &Call,
         whole: &Address,
@@ -101,6 +105,7 @@ impl CatalogFacts {
             match catalog::members(call, whole).await {
                 Ok(Some(members)) => facts.members = members,
                 Ok(None) => return Ok(None),
+                // The failure is an error only if a managed object may be affected. Otherwise it is a warning.
                 Err(failure) if depends => return Err(failure),
                 Err(
                     Failure::Refused { message, .. }

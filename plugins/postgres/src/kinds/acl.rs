@@ -1,4 +1,6 @@
 //! The privileges of one role on one object, and the statements that change them. All types of grant share this.
+//!
+//! A *model* is the caller's version of a grant's properties: the declared ones, or those of an earlier read.
 
 use crate::failure::Failure;
 use crate::session::{Param, Session};
@@ -104,6 +106,7 @@ impl PrivilegeSet {
     /// The same privileges, with `ALL` replaced by those that this server has for the type of object.
     pub(super) async fn expanded(mut self, session: &Session, letter: char) -> Result<Self, Failure> {
         if has_all(&self.all) || has_all(&self.grantable) {
+            // An owner has every privilege by default, so ask for the defaults of an object that role 10 owns.
             let sql = format!(
                 "SELECT privilege_type, false FROM aclexplode(acldefault('{letter}', 10)) WHERE grantee = 10"
             );
@@ -135,6 +138,7 @@ impl PrivilegeSet {
         self.all.is_empty()
     }
 
+    /// Whether `other` has all these privileges and grant options.
     pub(super) fn is_within(&self, other: &Self) -> bool {
         self.all.is_subset(&other.all) && self.grantable.is_subset(&other.grantable)
     }
@@ -159,6 +163,7 @@ impl PrivilegeSet {
             if is_owner {
                 self = Self { all: &meant.all & &self.all, grantable: &meant.grantable & &self.all };
             }
+            // Where the privileges are what the model means, keep its spelling, such as `ALL`.
             if self.all == meant.all {
                 self.all = spelled.all;
             }
@@ -212,6 +217,7 @@ impl GrantTarget {
     ) -> Result<(), Failure> {
         let Self { before, object, grantee } = self;
         let grantee = if grantee.as_str() == PUBLIC { "PUBLIC".to_owned() } else { grantee.quoted() };
+        // Revoking a privilege revokes its grant option too, so only the privileges that stay need that done apart.
         let kept = &from.grantable & &to.all;
         let steps = [
             ("REVOKE", &from.all - &to.all, "FROM", ""),

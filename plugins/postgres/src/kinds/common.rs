@@ -29,6 +29,7 @@ pub(super) async fn set_comment(
     comment: Option<&Text>,
     current: Option<&Json>,
 ) -> Result<(), Failure> {
+    // A comment that was never declared is left alone. One whose declaration was removed is cleared.
     let Some(comment) = change.wanted("comment", comment.map(Some), None) else { return Ok(()) };
     // An empty comment is none.
     let comment = comment.filter(|comment| !comment.as_str().is_empty());

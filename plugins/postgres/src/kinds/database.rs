@@ -39,6 +39,7 @@ struct Properties {
 }
 
 impl Properties {
+    /// The database as SQL names it: `DATABASE "name"`.
     fn object(&self) -> String {
         format!("DATABASE {}", self.name.quoted())
     }
@@ -70,6 +71,7 @@ impl Properties {
         Ok(!has_more && !borrow::is_needed(session, &self.owner_oid(session).await?).await?)
     }
 
+    /// The oid of the declared owner; empty if none is declared or the role does not exist.
     async fn owner_oid(&self, session: &Session) -> Result<Vec<u32>, Failure> {
         let owner = self.owner.as_ref().map(Name::as_str);
         session.column("SELECT oid FROM pg_roles WHERE rolname = $1", &[&owner]).await
@@ -100,6 +102,7 @@ impl Properties {
             set_owner(session, &object, self.owner.as_ref(), None).await
         };
         let outcome = finish.await;
+        // Roll back, and drop the temporary database.
         if outcome.is_err() && session.restart().await.is_ok() {
             // If this fails too, the next create or delete of the database drops it.
             let _ = session.run_outside_transaction(&drop_statement(&staged)).await;
@@ -182,19 +185,23 @@ impl Kind for Database {
         read::<Properties>(desired).map(drop)
     }
 
+    /// Warns that the delete loses all data.
     fn loss(&self, id: &Id) -> Option<String> {
         Some(format!("drops the database `{}` and all data in it", id.part(0)))
     }
 
+    /// A template database cannot be dropped.
     async fn delete_obstacle(&self, session: &Session, id: &Id) -> Result<Option<String>, Failure> {
         let is_template = "SELECT FROM pg_database WHERE datname = $1 AND datistemplate";
         let obstacle = "PostgreSQL does not drop a template database. Apply `isTemplate = false` first";
         Ok(session.any(is_template, &[&id.part(0)]).await?.then(|| obstacle.to_owned()))
     }
 
+    /// Creates the database in one statement if that is enough, and otherwise under a temporary name.
     async fn create(&self, session: &Session, change: &Change<'_>) -> Result<Id, Failure> {
         let declared: Properties = read(change.desired)?;
         let id = Id::of([declared.name.as_str()]);
+        // An interrupted create may still be running, or may have left a temporary database.
         self.settle(session, &id).await?;
         drop_staged(session, id.part(0)).await?;
         // Nobody may be connected to the template, and our own idle connections needn't be.
@@ -228,6 +235,7 @@ impl Kind for Database {
         session.json(&query, &[&id.part(0)]).await
     }
 
+    /// Takes the declared spelling of the settings, and of the encoding if it is an alias of the stored one.
     async fn respell(
         &self,
         session: &Session,
@@ -264,7 +272,9 @@ impl Kind for Database {
         }
         set_owner(session, &declared.object(), declared.owner.as_ref(), Some(current)).await?;
         declared.complete(session, change, Some(current)).await?;
+        // The target's user must still be able to connect once it has given its borrowed roles back.
         borrow::keep_access(session, &declared.name).await?;
+        // A move to another tablespace comes last, since it commits the transaction. It allows no connections.
         match &declared.tablespace {
             Some(tablespace) if text_of(Some(current), "tablespace") != Some(tablespace.as_str()) => {
                 session.pool().close_idle(id.part(0));
@@ -275,6 +285,7 @@ impl Kind for Database {
         }
     }
 
+    /// True for a delete, and for an update that moves the database to another tablespace.
     fn leaves_transaction(&self, update: Option<(&Json, &Json)>) -> bool {
         update.is_none_or(|(prior, desired)| {
             text_of(Some(desired), "tablespace")
@@ -282,8 +293,8 @@ impl Kind for Database {
         })
     }
 
-    /// A statement outside a transaction runs to its end even if its client is killed. Until then the catalog
-    /// does not show whether the database will exist.
+    /// Waits for an earlier call's `CREATE`, `DROP` or move of this database. A statement outside a transaction runs to
+    /// its end even if its client is killed. Until then the catalog does not show whether the database will exist.
     async fn settle(&self, session: &Session, id: &Id) -> Result<(), Failure> {
         let Ok(name) = Name::try_from(id.part(0).to_owned()) else { return Ok(()) };
         let starts = [
@@ -304,11 +315,13 @@ impl Kind for Database {
                 return Err(Failure::InDoubt { reason });
             }
             tokio::time::sleep(POLL).await;
+            // Within a transaction, `pg_stat_activity` would otherwise keep showing the same snapshot.
             session.run("SELECT pg_stat_clear_snapshot()").await?;
         }
         Ok(())
     }
 
+    /// Drops the database, and any temporary ones that interrupted creates have left.
     async fn delete(&self, session: &Session, id: &Id) -> Result<(), Failure> {
         if exists(session, id.part(0)).await? {
             let name = Name::try_from(id.part(0).to_owned()).map_err(Failure::invalid)?;

@@ -109,6 +109,7 @@ impl ResolvedDefaults {
         Ok(Ok(Self { kind, owner, schema, grantee, granting }))
     }
 
+    /// The privileges that the role currently gets on the owner's new objects.
     async fn held(&self, session: &Session) -> Result<PrivilegeSet, Failure> {
         let (letter, of_default) = self.kind.letters();
         let sql = format!(
@@ -139,6 +140,7 @@ impl ResolvedDefaults {
         self.schema == 0 && self.grantee == self.owner
     }
 
+    /// Grants and revokes until the role has the wanted default privileges. The owner never loses any.
     async fn change(&self, session: &Session, wanted: PrivilegeSet) -> Result<(), Failure> {
         let held = self.held(session).await?;
         let wanted = wanted.expanded(session, self.kind.letters().1).await?;
@@ -157,12 +159,14 @@ impl ResolvedDefaults {
 }
 
 impl Properties {
+    /// The id: database, owner, schema (empty for all schemas), object type and role.
     fn id(&self) -> Id {
         let schema = self.schema.as_ref().map_or("", Name::as_str);
         let Self { database, owner, object_type, role, .. } = self;
         Id::of([database.as_str(), owner.as_str(), schema, object_type.keyword(), role.as_str()])
     }
 
+    /// The declared privileges, checked against the type of object.
     fn held(&self) -> Result<PrivilegeSet, Failure> {
         PrivilegeSet::declared(self.object_type.letters().1, &self.privileges, self.grantable.as_deref())
     }
@@ -198,6 +202,7 @@ impl Kind for DefaultPrivileges {
         let found = ResolvedDefaults::find(session, &id).await?.map_err(missing)?;
         found.lock(session).await?;
         let held = found.held(session).await?;
+        // Privileges other than PostgreSQL's own defaults were granted by someone, and a create must not replace them.
         if !held.is_empty() && !found.is_of_owner() && held != found.held_by_default(session).await? {
             let message = format!("`{}` already has such default privileges", declared.role.as_str());
             return Err(Failure::new(OperationErrorCode::AlreadyExists, message));
@@ -210,6 +215,7 @@ impl Kind for DefaultPrivileges {
         let Ok(found) = ResolvedDefaults::find(session, id).await? else { return Ok(None) };
         let held = found.held(session).await?;
         if held.is_empty() {
+            // Holding nothing counts as an object only if the caller expects that, or a default of PUBLIC was revoked.
             let is_revoked =
                 known.is_empty() && found.grantee == 0 && !found.held_by_default(session).await?.is_empty();
             if !is_revoked && !expects_nothing(known) {
@@ -244,6 +250,7 @@ impl Kind for DefaultPrivileges {
         found.change(session, wanted).await
     }
 
+    /// Revokes the role's default privileges, unless it is the owner, which keeps its own.
     async fn delete(&self, session: &Session, id: &Id) -> Result<(), Failure> {
         let Ok(found) = ResolvedDefaults::find(session, id).await? else { return Ok(()) };
         if found.is_of_owner() {
@@ -253,6 +260,7 @@ impl Kind for DefaultPrivileges {
         found.change(session, PrivilegeSet::default()).await
     }
 
+    /// Lists the default privileges, other than the owner's, that differ from PostgreSQL's own.
     fn list(&self) -> &'static str {
         "SELECT ARRAY[o.rolname::text, coalesce(n.nspname::text, ''), \
              CASE d.defaclobjtype WHEN 'r' THEN 'TABLES' WHEN 'S' THEN 'SEQUENCES' WHEN 'f' THEN 'FUNCTIONS' \

@@ -50,6 +50,7 @@ impl Kind for Extension {
         let mut sql = format!("CREATE EXTENSION {}", declared.name.quoted());
         // The default schema is `public`, as usual. It must be named, since this session searches only `pg_catalog`.
         let schema = declared.schema.as_ref().map_or_else(|| "public".to_owned(), Name::quoted);
+        // An extension that fixes its own schema gets no `SCHEMA` clause unless one is declared.
         let fixed = "SELECT FROM pg_available_extension_versions WHERE name = $1 AND schema IS NOT NULL";
         if declared.schema.is_some() || !session.any(fixed, &[&declared.name.as_str()]).await? {
             add(&mut sql, format_args!(" SCHEMA {schema}"));
@@ -72,6 +73,7 @@ impl Kind for Extension {
         session.json(query, &[&id.part(1)]).await
     }
 
+    /// Updates the extension to the declared version, and moves it to the declared schema.
     async fn update(
         &self,
         session: &Session,

@@ -83,10 +83,12 @@ impl Argument {
         self.mode.unwrap_or_default()
     }
 
+    /// Whether the caller passes it, which makes its type part of the function's identity.
     fn is_input(&self) -> bool {
         matches!(self.mode(), Mode::In | Mode::InOut | Mode::Variadic)
     }
 
+    /// The argument as `CREATE FUNCTION` takes it. `kind` is its type in PostgreSQL's spelling.
     fn sql(&self, kind: &str) -> String {
         let mode = match self.mode() {
             Mode::In | Mode::Table => "",
@@ -108,6 +110,7 @@ struct Definition {
 }
 
 impl Definition {
+    /// Parses the declared properties, and has the server resolve their types in the function's schema.
     async fn read(session: &Session, desired: &Json) -> Result<Self, Failure> {
         let properties: Properties = read(desired)?;
         let is_finite = |number: Option<f64>| number.is_none_or(|number| number.is_finite() && number >= 0.0);
@@ -118,10 +121,12 @@ impl Definition {
         let all = properties.arguments.iter().map(|argument| &argument.kind).chain(&properties.returns);
         let mut types = type_names::without_limits(session, &all.collect::<Vec<_>>()).await?;
         session.reset_search_path().await?;
+        // The return type was resolved last.
         let returns = properties.returns.as_ref().and_then(|_| types.pop());
         Ok(Self { properties, types, returns })
     }
 
+    /// Its quoted name, with its schema.
     fn name(&self) -> String {
         qualified(&self.properties.schema, &self.properties.name)
     }
@@ -133,6 +138,7 @@ impl Definition {
         inputs.collect::<Vec<_>>().join(", ")
     }
 
+    /// The SQL of its ordinary arguments or, with `of_table`, of the columns of its `RETURNS TABLE`.
     fn arguments(&self, of_table: bool) -> String {
         let arguments = self.properties.arguments.iter().zip(&self.types);
         let wanted = arguments.filter(|(argument, _)| (argument.mode() == Mode::Table) == of_table);
@@ -184,6 +190,7 @@ impl Definition {
         session.reset_search_path().await
     }
 
+    /// Sets the owner and the comment, which need statements of their own.
     async fn complete(
         &self,
         session: &Session,
@@ -196,6 +203,7 @@ impl Definition {
     }
 }
 
+/// The query for all properties; `$1` is the function's oid.
 const FUNCTION: &str = "SELECT json_build_object('database', current_database(), 'schema', n.nspname, \
    'name', p.proname, \
    'arguments', (SELECT coalesce(json_agg(json_build_object('name', nullif(p.proargnames[i], ''), \
@@ -216,6 +224,7 @@ const FUNCTION: &str = "SELECT json_build_object('database', current_database(),
  FROM pg_proc AS p JOIN pg_namespace AS n ON n.oid = p.pronamespace JOIN pg_language AS l ON l.oid = p.prolang \
  WHERE p.oid = $1";
 
+/// The oid of the function with an id, if it exists.
 async fn oid_of(session: &Session, id: &Id) -> Result<Option<u32>, Failure> {
     let sql = "SELECT p.oid FROM pg_proc AS p JOIN pg_namespace AS n ON n.oid = p.pronamespace \
         WHERE n.nspname = $1 AND p.proname = $2 AND oidvectortypes(p.proargtypes) = $3 AND p.prokind = 'f'";
@@ -277,6 +286,7 @@ impl Kind for Function {
         }
     }
 
+    /// Takes the declared spelling of the settings, the arguments and the return type, where they mean the same.
     async fn respell(
         &self,
         session: &Session,
@@ -312,6 +322,7 @@ impl Kind for Function {
         Ok(())
     }
 
+    /// Replaces the function's definition. The types of its input arguments cannot change.
     async fn update(
         &self,
         session: &Session,

@@ -1,4 +1,6 @@
 //! `POSTGRES::Database::Grant`: a role's privileges on one object.
+//!
+//! A *model* is the caller's version of a grant's properties. The grantee with the oid 0 is PUBLIC.
 
 use super::acl::{
     GrantTarget, Privilege, PrivilegeSet, expects_nothing, grantee_oid, owner_keeps_privileges,
@@ -60,6 +62,7 @@ impl<'a> Key<'a> {
         Ok(Self { kind, schema: id.part(2), object: id.part(3), arguments: id.part(4), role: id.part(5) })
     }
 
+    /// Names the object for a message.
     fn description(&self) -> String {
         let dot = if self.schema.is_empty() { "" } else { "." };
         format!("the {} `{}{dot}{}`", self.kind.keyword().to_lowercase(), self.schema, self.object)
@@ -97,6 +100,7 @@ impl<'a> Key<'a> {
 }
 
 impl ResolvedGrant {
+    /// The privileges that the role currently has on the object. Without an access list, it has the defaults.
     async fn held(&self, session: &Session) -> Result<PrivilegeSet, Failure> {
         let (table, acl, owner, _) = self.kind.catalog();
         let letter = self.kind.letter();
@@ -108,6 +112,7 @@ impl ResolvedGrant {
         PrivilegeSet::query(session, &sql, &[&self.oid, &self.grantee]).await
     }
 
+    /// Whether the role owns the object.
     fn is_of_owner(&self) -> bool {
         self.grantee == self.owner
     }
@@ -118,7 +123,7 @@ impl ResolvedGrant {
         if held.is_empty() || self.is_of_owner() {
             return Ok(true);
         }
-        // `borrow::keep_access` leaves this grant.
+        // The plugin itself grants the target's user `CONNECT`, in `borrow::keep_access`.
         let is_kept_access = held == PrivilegeSet::of_model(&json!({ "privileges": ["CONNECT"] }))
             && session.pool().target.user == self.granting.grantee.as_str();
         let defaults = self.kind.defaults(session, self.oid, self.grantee).await?;
@@ -138,9 +143,11 @@ impl ResolvedGrant {
         if self.is_of_owner() && wanted.is_empty() {
             return Err(owner_keeps_privileges(self.granting.grantee.as_str()));
         }
+        // An owner only gains privileges.
         let wanted = if self.is_of_owner() { held.of_owner(&wanted) } else { wanted };
         self.granting.change(session, &held, &wanted).await?;
         self.granting.check(&self.held(session).await?, &wanted)?;
+        // Revoking `CONNECT` must not lock the target's user out.
         if self.kind == ObjectType::Database {
             borrow::keep_access(session, &self.name).await?;
         }
@@ -149,6 +156,7 @@ impl ResolvedGrant {
 }
 
 impl Properties {
+    /// Checks that the declared names fit the type of object, and returns them.
     fn key(&self) -> Result<Key<'_>, Failure> {
         let kind = self.object_type;
         let schema = self.schema.as_ref().map_or("", Name::as_str);
@@ -166,6 +174,7 @@ impl Properties {
         Ok(Key { kind, schema, object: self.object.as_str(), arguments, role: self.role.as_str() })
     }
 
+    /// The declared privileges, checked against the type of object.
     fn held(&self) -> Result<PrivilegeSet, Failure> {
         PrivilegeSet::declared(self.object_type.letter(), &self.privileges, self.grantable.as_deref())
     }
@@ -195,6 +204,7 @@ impl Kind for Grant {
         declared.held().map(drop)
     }
 
+    /// Grants the privileges. Fails with `ALREADY_EXISTS` if someone has granted the role others on this object.
     async fn create(&self, session: &Session, change: &Change<'_>) -> Result<Id, Failure> {
         let declared: Properties = read(change.desired)?;
         let key = declared.key()?;
@@ -241,6 +251,7 @@ impl Kind for Grant {
         Ok(Some(properties))
     }
 
+    /// Takes the declared spelling of a function's arguments, if it names the same function.
     async fn respell(
         &self,
         session: &Session,
@@ -270,6 +281,7 @@ impl Kind for Grant {
         found.change(session, wanted).await
     }
 
+    /// Revokes the role's privileges, unless it is the owner, which keeps its own.
     async fn delete(&self, session: &Session, id: &Id) -> Result<(), Failure> {
         let Ok(found) = Key::of_id(id)?.find(session).await? else { return Ok(()) };
         if found.is_of_owner() {

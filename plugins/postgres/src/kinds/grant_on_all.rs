@@ -30,6 +30,7 @@ struct Properties {
 }
 
 impl Properties {
+    /// The declared privileges, checked against the type of object.
     fn held(&self) -> Result<PrivilegeSet, Failure> {
         PrivilegeSet::declared(
             object_type(&self.object_type)?.letter(),
@@ -70,6 +71,7 @@ struct Object {
 }
 
 impl ResolvedSchemaGrant {
+    /// Looks up the schema and the role of an id. The inner error names the one that does not exist.
     async fn find(session: &Session, id: &Id) -> Result<Result<Self, String>, Failure> {
         let schema = id.part(1);
         let kind = object_type(id.part(2))?;
@@ -99,6 +101,7 @@ impl ResolvedSchemaGrant {
              WHERE {schema} = $1 AND {owner} <> $2 AND {filter} AND NOT EXISTS (SELECT FROM pg_depend \
                WHERE classid = '{table}'::regclass AND objid = o.oid AND deptype = 'e')"
         );
+        // There is a row for each privilege, and one with nulls for an object on which the role has none.
         let mut objects = BTreeMap::new();
         for row in session.rows(&sql, &[&self.schema, &self.grantee]).await? {
             let oid: u32 = row.try_get(0)?;
@@ -119,6 +122,7 @@ impl ResolvedSchemaGrant {
         Ok(objects.into_values().collect())
     }
 
+    /// The target of GRANT and REVOKE for some objects, whose quoted `names` are separated by commas.
     fn granting(&self, names: &str) -> GrantTarget {
         let object = format!("{} {names}", self.kind.keyword());
         GrantTarget { before: String::new(), object, grantee: self.role.clone() }
@@ -141,12 +145,14 @@ impl ResolvedSchemaGrant {
         Ok(())
     }
 
-    /// Names each object: `ON ALL TABLES IN SCHEMA` would also revoke from the role what it owns.
+    /// Grants and revokes until the role has the wanted privileges on every object. The statements name each object,
+    /// since `ON ALL TABLES IN SCHEMA` would also revoke the role's privileges on those that it owns.
     async fn change(&self, session: &Session, wanted: &PrivilegeSet) -> Result<(), Failure> {
         let mut objects = self.objects(session).await?;
         objects.retain(|object| object.held != *wanted);
         borrow::roles(session, &objects.iter().map(|object| object.owner).collect::<Vec<_>>()).await?;
         session.advisory_lock(&format!("ALL {} IN {}", self.kind.keyword(), self.schema)).await?;
+        // Objects with the same current privileges share their statements.
         let mut alike = BTreeMap::<&PrivilegeSet, Vec<&str>>::new();
         for object in &objects {
             alike.entry(&object.held).or_default().push(&object.name);
@@ -154,6 +160,7 @@ impl ResolvedSchemaGrant {
         for (held, names) in alike {
             self.granting(&names.join(", ")).change(session, held, wanted).await?;
         }
+        // PostgreSQL only warns if a grant has no effect, so check the result.
         let now = self.objects(session).await?;
         now.iter().try_for_each(|object| self.granting(&object.name).check(&object.held, wanted))
     }
@@ -199,7 +206,8 @@ impl Kind for GrantOnAll {
         let model = known.first().copied();
         let letter = found.kind.letter();
         let objects = found.objects(session).await?;
-        // A delete of the grant would have left its mark on the objects, so they are all newer than it.
+        // If no object has an access list, the grant still counts as existing: its delete would have left one on each
+        // object, so they are all newer than the grant.
         let holds_vacuously = objects.iter().all(|object| object.is_untouched) && model.is_some();
         if objects.iter().all(|object| object.held.is_empty()) && !holds_vacuously && !expects_nothing(known)
         {
@@ -221,7 +229,7 @@ impl Kind for GrantOnAll {
         Ok(Some(properties))
     }
 
-    /// All objects of the schema may be newer than the grant.
+    /// A read may find nothing of the grant, since all objects of the schema may be newer than it.
     fn may_leave_no_trace(&self) -> bool {
         true
     }

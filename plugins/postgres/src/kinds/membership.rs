@@ -24,6 +24,7 @@ struct Membership {
     granted_by: String,
 }
 
+/// The memberships that a role currently has.
 async fn of(session: &Session, member: &Name) -> Result<Vec<Membership>, Failure> {
     let sql = format!(
         "SELECT pg_get_userbyid(m.roleid)::text, m.grantor, m.grantor::regrole::text FROM pg_auth_members AS m \
@@ -46,6 +47,7 @@ pub(super) async fn set(session: &Session, member: &Name, wanted: &[Name]) -> Re
     {
         let revoke = format!("REVOKE {} FROM {}", group.quoted(), member.quoted());
         if session.server.has_membership_options {
+            // Revoking another role's grant needs that role's privileges.
             borrow::roles(session, &[*grantor]).await?;
             session.run(&format!("{revoke} GRANTED BY {granted_by}")).await?;
             session.return_borrowed_roles().await?;

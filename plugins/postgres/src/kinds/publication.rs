@@ -60,6 +60,7 @@ impl Operation {
 }
 
 impl Table {
+    /// The table as a publication lists it, with its columns and its row filter.
     fn sql(&self) -> String {
         let mut sql = qualified(&self.schema, &self.name);
         if let Some(columns) = self.columns.as_ref().filter(|columns| !columns.is_empty()) {
@@ -73,6 +74,7 @@ impl Table {
 }
 
 impl Properties {
+    /// Parses the declared properties, and rejects `allTables` together with a list of tables or schemas.
     fn read(desired: &Json) -> Result<Self, Failure> {
         let properties: Self = read(desired)?;
         let has_parts = properties.tables.iter().flatten().next().is_some()
@@ -83,6 +85,7 @@ impl Properties {
         Ok(properties)
     }
 
+    /// The publication as SQL names it: `PUBLICATION "name"`.
     fn object(&self) -> String {
         format!("PUBLICATION {}", self.name.quoted())
     }
@@ -99,6 +102,7 @@ impl Properties {
             .join(", ")
     }
 
+    /// The `CREATE PUBLICATION` statement, under the quoted `name`.
     fn create(&self, name: &str) -> String {
         let objects = self.objects();
         let mut sql = format!("CREATE PUBLICATION {name}");
@@ -112,6 +116,7 @@ impl Properties {
     }
 }
 
+/// The options for `WITH (…)` or `SET (…)`; empty if none is given.
 fn options(publish: Option<&[Operation]>, via_root: Option<bool>) -> String {
     let mut options = Vec::new();
     if let Some(publish) = publish {
@@ -125,6 +130,7 @@ fn options(publish: Option<&[Operation]>, via_root: Option<bool>) -> String {
     options.join(", ")
 }
 
+/// The query for all properties; `$1` is the publication's name.
 const PUBLICATION: &str = "SELECT json_build_object('database', current_database(), 'name', p.pubname, \
    'owner', pg_get_userbyid(p.pubowner), 'allTables', p.puballtables, \
    'tables', (SELECT json_agg(json_build_object('schema', n.nspname, 'name', c.relname, \
@@ -178,6 +184,7 @@ impl Kind for Publication {
         session.json(PUBLICATION, &[&id.part(1)]).await
     }
 
+    /// Takes the declared order of each table's columns, and the declared spelling of its row filter.
     async fn respell(
         &self,
         session: &Session,
@@ -201,6 +208,8 @@ impl Kind for Publication {
         if !differs {
             return Ok(());
         }
+        // Create a trial publication from the declaration. Where its filter reads back like the real one, the declared
+        // spelling means the same.
         session.run(&Properties::read(declared)?.create(SHADOW)).await?;
         let Some(shadow) = session.json(PUBLICATION, &[&SHADOW]).await? else { return Ok(()) };
         let mut tried = shadow;
@@ -223,9 +232,11 @@ impl Kind for Publication {
     ) -> Result<(), Failure> {
         let declared = Properties::read(change.desired)?;
         let object = declared.object();
+        // Whether a property is declared, or its declaration has just been removed.
         let touched = |name| change.wanted(name, change.desired.get(name), &Json::Null).is_some();
         if touched("tables") || touched("schemas") {
             let objects = declared.objects();
+            // `SET` needs at least one object, so the current ones are dropped one by one.
             if objects.is_empty() {
                 for sql in drops(&object, current)? {
                     session.run(&sql).await?;

@@ -43,6 +43,7 @@ struct DeclaredRole {
 }
 
 impl DeclaredRole {
+    /// Parses the declared properties, after taking the password out of them.
     fn read(desired: &Json) -> Result<Self, Failure> {
         let mut desired = desired.clone();
         let password = take_password(&mut desired, "password")
@@ -66,6 +67,8 @@ impl DeclaredRole {
         let now = |name: &str, default: Json| {
             current.and_then(|current| current.get(name)).cloned().unwrap_or(default)
         };
+        // `change.wanted` gives the declared value, or the default if the declaration was removed. A property that was
+        // never declared is left alone.
         let mut options = String::new();
         for (name, keyword, declared, default) in flags {
             let Some(wanted) = change.wanted(name, declared, default) else { continue };
@@ -86,6 +89,7 @@ impl DeclaredRole {
         {
             add(&mut options, format_args!(" VALID UNTIL {}", literal(&until)));
         }
+        // The password cannot be read back, so it is sent whenever it is given. Removing it sets it to NULL.
         let is_plain = session.pool().target.plaintext_passwords;
         let sent = self
             .password
@@ -98,7 +102,7 @@ impl DeclaredRole {
         options
     }
 
-    /// Memberships, settings and the comment.
+    /// Sets the memberships, the settings and the comment, which need statements of their own.
     async fn complete(
         &self,
         session: &Session,
@@ -201,6 +205,7 @@ impl Kind for Role {
         session.json(&query, &[&id.part(0)]).await
     }
 
+    /// Takes the declared spelling of the settings, and of `validUntil` if it is the same instant.
     async fn respell(
         &self,
         session: &Session,
@@ -209,6 +214,7 @@ impl Kind for Role {
         declared: &Json,
     ) -> Result<(), Failure> {
         settings::respell(found, declared);
+        // A role without an expiry is valid for ever.
         if found.get("validUntil").is_none()
             && declared.get("validUntil").is_some_and(|until| until == "infinity")
         {

@@ -23,6 +23,7 @@ struct Properties {
 }
 
 impl Properties {
+    /// The schema as SQL names it: `SCHEMA "name"`.
     fn object(&self) -> String {
         format!("SCHEMA {}", self.name.quoted())
     }
@@ -87,7 +88,7 @@ impl Kind for Schema {
     }
 
     fn list(&self) -> &'static str {
-        // Those of temporary tables come and go.
+        // The schemas of temporary tables are left out, since they come and go.
         "SELECT ARRAY[nspname::text] AS parts, NULL AS parent FROM pg_namespace \
          WHERE nspname NOT LIKE 'pg\\_temp\\_%' AND nspname NOT LIKE 'pg\\_toast\\_temp\\_%'"
     }

@@ -74,6 +74,7 @@ impl ObjectType {
     ) -> Result<BTreeMap<u32, PrivilegeSet>, Failure> {
         let (table, _, owner, schema) = self.catalog();
         let letter = self.letter();
+        // `pg_default_acl` has another letter for sequences than `acldefault`.
         let stored = if self == Self::Sequence { 'S' } else { letter };
         let sql = format!(
             "WITH o(owner, schema) AS (SELECT {owner}, {schema}::oid FROM {table} WHERE oid = $1), \
@@ -93,7 +94,8 @@ impl ObjectType {
         Ok(defaults)
     }
 
-    /// Finds an object by schema, name and arguments.
+    /// The query that finds an object by schema (`$1`), name (`$2`) and arguments (`$3`). It returns the oid and, for a
+    /// function, the argument types in PostgreSQL's spelling.
     pub(super) fn lookup(self) -> &'static str {
         match self {
             Self::Database => {

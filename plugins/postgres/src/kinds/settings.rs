@@ -35,6 +35,7 @@ pub(super) async fn set(
     wanted: Option<Settings>,
     current: Option<&Json>,
 ) -> Result<(), Failure> {
+    // Settings that were never declared are left alone.
     let Some(wanted) = wanted else { return Ok(()) };
     let none = serde_json::Map::new();
     let current = current.and_then(|current| current.get("settings")?.as_object()).unwrap_or(&none);
@@ -84,7 +85,7 @@ fn is_list(name: &str) -> bool {
     LISTS.iter().any(|list| list.eq_ignore_ascii_case(name))
 }
 
-/// The name of a setting, which may have a prefix.
+/// Quotes the name of a setting, which may have a prefix, as in `app.tenant`.
 fn variable(name: &str) -> Result<String, Failure> {
     let parts: Result<Vec<_>, _> = name.split('.').map(|part| Name::try_from(part.to_owned())).collect();
     match parts {
@@ -93,7 +94,7 @@ fn variable(name: &str) -> Result<String, Failure> {
     }
 }
 
-/// The names in a list; what is not quoted is in lower case.
+/// Splits the value of a list setting into its names. Unquoted text is folded to lower case.
 fn items(list: &str) -> Vec<String> {
     let mut items = Vec::new();
     let mut item = String::new();

@@ -19,10 +19,12 @@ pub(super) async fn change(
 ) -> Result<(), Failure> {
     let table = declared.table();
     let parts = Parts::of(declared, current, change);
+    // Drop the old constraints and indexes, then alter the columns, and then add the new ones.
     for sql in parts.drops(&table, &declared.schema)? {
         session.run(&sql).await?;
     }
     session.set_search_path(&declared.schema).await?;
+    // Types and expressions are resolved in the table's schema.
     let types = declared.types(session).await?;
     let (columns, losses) = column_actions(declared, &types, current, change.desired)?;
     if let Some(message) = refusal(declared, &losses) {
@@ -115,6 +117,7 @@ impl<'a> Parts<'a> {
                 }
             }
         }
+        // A changed primary key is dropped by its name, which `current` lacks if the declaration has none.
         let now = self.current.get("primaryKey");
         let wanted = self.primary_key();
         if let (Some(now), Some(wanted)) = (now, wanted)
@@ -139,6 +142,7 @@ impl<'a> Parts<'a> {
         self.change.wanted("primaryKey", declared, &Json::Null)
     }
 
+    /// [`Self::additions`] without the names of the properties.
     fn adds(&self, table: &str) -> Vec<String> {
         self.additions(table).into_iter().map(|(_, sql)| sql).collect()
     }
@@ -175,6 +179,7 @@ impl<'a> Parts<'a> {
     }
 }
 
+/// The `name` of a column, a constraint or an index.
 fn name_of(element: &Json) -> Result<Name, Failure> {
     let name = element.get("name").and_then(Json::as_str).unwrap_or_default();
     Name::try_from(name.to_owned()).map_err(Failure::invalid)
@@ -239,15 +244,18 @@ struct ColumnChange<'a> {
 }
 
 impl ColumnChange<'_> {
+    /// Whether a member of the column differs from its declaration.
     fn differs(&self, member: &str) -> bool {
         let now = self.now.get(member);
         let wanted = self.wanted.get(member).filter(|value| !value.is_null());
         now != wanted
     }
 
+    /// Adds the `ALTER COLUMN` actions that turn the column into the declared one, and notes a lossy conversion.
     fn actions(&self, actions: &mut Vec<String>, lost: &mut Vec<Loss>) -> Result<(), Failure> {
         let name = self.column.name.quoted();
         let mut alter = |action: String| actions.push(format!("ALTER COLUMN {name} {action}"));
+        // A generation expression can be dropped, but neither added nor changed.
         if self.differs("generated") {
             if self.column.generated.is_some() {
                 let name = self.column.name.as_str();
@@ -287,6 +295,7 @@ impl ColumnChange<'_> {
             }
             (Some(_), None) => alter("DROP IDENTITY".to_owned()),
             (None, Some(wanted)) => {
+                // PostgreSQL makes a column an identity only if it is `NOT NULL`.
                 if is_nullable {
                     alter("SET NOT NULL".to_owned());
                 }
@@ -298,6 +307,7 @@ impl ColumnChange<'_> {
     }
 }
 
+/// The `COMMENT ON COLUMN` statements for the comments that differ. `current` is `None` for a new table.
 fn column_comments(declared: &Properties, table: &str, current: Option<&Json>) -> Vec<String> {
     let comment_of = |column: &Column| {
         let columns = elements(current?, "columns");
@@ -317,6 +327,7 @@ fn column_comments(declared: &Properties, table: &str, current: Option<&Json>) -
         .collect()
 }
 
+/// The statements that set `unlogged` and `rowLevelSecurity`, where they differ.
 fn options(declared: &Properties, table: &str, current: &Json, change: &Change<'_>) -> Vec<String> {
     let options = [
         ("unlogged", declared.unlogged, "SET UNLOGGED", "SET LOGGED"),

@@ -131,6 +131,7 @@ pub(super) trait Part {
 }
 
 impl Properties {
+    /// The table's quoted name, with its schema.
     pub(super) fn table(&self) -> String {
         qualified(&self.schema, &self.name)
     }
@@ -163,7 +164,8 @@ impl Properties {
         canonical_types(session, &types).await
     }
 
-    /// The statement that makes the table (of another name, if wanted) with its columns and checks.
+    /// The SQL after `CREATE` that makes the table with its columns and checks, under the name `table`. `types` has the
+    /// columns' types in PostgreSQL's spelling.
     pub(super) fn create(&self, table: &str, types: &[String]) -> String {
         let columns = self.columns.iter().zip(types).map(|(column, kind)| column.definition(kind));
         let checks = self
@@ -222,10 +224,12 @@ impl Action {
     }
 }
 
+/// The clause that makes nulls count as equal in a unique key or index, if it is wanted.
 fn nulls(not_distinct: Option<bool>) -> &'static str {
     if not_distinct == Some(true) { " NULLS NOT DISTINCT" } else { "" }
 }
 
+/// The clause that makes a constraint deferrable, if it is wanted. Being initially deferred implies it.
 fn deferral(deferrable: Option<bool>, initially_deferred: Option<bool>) -> &'static str {
     match (deferrable.unwrap_or(false), initially_deferred.unwrap_or(false)) {
         (_, true) => " DEFERRABLE INITIALLY DEFERRED",
@@ -306,7 +310,7 @@ impl Part for Index {
 }
 
 impl Index {
-    /// The whole statement.
+    /// The `CREATE INDEX` statement for this index on a table.
     pub(super) fn create(&self, table: &str) -> String {
         let unique = if self.unique == Some(true) { "UNIQUE " } else { "" };
         format!("CREATE {unique}INDEX {} {}", self.name.quoted(), self.definition(table))
@@ -314,6 +318,7 @@ impl Index {
 }
 
 impl IndexKey {
+    /// The key as `CREATE INDEX` takes it: a column or an expression, with its order.
     fn sql(&self) -> String {
         let named = self.name.as_ref().map(Name::quoted);
         let mut sql = named.or_else(|| self.expression.as_ref().map(Expression::sql)).unwrap_or_default();

@@ -85,6 +85,7 @@ pub(super) async fn respell(session: &Session, found: &mut Json, declared: &Json
     without_chosen_names(found, declared);
     nullable_as_declared(found, declared);
     deferrable_as_declared(found, declared);
+    // The temporary table is needed only if some text still differs.
     if !differs(found, declared) {
         return Ok(());
     }
@@ -109,8 +110,8 @@ pub(super) async fn respell(session: &Session, found: &mut Json, declared: &Json
     Ok(())
 }
 
-/// The declared properties with the texts that a table cannot be made without. Prior properties lack those that are secret.
-/// They are taken from what was found, so that the other texts keep their spelling.
+/// The declared properties, with any missing text that a table cannot be made without taken from `found`. Prior
+/// properties lack the texts that are secret, and completing them lets the other texts keep their spelling.
 fn completed(declared: &Json, found: &Json) -> Json {
     let mut completed = declared.clone();
     if completed["columns"].is_null() {
@@ -150,6 +151,8 @@ fn differs(found: &Json, declared: &Json) -> bool {
     })
 }
 
+/// Copies the declared text of each of a list's `fields` into `found`, if the real table and the temporary `shadow`
+/// table agree on it.
 fn spell(found: &mut Json, declared: &Json, shadow: &Json, list: &str, fields: &[&str]) {
     for wanted in elements(declared, list) {
         let Some(tried) = named(shadow, list, wanted).cloned() else { continue };
@@ -163,7 +166,7 @@ fn spell(found: &mut Json, declared: &Json, shadow: &Json, list: &str, fields: &
     }
 }
 
-/// A primary key's name that was not declared is PostgreSQL's choice.
+/// Removes the primary key's name from `found` if none was declared, since PostgreSQL has then chosen it.
 fn without_chosen_names(found: &mut Json, declared: &Json) {
     let chosen = declared.get("primaryKey").is_some_and(|key| key.get("name").is_none_or(Json::is_null));
     if chosen && let Some(key) = found.get_mut("primaryKey").and_then(Json::as_object_mut) {
@@ -171,7 +174,7 @@ fn without_chosen_names(found: &mut Json, declared: &Json) {
     }
 }
 
-/// Columns of a primary key, and identity columns, are never null whatever they say.
+/// Gives primary-key and identity columns their declared `nullable`. They are never null, whatever they declare.
 fn nullable_as_declared(found: &mut Json, declared: &Json) {
     let key: Vec<Json> =
         found.pointer("/primaryKey/columns").and_then(Json::as_array).cloned().unwrap_or_default();
@@ -188,7 +191,7 @@ fn nullable_as_declared(found: &mut Json, declared: &Json) {
     }
 }
 
-/// A key that is initially deferred is deferrable whatever it says.
+/// Gives an initially deferred key its declared `deferrable`. It is deferrable, whatever it declares.
 fn deferrable_as_declared(found: &mut Json, declared: &Json) {
     for list in ["uniqueKeys", "foreignKeys"] {
         for wanted in elements(declared, list).filter(|key| key["initiallyDeferred"] == true) {

@@ -50,6 +50,7 @@ impl Kind for Table {
         read::<Properties>(desired)?.check()
     }
 
+    /// Warns of the data that an update would lose, and rejects one that would fail.
     async fn review_update(&self, call: &Call, id: &Id, request: &ReviewRequest) -> Result<Review, Failure> {
         review::update(call, id, request).await
     }
@@ -58,6 +59,7 @@ impl Kind for Table {
         Some(format!("drops the table `{}.{}` and all its rows", id.part(1), id.part(2)))
     }
 
+    /// A table that a view uses cannot be dropped.
     async fn delete_obstacle(&self, session: &Session, id: &Id) -> Result<Option<String>, Failure> {
         let Some(oid) = found::oid_of(session, id.part(1), id.part(2)).await? else { return Ok(None) };
         let views = review::views_on(session, oid, None).await?;
@@ -68,11 +70,13 @@ impl Kind for Table {
         let declared: Properties = read(change.desired)?;
         declared.check()?;
         let table = declared.table();
+        // Types and expressions are resolved in the table's schema.
         session.set_search_path(&declared.schema).await?;
         let types = declared.types(session).await?;
         let unlogged = if declared.unlogged == Some(true) { "UNLOGGED " } else { "" };
         session.run(&format!("CREATE {unlogged}{}", declared.create(&table, &types))).await?;
         session.reset_search_path().await?;
+        // Keys, indexes, options and column comments need statements of their own.
         change::complete(session, &declared, change).await?;
         let object = format!("TABLE {table}");
         set_owner(session, &object, declared.owner.as_ref(), None).await?;
@@ -87,6 +91,7 @@ impl Kind for Table {
         }
     }
 
+    /// Takes the declared spelling of types and expressions, where they mean the same.
     async fn respell(
         &self,
         session: &Session,

@@ -53,10 +53,12 @@ async fn taken_name(session: &Session, id: &Id, request: &ReviewRequest) -> Resu
 fn known_part(id: &Id, request: &ReviewRequest) -> Option<Json> {
     let mut desired = request.desired_properties.as_ref()?.expose().as_object()?.clone();
     let is_unknown = |name: &str| request.unknown_paths.iter().any(|path| Path::of([name]).contains(path));
+    // An unknown value may turn out true, so losses are only warned about.
     if is_unknown("allowDataLoss") {
         desired.insert("allowDataLoss".to_owned(), true.into());
     }
     desired.retain(|name, _| name == "allowDataLoss" || !is_unknown(name));
+    // The table is reviewed under its current name.
     for (at, name) in ["database", "schema", "name"].into_iter().enumerate() {
         desired.insert(name.to_owned(), id.part(at).into());
     }
@@ -76,6 +78,7 @@ async fn review_table(
     if !respell(&super::Table, session, id, &mut current, desired).await? {
         spell_as_before(&mut current, prior, desired);
     }
+    // The statements are built only to learn whether the apply would reject the change.
     let change = Change::for_create(desired);
     let drops = Parts::of(&declared, &current, &change).drops(&declared.table(), &declared.schema);
     let mut review = rejecting(Review::default(), drops.map(drop))?;
@@ -101,6 +104,7 @@ async fn review_table(
     if let Some(message) = refusal(&declared, &losses) {
         review = review.reject(columns(), message);
     }
+    // A dropped or converted column must have no view on it, and a conversion needs a cast.
     for loss in &losses {
         let (Loss::Dropped { column } | Loss::Converted { column, .. }) = loss;
         if let Some(views) = views_on(session, oid, Some(column)).await? {
@@ -131,7 +135,8 @@ async fn review_table(
     Ok(review)
 }
 
-/// Where the server could not compare spellings, a type or expression that is declared as before has not changed.
+/// Gives `current` the declared type or generation expression of each column whose declaration has not changed. It is
+/// the fallback where the server could not compare spellings.
 fn spell_as_before(current: &mut Json, prior: &Json, desired: &Json) {
     for column in current.get_mut("columns").and_then(Json::as_array_mut).into_iter().flatten() {
         let (Some(before), Some(wanted)) =
@@ -181,6 +186,7 @@ async fn null_violation(
     for column in declared.columns.iter().filter(|column| !column.is_nullable()) {
         let name = column.name.as_str();
         let has_value = column.default.is_some() || column.identity.is_some() || column.generated.is_some();
+        // A new column without a value fails on any row, and an existing one on a row with a null.
         let (condition, message) = match elements(current, "columns").find(|now| now["name"] == name) {
             None if !has_value => (
                 "true".to_owned(),

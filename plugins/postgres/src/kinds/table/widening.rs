@@ -16,6 +16,7 @@ pub(super) fn is_widening(from: &str, to: &str) -> bool {
             [precision, scale] => precision - scale >= digits(&one),
             _ => false,
         },
+        // Neither the digits after the point nor those before it may become fewer.
         ("numeric", "numeric") => match (&limits[..], &wider[..]) {
             (_, []) => true,
             ([precision, scale], [to_precision, to_scale]) => {
