@@ -8,8 +8,8 @@ use formwork_core_model::Json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-/// With the value `true`, the marks of Argo CD and Flux do not keep an object. A delete is sent no properties, so a rule
-/// that overrides them has to be recorded on the object.
+/// With the value `true`, the marks of Argo CD and Flux do not keep an object. A delete is sent no properties, so a
+/// rule that overrides them has to be recorded on the object.
 pub(crate) const MAY_DELETE_ANNOTATION: &str = "formwork/may-delete";
 
 const HOOK: &str = "argocd.argoproj.io/hook";
@@ -134,7 +134,7 @@ impl fmt::Display for Mark {
 
 /// Whether an object is a hook that Argo CD would not run in a successful sync, or a Job or Pod that it would skip.
 /// Kinds that run nothing do not count: they do no harm, and leaving one out would delete it if it exists.
-pub(crate) fn is_untimely_hook(object: &Json) -> bool {
+pub(crate) fn is_hook_outside_sync(object: &Json) -> bool {
     let events = values(object, HOOK);
     let has = |names: &[&str]| events.iter().any(|(_, event)| is_among(event, names));
     let runs_once = matches!(text(&object["kind"]), "Job" | "Pod");
@@ -228,7 +228,7 @@ impl<P: Clone> Unfollowed<P> {
         }
     }
 
-    /// Notes an [untimely hook](is_untimely_hook) that is left out.
+    /// Notes a [hook that a sync would not run](is_hook_outside_sync), which is left out.
     pub(crate) fn add_left_out(&mut self, object: &Json, name: &str, place: &P) {
         self.note(&LEFT_OUT, object, name, place);
     }
@@ -301,17 +301,17 @@ mod tests {
     #[test]
     fn a_hook_is_untimely_unless_a_sync_runs_it() {
         let events = ["PostDelete", "PreDelete,SyncFail", "Skip", "PreSync", "PostSync, SyncFail", ""];
-        let found = events.map(|events| is_untimely_hook(&job("annotations", HOOK, events)));
+        let found = events.map(|events| is_hook_outside_sync(&job("annotations", HOOK, events)));
         assert_eq!(found, [true, true, true, false, false, false]);
         let metadata = json!({"annotations": {HOOK: "PostDelete"}});
-        assert!(!is_untimely_hook(&json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata})));
+        assert!(!is_hook_outside_sync(&json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata})));
     }
 
     #[test]
     fn the_warning_about_a_hook_that_is_left_out_names_its_delete() {
         let metadata = json!({"annotations": {HOOK: "SyncFail"}});
         let database = json!({"apiVersion": "a.test/v1", "kind": "Database", "metadata": metadata});
-        assert!(is_untimely_hook(&database));
+        assert!(is_hook_outside_sync(&database));
         let mut unfollowed = Unfollowed::new();
         unfollowed.add_left_out(&database, "Database `a`", &());
         assert!(unfollowed.warnings()[0].0.contains("the plan deletes it with its data"));

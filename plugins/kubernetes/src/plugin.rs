@@ -62,7 +62,7 @@ impl KubernetesPlugin {
     /// Opens a session for a call, and fails if an earlier call of the operation has reached another API server.
     async fn open(&self, context: &CallContext, config: &Secret<Json>) -> Result<Session, Failure> {
         // A delete may carry a Helm instruction in the target's configuration, which must not change its digest.
-        let plain = calls::helm::without_instruction(config);
+        let plain = calls::helm::without_leave_objects_flag(config);
         let config = plain.as_ref().unwrap_or(config);
         let session = self.connect(context, config).await?;
         self.servers.check_same(context.operation.as_ref(), config, session.host())?;
@@ -476,7 +476,7 @@ impl ResourcePlugin for KubernetesPlugin {
             }
             self.waits.poll(&session, Type::named(&request.resource_type)?, &request.request_id).await
         };
-        progress(Operation::CheckStatus, polled.await).map(calls::unobserved)
+        progress(Operation::CheckStatus, polled.await).map(calls::mark_not_ready)
     }
 
     async fn list(&self, context: &CallContext, request: ListRequest) -> Result<ListResult, PluginError> {

@@ -63,7 +63,8 @@ pub fn tier(type_name: &TypeName, properties: TextAt<'_>) -> Option<Tier> {
     })
 }
 
-/// Whether an id names the declared object, in any version of its group. A namespace that is a reference is not compared.
+/// Whether an id names the declared object, in any version of its group. A namespace that is a reference is not
+/// compared.
 pub fn declares_id(type_name: &TypeName, native_id: &NativeId, properties: TextAt<'_>) -> bool {
     let Ok(identity) = Type::named(type_name).and_then(|of| Identity::parse(of, native_id)) else {
         return false;

@@ -69,8 +69,8 @@ pub(crate) trait LocalType: Send + Sync {
     /// `NOT_FOUND` if it is gone.
     fn update(&self, context: &LocalContext, id: &str, desired: &Json) -> Result<Object, Fault>;
 
-    /// Like [`update`](Self::update), but leaves the secrets at some paths as they are. Only a file can have a secret that
-    /// was changed outside.
+    /// Like [`update`](Self::update), but leaves the secrets at some paths as they are. Only a file can have a secret
+    /// that was changed outside.
     ///
     /// # Errors
     /// `NOT_FOUND` if it is gone.

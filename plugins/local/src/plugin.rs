@@ -211,8 +211,8 @@ impl ResourcePlugin for LocalPlugin {
     ) -> Result<ProgressResult, PluginError> {
         let CreateRequest { resource_type, properties, target_config, .. } = request;
         let token = context.token;
-        let act = move |found: &dyn LocalType, local: &LocalContext| {
-            let created = found.create(local, properties.expose(), token);
+        let act = move |local_type: &dyn LocalType, local: &LocalContext| {
+            let created = local_type.create(local, properties.expose(), token);
             // Each write also removes the temporary files that killed processes have left nearby.
             created.inspect(|object| local.root.remove_leftovers(&object.native_id))
         };
@@ -227,12 +227,12 @@ impl ResourcePlugin for LocalPlugin {
         // Leftovers are removed by the reads of an operation too, since recovery after a crash may make no other call.
         // A plan's read must change nothing.
         let in_operation = context.operation.is_some();
-        let act = move |found: &dyn LocalType, local: &LocalContext| {
+        let act = move |local_type: &dyn LocalType, local: &LocalContext| {
             if in_operation {
                 local.root.remove_leftovers(id.as_str());
             }
             let options = ReadOptions { redact: redact_sensitive, prior: prior_properties.as_ref() };
-            found.read(local, id.as_str(), options)
+            local_type.read(local, id.as_str(), options)
         };
         Ok(match self.run_at_target(&resource_type, target_config, act).await? {
             Ok(Some(properties)) => ReadResult::present(resource_type, native_id, properties),
@@ -245,10 +245,10 @@ impl ResourcePlugin for LocalPlugin {
         let UpdateRequest { resource_type, native_id, desired_properties, target_config, kept_paths, .. } =
             request;
         let changing = self.changing.clone();
-        let act = move |found: &dyn LocalType, local: &LocalContext| {
+        let act = move |local_type: &dyn LocalType, local: &LocalContext| {
             let _guard = lock_object(&changing, &native_id);
             local.root.remove_leftovers(native_id.as_str());
-            found.update_keeping(local, native_id.as_str(), desired_properties.expose(), &kept_paths)
+            local_type.update_keeping(local, native_id.as_str(), desired_properties.expose(), &kept_paths)
         };
         let outcome = self.run_at_target(&resource_type, target_config, act).await?;
         Ok(progress(Operation::Update, outcome))
@@ -258,10 +258,10 @@ impl ResourcePlugin for LocalPlugin {
         let DeleteRequest { resource_type, native_id, target_config } = request;
         let id = native_id.clone();
         let changing = self.changing.clone();
-        let act = move |found: &dyn LocalType, local: &LocalContext| {
+        let act = move |local_type: &dyn LocalType, local: &LocalContext| {
             let _guard = lock_object(&changing, &id);
             local.root.remove_leftovers(id.as_str());
-            found.delete(local, id.as_str())
+            local_type.delete(local, id.as_str())
         };
         Ok(match self.run_at_target(&resource_type, target_config, act).await? {
             Ok(true) => ProgressResult::deleted(native_id),
@@ -304,8 +304,8 @@ impl ResourcePlugin for LocalPlugin {
     async fn list(&self, _: &CallContext, request: ListRequest) -> Result<ListResult, PluginError> {
         let ListRequest { resource_type, target_config, page_token, page_size, list_parameters } = request;
         let limit = usize::try_from(page_size).unwrap_or(MAX_PAGE).min(MAX_PAGE);
-        let act = move |found: &dyn LocalType, local: &LocalContext| {
-            found.list(
+        let act = move |local_type: &dyn LocalType, local: &LocalContext| {
+            local_type.list(
                 local,
                 Page {
                     after: page_token.as_deref(),

@@ -30,8 +30,8 @@ pub(crate) fn scope_of(config: &Json) -> Result<Scope, Fault> {
     Ok(Scope::new(sha256_hex(root.as_os_str().as_encoded_bytes())))
 }
 
-/// Why nothing may be deleted at a target: its root has not changed since it was made, so it never had the objects. They
-/// are probably on a volume that is not mounted, and a delete would only lose track of them.
+/// Why nothing may be deleted at a target: its root has not changed since it was made, so it never had the objects.
+/// They are probably on a volume that is not mounted, and a delete would only lose track of them.
 pub(crate) fn refusal_to_delete(config: &Json) -> Option<String> {
     let root = configured_root(config).ok()?;
     let metadata = std::fs::metadata(root).ok()?;

@@ -94,11 +94,14 @@ fn is_same_element(found: &Json, declared: &Json) -> bool {
     let name = |value: &Json, key: &str| value.get(key).and_then(Json::as_str).map(str::to_owned);
     match (found, declared) {
         (Json::Object(_), Json::Object(_)) => {
-            let one = name(found, "name");
-            let other = name(declared, "name");
+            let found_name = name(found, "name");
+            let declared_name = name(declared, "name");
             // Tables of a publication are told apart by their schema, too.
-            one == other && name(found, "schema") == name(declared, "schema") && one.is_some()
-                || one.is_none() && same(found, declared)
+            if found_name.is_some() {
+                found_name == declared_name && name(found, "schema") == name(declared, "schema")
+            } else {
+                same(found, declared)
+            }
         }
         _ => same(found, declared),
     }

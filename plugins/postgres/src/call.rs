@@ -54,7 +54,7 @@ impl Call {
     /// Begins a transaction in an object's database, or in the target's for a role or a database. `NOT_FOUND` means
     /// that the object's database does not exist.
     async fn begin_at(&self, kind: &dyn Kind, own: &str, lock_timeout: Duration) -> Result<Session, Failure> {
-        if kind.parts() > 1 {
+        if kind.id_part_count() > 1 {
             return self.begin(own, lock_timeout).await;
         }
         let database = &self.pool.target.database;
@@ -141,16 +141,18 @@ impl Call {
         properties: &Json,
     ) -> Result<(NativeId, Json), Failure> {
         // Roles and databases have ids of one part, and are in no database.
-        let own = if kind.parts() == 1 { "" } else { text(properties, "database")? };
+        let own = if kind.id_part_count() == 1 { "" } else { text(properties, "database")? };
         self.write(false, || async {
             let session = self.begin_write(kind, own).await?;
             let made = async {
                 // A database is created outside a transaction, and borrows its owner after that.
-                if kind.parts() > 1 {
+                if kind.id_part_count() > 1 {
                     borrow_involved(&session, &[properties]).await?;
                 }
                 let id = kind.create(&session, &Change::for_create(properties)).await?;
-                let shown = shown(kind, &session, &id, &[properties]).await?.ok_or_else(deleted_meanwhile)?;
+                let shown = read_as_declared(kind, &session, &id, &[properties])
+                    .await?
+                    .ok_or_else(deleted_meanwhile)?;
                 Ok((id.native(), shown))
             };
             let made = made.await;
@@ -169,8 +171,8 @@ impl Call {
         let Some(session) = if_database_exists(self.begin_at(kind, id.part(0), Duration::ZERO).await)? else {
             return Ok(None);
         };
-        kind.settle(&session, id).await?;
-        let mut found = shown(kind, &session, id, prior.as_slice()).await?;
+        kind.wait_for_earlier_statements(&session, id).await?;
+        let mut found = read_as_declared(kind, &session, id, prior.as_slice()).await?;
         if let Some(found) = &mut found {
             // The mark is for discovery. On a managed object it stays as it was, or it would count as drift.
             let is_marked = match prior {
@@ -196,8 +198,8 @@ impl Call {
         self.write(kind.leaves_transaction(Some((prior, change.desired))), || async {
             let session = self.begin_write(kind, id.part(0)).await?;
             let changed = async {
-                kind.settle(&session, id).await?;
-                let found = shown(kind, &session, id, &[change.desired, prior]).await?;
+                kind.wait_for_earlier_statements(&session, id).await?;
+                let found = read_as_declared(kind, &session, id, &[change.desired, prior]).await?;
                 // A grant on all objects of a schema may be invisible to a read. If it is only written again, it is
                 // assumed to be as before.
                 let is_assumed = change.is_repeat && kind.may_leave_no_trace();
@@ -210,14 +212,16 @@ impl Call {
                 let id = renamed.as_ref().unwrap_or(id);
                 if renamed.is_some() {
                     // The old name may be in other properties too, such as a foreign key to the object itself.
-                    current = shown(kind, &session, id, &[change.desired, prior])
+                    current = read_as_declared(kind, &session, id, &[change.desired, prior])
                         .await?
                         .ok_or_else(deleted_meanwhile)?;
                 }
                 kind.update(&session, id, &current, change).await.map_err(Failure::of_update)?;
                 Ok((
                     id.native(),
-                    shown(kind, &session, id, &[change.desired]).await?.ok_or_else(deleted_meanwhile)?,
+                    read_as_declared(kind, &session, id, &[change.desired])
+                        .await?
+                        .ok_or_else(deleted_meanwhile)?,
                 ))
             };
             let changed = changed.await;
@@ -233,7 +237,7 @@ impl Call {
                 return Ok(());
             };
             let deleted = async {
-                kind.settle(&session, id).await?;
+                kind.wait_for_earlier_statements(&session, id).await?;
                 // The object is read only to learn whose roles to borrow.
                 if !session.server.is_superuser
                     && let Some(current) = kind.read(&session, id, &[]).await?
@@ -256,7 +260,7 @@ async fn borrow_involved(session: &Session, models: &[&Json]) -> Result<(), Fail
 
 /// Reads an object's properties, with its id. `known` has the caller's versions of them, the newest first, and the
 /// result is spelled as in the first.
-async fn shown(
+async fn read_as_declared(
     kind: &dyn Kind,
     session: &Session,
     id: &Id,
@@ -266,7 +270,7 @@ async fn shown(
     if let Some(declared) = known.first() {
         respell(kind, session, id, &mut found, &without_additions(declared)).await?;
     }
-    if kind.parts() > 1 {
+    if kind.id_part_count() > 1 {
         found["id"] = id.native().as_str().into();
     }
     Ok(Some(found))
@@ -315,7 +319,7 @@ fn without_additions(declared: &Json) -> Json {
 
 /// Rejects a change of a property that cannot change in place.
 fn check_fixed(kind: &dyn Kind, current: &Json, desired: &Json) -> Result<(), Failure> {
-    for name in kind.fixed() {
+    for name in kind.immutable_properties() {
         match desired.get(name) {
             Some(wanted) if !wanted.is_null() && current.get(name) != Some(wanted) => {
                 return Err(Failure::invalid(format!("`{name}` can't change in place")));

@@ -27,7 +27,7 @@ impl<'a> Page<'a> {
         let token = request.page_token.as_deref();
         let parameter = |name: &str| request.list_parameters.get(name).and_then(Json::as_str);
         Ok(Self {
-            after: token.map(|token| Id::parse(&NativeId::new(token), kind.parts())).transpose()?,
+            after: token.map(|token| Id::parse(&NativeId::new(token), kind.id_part_count())).transpose()?,
             size: match request.page_size {
                 0 => USUAL_PAGE,
                 size => size.min(LARGEST_PAGE),
@@ -42,7 +42,7 @@ impl<'a> Page<'a> {
 pub(crate) async fn list(call: &Call, kind: &dyn Kind, page: &Page<'_>) -> Result<Vec<Id>, Failure> {
     let after = page.after.as_ref();
     // Roles and databases belong to the whole server, so one query lists them.
-    if kind.parts() == 1 {
+    if kind.id_part_count() == 1 {
         let after = after.map(|id| id.0.clone());
         let found = list_in(call, kind, &call.pool.target.database, after, page.size, None).await?;
         return Ok(found.into_iter().map(Id).collect());
@@ -90,7 +90,7 @@ async fn list_in(
     let sql = format!(
         "SELECT parts FROM ({}) AS found WHERE ($1 IS NULL OR parent::text = $1) \
          AND ($2 IS NULL OR parts COLLATE \"C\" > $2) ORDER BY parts COLLATE \"C\" LIMIT $3",
-        kind.list()
+        kind.list_query()
     );
     let found = session.column(&sql, &[&parent, &after, &i64::from(size)]).await?;
     session.roll_back().await?;

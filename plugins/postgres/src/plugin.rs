@@ -260,7 +260,7 @@ impl ResourcePlugin for PostgresPlugin {
         let id = native_id.clone();
         let found = self.within(context, &target_config, |call| async move {
             let kind = kind(name.as_str())?;
-            let id = Id::parse(&id, kind.parts())?;
+            let id = Id::parse(&id, kind.id_part_count())?;
             Ok(call.read(kind, &id, prior_properties.as_ref()).await?)
         });
         match found.await {
@@ -281,7 +281,7 @@ impl ResourcePlugin for PostgresPlugin {
         let request = &request;
         let made = self.within(context, &request.target_config, |call| async move {
             let kind = kind(request.resource_type.as_str())?;
-            let id = Id::parse(&request.native_id, kind.parts())?;
+            let id = Id::parse(&request.native_id, kind.id_part_count())?;
             let desired = without_unchanged_password(request);
             let change = Change::new(desired.expose(), request.patch_document.expose());
             let (after, properties) = call.update(kind, &id, &request.prior_properties, &change).await?;
@@ -299,7 +299,7 @@ impl ResourcePlugin for PostgresPlugin {
     ) -> Result<ProgressResult, PluginError> {
         let made = self.within(context, &request.target_config, |call| async move {
             let kind = kind(request.resource_type.as_str())?;
-            let id = Id::parse(&request.native_id, kind.parts())?;
+            let id = Id::parse(&request.native_id, kind.id_part_count())?;
             call.delete(kind, &id).await?;
             Ok(ProgressResult::deleted(request.native_id.clone()))
         });

@@ -12,13 +12,13 @@ const SERVICE_DATABASES: [&str; 6] =
 const SERVICE_ROLES: &str = "^(rds_.*|rds(admin|repladmin|topmgr|proxyadmin)|cloudsql.*|alloydb.*|azure_pg_admin|azure_superuser|azuresu|neon_superuser|supabase_.*)$";
 
 /// The roles and schemas of services that use ordinary names. They count only on a server with the service's own role.
-const MARKED: [Marked; 2] = [
-    Marked {
+const MANAGED_SERVICES: [ManagedService; 2] = [
+    ManagedService {
         marker: "neon_superuser",
         roles: &["cloud_admin", "neon_service"],
         schemas: &["neon", "neon_migration"],
     },
-    Marked {
+    ManagedService {
         marker: "supabase_admin",
         roles: &[
             "anon",
@@ -63,7 +63,7 @@ const MARKED: [Marked; 2] = [
 ];
 
 /// The roles and schemas of a managed service, which is recognised by the role `marker`.
-struct Marked {
+struct ManagedService {
     marker: &'static str,
     roles: &'static [&'static str],
     schemas: &'static [&'static str],
@@ -73,7 +73,7 @@ struct Marked {
 pub(crate) async fn is_system(session: &Session, type_name: &str, id: &Id) -> Result<bool, Failure> {
     let kind = type_name.rsplit("::").next().unwrap_or_default();
     // An ordinary name, such as `auth`, is a system object only on a server of the service that uses it.
-    let service = MARKED.iter().find(|service| match kind {
+    let service = MANAGED_SERVICES.iter().find(|service| match kind {
         "Role" => service.roles.contains(&id.part(0)),
         "Schema" | "Table" | "Function" => service.schemas.contains(&id.part(1)),
         _ => false,

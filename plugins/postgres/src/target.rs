@@ -53,7 +53,7 @@ pub(crate) enum TlsMode {
 /// repeat it.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
-struct Written {
+struct RawConfig {
     #[serde(rename = "Type")]
     namespace: Option<String>,
     host: String,
@@ -75,7 +75,7 @@ impl Target {
         let mut config = config.expose().clone();
         let password = take_password(&mut config, "Password")
             .map_err(|problem| Failure::invalid(format!("the target's `Password` {problem}")))?;
-        let parsed: Written = serde_path_to_error::deserialize(config).map_err(|error| {
+        let parsed: RawConfig = serde_path_to_error::deserialize(config).map_err(|error| {
             Failure::invalid(format!(
                 "the target's configuration is invalid at `{}`: {}",
                 error.path(),
@@ -113,7 +113,7 @@ impl Target {
     }
 }
 
-impl Written {
+impl RawConfig {
     /// Checks the values that deserialisation cannot: empty texts, ranges, and combinations of TLS settings.
     fn check(&self) -> Result<(), String> {
         if let Some(other) = self.namespace.as_deref().filter(|name| !name.eq_ignore_ascii_case("POSTGRES")) {

@@ -100,8 +100,8 @@ async fn kinds_of(session: &Session, api_version: &str) -> Option<BTreeSet<Strin
     Some(items(&list["resources"]).iter().map(|resource| text(&resource["kind"]).to_owned()).collect())
 }
 
-/// Rejects an object of an alpha or beta version of a built-in group that the cluster does not serve. Any other kind may
-/// be defined by the time that it is written.
+/// Rejects an object of an alpha or beta version of a built-in group that the cluster does not serve. Any other kind
+/// may be defined by the time that it is written.
 pub(crate) async fn check_not_removed(session: &Session, object: &Json) -> Result<(), Failure> {
     let api_version = text(&object["apiVersion"]);
     let Some((group, version)) = api_version.split_once('/') else { return Ok(()) };

@@ -4,7 +4,7 @@
 use super::autoscalers::{Count, resolve_count};
 use super::helm::stored_manifests;
 use super::wait::dropped_note;
-use super::write::{Mode, try_create, try_update, updatable};
+use super::write::{Mode, find_for_update, try_create, try_update};
 use super::{collection, find, has_expired, resolve};
 use crate::connection::{ApiResponse, Session};
 use crate::failure::{Cause, Failure};
@@ -13,7 +13,7 @@ use crate::object::namespace_use::NamespaceUse;
 use crate::object::replicas::replicas;
 use crate::object::{
     DeclaredObject, Identity, MANAGER, Secrets, Type, check_overwrite, is_aggregation_remnant,
-    is_applied_by_us, is_unwritten, manifest_of, properties, record_helms_keys, released,
+    is_applied_by_us, is_unwritten, managed_fields_for_removal, manifest_of, properties, record_helms_keys,
 };
 use crate::{kinds, schema};
 use formwork_core_model::{Json, Path, TypeName};
@@ -78,7 +78,8 @@ pub(crate) async fn dry_run(
     Ok(opinion)
 }
 
-/// Rejects an adoption that changes a Secret's values, or returns a warning if it may. It compares those that are known.
+/// Rejects an adoption that changes a Secret's values, or returns a warning if it may. It compares those that are
+/// known.
 pub(crate) async fn check_adoption(
     session: &Session,
     context: &CallContext,
@@ -176,7 +177,7 @@ async fn update(
     declared: &mut DeclaredObject,
     opinion: &mut Opinion,
 ) -> Result<Option<ApiResponse>, Failure> {
-    let found = match updatable(session, identity, declared).await {
+    let found = match find_for_update(session, identity, declared).await {
         // There is nothing left to update, so the changed Job runs again.
         Err(failure)
             if failure.cause == Cause::Missing && prior.is_some_and(|prior| has_expired(identity, prior)) =>
@@ -195,7 +196,7 @@ async fn update(
     let prior = manifest_of(identity.of, prior.unwrap_or(&Json::Null));
     let count = resolve_count(session, &found.live, &prior, declared).await?;
     // Whether the update removes fields that another field manager owns.
-    let keeps_removed_fields = released(&found.live, &prior, &declared.manifest).is_some();
+    let keeps_removed_fields = managed_fields_for_removal(&found.live, &prior, &declared.manifest).is_some();
     let answer = match try_update(session, &found, declared, Mode::DryRun).await {
         // A dry run cannot take fields from their managers, and what is left may be invalid beside the new ones.
         Err(failure) if failure.cause == Cause::Invalid && keeps_removed_fields => return Ok(None),
@@ -239,7 +240,7 @@ fn accepted_in_place(live: &Json, prior: &Json, declared: &DeclaredObject) -> Ve
         // A dry run leaves the fields of other managers, so it proves nothing about their removal.
         let value = path.get(prior).cloned().unwrap_or_default();
         let only = names.iter().rev().fold(value, |value, name| json!({ *name: value }));
-        released(live, &only, manifest).is_none().then_some(path)
+        managed_fields_for_removal(live, &only, manifest).is_none().then_some(path)
     };
     schema::immutable_paths(&declared.identity.kind).iter().filter_map(tried).collect()
 }

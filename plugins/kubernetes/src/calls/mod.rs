@@ -24,7 +24,7 @@ pub(crate) use handover::delete_replaced;
 pub(crate) use list::list;
 pub(crate) use preflight::{live_minor, preflight, untested};
 pub(crate) use review::{check_claims_stay, needs_cluster, review};
-pub(crate) use wait::{Waits, unobserved};
+pub(crate) use wait::{Waits, mark_not_ready};
 pub(crate) use write::{create, delete, update};
 
 use crate::connection::{Route, Session};

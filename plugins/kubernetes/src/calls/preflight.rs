@@ -108,6 +108,7 @@ fn walk(value: &Json, shape: &Shape, path: &str, need: &mut VersionRequirement) 
     match (shape, value) {
         (Shape::Object(class), Json::Object(members)) => {
             for (name, member) in members.iter().filter(|(_, member)| !member.is_null()) {
+                // A field has a row for each shape that it has had, and the first shows when it was introduced.
                 let Some(first) = TABLE.classes[*class].fields.iter().find(|field| field.name == name) else {
                     continue;
                 };

@@ -6,8 +6,8 @@ use crate::failure::{Cause, Failure};
 use crate::kinds;
 use crate::object::namespace_use::{NAMESPACE_TYPE, NamespaceUse};
 use crate::object::{
-    Identity, Readiness, Secrets, deletion, dropped, is_terminating, items, pod_trouble, properties,
-    readiness, text, timeout, waits,
+    Identity, Readiness, Secrets, deletion_status, dropped_fields, is_awaited, is_terminating, items,
+    pod_trouble, properties, readiness, text, timeout,
 };
 use formwork_core_model::{Json, NativeId, OperationErrorCode, Secret};
 use formwork_plugin::{Operation, ProgressResult};
@@ -106,7 +106,9 @@ impl Waits {
         let answer = properties(identity.of, live, Some(declared), Secrets::Omit);
         let lost = dropped_note(identity, declared, &answer);
         let note = match readiness(live) {
-            Readiness::Waiting(note) | Readiness::Stalled(note) | Readiness::Failed(note) if waits(live) => {
+            Readiness::Waiting(note) | Readiness::Stalled(note) | Readiness::Failed(note)
+                if is_awaited(live) =>
+            {
                 Some(note)
             }
             _ => None,
@@ -124,8 +126,8 @@ impl Waits {
 
     /// The result of a delete: a success, or the start of a wait if the object still exists as `live`.
     pub(crate) fn deleted(id: NativeId, live: Option<&Json>) -> ProgressResult {
-        match live.filter(|live| waits(live)) {
-            Some(live) => Wait::new(Operation::Delete, id, live).in_progress(deletion(live)),
+        match live.filter(|live| is_awaited(live)) {
+            Some(live) => Wait::new(Operation::Delete, id, live).in_progress(deletion_status(live)),
             None => ProgressResult::deleted(id),
         }
     }
@@ -149,7 +151,7 @@ impl Waits {
         let live = live.filter(|live| live["metadata"]["uid"] == wait.uid);
         if wait.operation == Operation::Delete {
             let Some(live) = live else { return Ok(ProgressResult::deleted(wait.id)) };
-            let result = wait.progress_or_timeout(&live, "was not deleted", deletion(&live));
+            let result = wait.progress_or_timeout(&live, "was not deleted", deletion_status(&live));
             return Ok(result.unwrap_or_else(|reason| wait.failed(format!("{identity} {reason}"))));
         }
         let has_ended = |live: &Json| {
@@ -171,7 +173,7 @@ impl Waits {
             });
         };
         // `Ok` continues the wait, and `Err` has the reason to give up.
-        let waiting = match if waits(&live) { readiness(&live) } else { Readiness::Ready } {
+        let waiting = match if is_awaited(&live) { readiness(&live) } else { Readiness::Ready } {
             Readiness::Ready => {
                 let first = self.answers().remove(request_id);
                 let answer = properties(of, &live, first.as_ref().map(Secret::expose), Secrets::Omit);
@@ -206,7 +208,7 @@ impl Waits {
 
 /// Marks the result of a poll that could not read its object, as with an expired token, as `NOT_READY`. The write
 /// itself has taken effect, so the object must not count as broken. The engine repeats a poll for the other codes.
-pub(crate) fn unobserved(mut result: ProgressResult) -> ProgressResult {
+pub(crate) fn mark_not_ready(mut result: ProgressResult) -> ProgressResult {
     use OperationErrorCode::{NotFound, ServiceUnavailable, Throttling};
     if result.error_code.is_some_and(|code| !matches!(code, NotFound | ServiceUnavailable | Throttling)) {
         result.failure_code = Some(NOT_READY.to_owned());
@@ -231,7 +233,8 @@ pub(super) fn dropped_note(identity: &Identity, declared: &Json, answer: &Json) 
     if identity.namespace.is_empty() {
         declared["metadata"].as_object_mut()?.shift_remove("namespace");
     }
-    let fields: Vec<String> = dropped(&declared, answer).iter().map(|path| format!("`{path}`")).collect();
+    let fields: Vec<String> =
+        dropped_fields(&declared, answer).iter().map(|path| format!("`{path}`")).collect();
     let reason = "a feature gate may be off, or admission removes it";
     (!fields.is_empty()).then(|| format!("the server drops {}: {reason}", fields.join(", ")))
 }

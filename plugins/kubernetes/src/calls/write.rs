@@ -9,7 +9,8 @@ use crate::marks::Mark;
 use crate::object::replicas::hold_count;
 use crate::object::{
     DeclaredObject, Identity, MANAGER, TOKEN_ANNOTATION, Type, check_overwrite, group_of,
-    is_aggregation_remnant, is_terminating, is_unwritten, manifest_of, record_helms_keys, released, text,
+    is_aggregation_remnant, is_terminating, is_unwritten, managed_fields_for_removal, manifest_of,
+    record_helms_keys, text,
 };
 use formwork_core_model::Json;
 use formwork_plugin::CallContext;
@@ -126,7 +127,7 @@ pub(crate) async fn update(
     let mut conflicts = 0;
     loop {
         let outcome = async {
-            let mut found = updatable(session, identity, declared).await?;
+            let mut found = find_for_update(session, identity, declared).await?;
             // Secret fields whose changes are ignored keep their live values.
             declared.take_kept_from(&found.live);
             // Repeat the check that an adoption overwrites no Secret value: the plan may not have known all values.
@@ -143,7 +144,9 @@ pub(crate) async fn update(
             if count == Count::Left && hold_count(&mut found.live) {
                 entries = found.live["metadata"]["managedFields"].as_array().cloned();
             }
-            if let Some(entries) = released(&found.live, &prior, &declared.manifest).or(entries) {
+            if let Some(entries) =
+                managed_fields_for_removal(&found.live, &prior, &declared.manifest).or(entries)
+            {
                 set_managers(session, identity, &found, &entries).await?;
             }
             try_update(session, &found, declared, Mode::Write).await
@@ -159,7 +162,7 @@ pub(crate) async fn update(
 }
 
 /// The object that a declaration is to update, read in the declared version.
-pub(super) async fn updatable(
+pub(super) async fn find_for_update(
     session: &Session,
     identity: &Identity,
     declared: &mut DeclaredObject,

@@ -44,7 +44,8 @@ pub(super) struct Cluster {
     searches: tokio::sync::Mutex<Searches>,
 }
 
-/// The start and the findings of the last search for marked objects, by its namespace and by whether it is for an operator's object.
+/// The start and the findings of the last search for marked objects, by its namespace and by whether it is for an
+/// operator's object.
 type Searches = HashMap<(String, bool), (Instant, Vec<(ObjectIdentity, Json)>)>;
 
 /// The objects in the records of Helm that were read last, by the uid of the record.

@@ -83,6 +83,7 @@ impl Connector {
     /// The connector for a proxy: SOCKS 5 or an HTTP tunnel, by its scheme. Without a proxy it connects directly.
     fn through(proxy: Option<&Url>, tls: &ClientConfig) -> Result<Self, Failure> {
         let mut tcp = HttpConnector::new();
+        // This connector only opens TCP connections, so it must accept `https:` URLs too.
         tcp.enforce_http(false);
         let Some(proxy) = proxy else { return Ok(Self::Direct(tcp)) };
         let port = proxy.port_or_known_default().unwrap_or(SOCKS_PORT);
@@ -100,6 +101,7 @@ impl Connector {
             }
             return Ok(Self::Socks(Box::new(socks), address));
         }
+        // Any other proxy is asked for a tunnel with `CONNECT`, over TLS if its own URL is `https:`.
         let mut tunnel = Tunnel::new(uri, HttpsConnector::from((tcp, tls.clone())));
         let basic =
             login.map(|(user, password)| format!("Basic {}", STANDARD.encode(format!("{user}:{password}"))));

@@ -23,7 +23,8 @@ pub(super) fn warning(chart: &Path) -> Option<String> {
     })
 }
 
-/// Whether a file is a template that counts. A library defines far more than a chart uses, and the notes are not applied.
+/// Whether a file is a template that counts. A library defines far more than a chart uses, and the notes are not
+/// applied.
 fn is_used(parts: &[String]) -> bool {
     let [first, .., name] = parts else { return false };
     let is_unused = name == "NOTES.txt" || first == "charts" && name.starts_with('_');

@@ -1,4 +1,5 @@
-//! Helm charts as sources: their rendering on the client, and Helm's conventions. The cluster's side is in `calls::helm`.
+//! Helm charts as sources: their rendering on the client, and Helm's conventions. The cluster's side is in
+//! `calls::helm`.
 //!
 //! | file | job |
 //! |---|---|

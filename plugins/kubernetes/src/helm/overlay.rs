@@ -1,8 +1,8 @@
 //! Makes a chart see exactly the capabilities that it is given.
 //!
-//! `helm template` adds `--api-versions` to a list of its own, which has versions that no cluster serves, and some releases
-//! drop the suffix of `--kube-version`. So Helm gets a private view of the chart with one more template, which runs first
-//! and replaces `.Capabilities` for the chart and its subcharts.
+//! `helm template` adds `--api-versions` to a list of its own, which has versions that no cluster serves, and some
+//! releases drop the suffix of `--kube-version`. So Helm gets a private view of the chart with one more template, which
+//! runs first and replaces `.Capabilities` for the chart and its subcharts.
 
 use super::generated::view::write_rewritten;
 use super::program::HelmError;

@@ -1,7 +1,7 @@
 //! The two resources that stand for a release: one is applied before its objects, and one after them.
 //!
-//! They are declared as custom resources, so that the schema of any version has their class, but no server has their kind.
-//! The plugin runs their hooks, and keeps their progress in a Secret.
+//! They are declared as custom resources, so that the schema of any version has their class, but no server has their
+//! kind. The plugin runs their hooks, and keeps their progress in a Secret.
 
 use super::annotations::runs_at;
 use crate::kinds::CUSTOM_RESOURCE;

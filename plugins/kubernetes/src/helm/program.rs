@@ -12,7 +12,8 @@ use std::process::Command;
 const SOURCE: &str = "---\n# Source: ";
 /// The longest message of Helm that is shown, in lines.
 const MAX_ERROR_LINES: usize = 20;
-/// Go's setting of how much a heap may grow between collections, and the percentage for Helm, unless the user has set one.
+/// Go's setting of how much a heap may grow between collections, and the percentage for Helm, unless the user has set
+/// one.
 const HEAP_GROWTH: (&str, &str) = ("GOGC", "400");
 
 /// Why a chart cannot be used, and what to do about it.
@@ -54,7 +55,8 @@ impl Helm {
     /// Runs Helm with `input` on its standard input, and returns its standard output.
     pub(super) fn run(&self, arguments: &[OsString], input: Option<&str>) -> Result<String, HelmError> {
         let mut command = Command::new(&self.0);
-        // With `HELM_DEBUG` an error quotes the rendered objects. The time zone would make `date` depend on the machine.
+        // With `HELM_DEBUG` an error quotes the rendered objects. The time zone would make `date` depend on the
+        // machine.
         command.args(arguments).env_remove("HELM_DEBUG").env("TZ", "UTC").env("KUBECONFIG", "/dev/null");
         let (variable, percentage) = HEAP_GROWTH;
         if std::env::var_os(variable).is_none() {
@@ -109,8 +111,8 @@ fn explained(name: &str, stderr: &str) -> HelmError {
         .fold(error, |error, (_, hint)| error.hint(hint))
 }
 
-/// The reader of a chart's renderings. Most of their documents are the same, and each is parsed once. It has no `Debug`,
-/// since they hold secrets.
+/// The reader of a chart's renderings. Most of their documents are the same, and each is parsed once. It has no
+/// `Debug`, since they hold secrets.
 #[derive(Default)]
 pub(super) struct OutputReader {
     /// The objects of each document, by its text, which begins with its template's path.

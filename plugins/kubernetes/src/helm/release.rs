@@ -253,9 +253,9 @@ fn check_keepable(fields: &[Field], objects: &[Manifest]) -> Result<(), String> 
     for Field { object, path, .. } in fields {
         let Manifest { place, object, .. } = &objects[*object];
         // A whole object, a top-level field other than `data`, and the name of a resource cannot be references.
-        if path.segments().len() < 2 && *path != Path::of(["data"])
-            || identifying.contains(path) && events(object).is_none()
-        {
+        let is_too_broad = path.segments().len() < 2 && *path != Path::of(["data"]);
+        let names_a_resource = identifying.contains(path) && events(object).is_none();
+        if is_too_broad || names_a_resource {
             let part = if path.is_root() { "an object".to_owned() } else { format!("`{path}`") };
             let template = &place.file;
             return Err(format!(
@@ -266,7 +266,8 @@ fn check_keepable(fields: &[Field], objects: &[Manifest]) -> Result<(), String> 
     Ok(())
 }
 
-/// Replaces each generated field with a reference, and returns the Secret that they refer to. `stable` is `plain` without them.
+/// Replaces each generated field with a reference, and returns the Secret that they refer to. `stable` is `plain`
+/// without them.
 fn refer_to_generated(
     release: &Release,
     revision: &str,
@@ -329,7 +330,8 @@ fn refer_to_generated(
     Ok(Some(added_document(release, manifest)))
 }
 
-/// Makes a secret of each value that changes with the secret values. Both renderings are without their generated fields.
+/// Makes a secret of each value that changes with the secret values. Both renderings are without their generated
+/// fields.
 fn mark_derived_secrets(stable: &[Json], stand_in: &[Json], objects: &mut [Document]) -> Result<(), String> {
     if stand_in.len() != stable.len() {
         return Err(

@@ -72,8 +72,9 @@ impl Runs<'_> {
                 expected.len() == objects.len() && other_differences(expected, &objects, fields).is_empty()
             })
         };
-        let is_explained = has_stand_ins && expected.is_none()
-            || is_expected(&objects, &fields) && all_match(&fields, &plain(&objects));
+        let generates_nothing = has_stand_ins && expected.is_none();
+        let is_explained =
+            generates_nothing || is_expected(&objects, &fields) && all_match(&fields, &plain(&objects));
         // 3. Other differences may come from the order of a map's members, so later runs use a view that fixes it.
         let mut sorted = None;
         if has_stand_ins && (!is_explained || values.stand_in.is_some()) {
@@ -150,8 +151,8 @@ impl Runs<'_> {
         unless_refused(self.objects(view.prepare(Run::First).map_err(unwritable)?, flag, &values.real))
     }
 
-    /// Adds the fields that differ between two real renderings although no stand-in shows why, and returns the warning about
-    /// them. They may depend on any input.
+    /// Adds the fields that differ between two real renderings although no stand-in shows why, and returns the warning
+    /// about them. They may depend on any input.
     fn add_unexplained(
         &self,
         own: &[Json],
@@ -165,11 +166,13 @@ impl Runs<'_> {
         if places.is_empty() {
             return Ok(None);
         }
+        // Nothing is known of how these values arise, so their pattern is tied to a digest of all inputs.
         let pattern = Pattern::opaque(self.digest_of_inputs());
         let mut names = Vec::new();
         for (object, path) in places {
             names.push(format!("`{path}` of {}", described(&own[object])));
             let is_json = !path.get(&own[object]).is_some_and(Json::is_string);
+            // The new field replaces the generated fields that are inside it.
             fields.retain(|field| field.object != object || !path.contains(&field.path));
             fields.push(Field { object, path, pattern: pattern.clone(), is_json });
         }
@@ -276,6 +279,7 @@ fn upgrade_warnings(install: &[Manifest], upgrade: &[Manifest], fields: &[Field]
     let mut other_objects = Vec::new();
     let mut other_fields = Vec::new();
     for file in files {
+        // The objects of one template are paired by their order.
         let own: Vec<usize> = (0..install.len()).filter(|at| install[*at].place.file == file).collect();
         let others: Vec<&Manifest> = upgrade.iter().filter(|manifest| manifest.place.file == file).collect();
         if own.len() != others.len() {

@@ -55,8 +55,8 @@ impl Values {
 
     /// Runs Helm with a text of these values as its input.
     ///
-    /// Helm reads each number in that text as a float, and only `--set` gives it an integer. So the large ones that are not
-    /// secret are passed that way too, unless the chart takes only floats, as with `printf "%.0f"`.
+    /// Helm reads each number in that text as a float, and only `--set` gives it an integer. So the large ones that are
+    /// not secret are passed that way too, unless the chart takes only floats, as with `printf "%.0f"`.
     pub(super) fn run(&self, helm: &Helm, arguments: &[OsString], text: &str) -> Result<String, HelmError> {
         let mut with_integers = arguments.to_vec();
         let values: Json = serde_json::from_str(text).unwrap_or_default();
@@ -149,7 +149,8 @@ fn shifted(secret: &Json) -> Json {
     }
 }
 
-/// JSON that is YAML too. YAML rejects some characters and folds others, unless they are escaped, and has no surrogates.
+/// JSON that is YAML too. YAML rejects some characters and folds others, unless they are escaped, and has no
+/// surrogates.
 fn text(values: &Json) -> String {
     let mut text = String::new();
     for letter in values.to_string().chars() {

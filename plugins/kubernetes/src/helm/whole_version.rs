@@ -1,6 +1,7 @@
 //! Rewrites the templates that use `.Capabilities.KubeVersion` as a whole.
 //!
-//! The overlay's version is a map. Helm's own prints as its text, but only while it is a field of Helm's `.Capabilities`.
+//! The overlay's version is a map. Helm's own prints as its text, but only while it is a field of Helm's
+//! `.Capabilities`.
 
 use super::generated::calls::token_length;
 

@@ -5,7 +5,7 @@ use super::repeats::merge_repeats;
 use super::{Manifest, Place, Problem};
 use crate::helm::annotations;
 use crate::kinds::{self, CUSTOM_RESOURCE, EXTRA_FIELDS, Kind};
-use crate::marks::{Mark, Unfollowed, is_untimely_hook};
+use crate::marks::{Mark, Unfollowed, is_hook_outside_sync};
 use crate::schema;
 use crate::sources::leaves::Leaves;
 use formwork_core_model::{DeletionPolicy, Json, Path, Secret, Suggest, TargetName};
@@ -82,7 +82,7 @@ pub fn convert(manifests: Vec<Manifest>, options: &Options) -> Result<Converted,
                 continue;
             }
         }
-        if is_untimely_hook(&manifest.object) {
+        if is_hook_outside_sync(&manifest.object) {
             unfollowed.add_left_out(&manifest.object, &subject, &place);
             continue;
         }

@@ -140,11 +140,10 @@ fn add_objects(
         value.ok_or_else(|| not_an_object(place, &format!(": it has no `{name}`")))
     };
     let kind = text("kind")?;
-    if kind == "Kustomization" && object["metadata"]["name"].is_null()
-        || object["apiVersion"]
-            .as_str()
-            .is_some_and(|version| version.starts_with("kustomize.config.k8s.io/"))
-    {
+    let is_nameless_kustomization = kind == "Kustomization" && object["metadata"]["name"].is_null();
+    let is_in_kustomize_group =
+        object["apiVersion"].as_str().is_some_and(|version| version.starts_with("kustomize.config.k8s.io/"));
+    if is_nameless_kustomization || is_in_kustomize_group {
         let message = format!("{KUSTOMIZE_INPUT}: pass the output of `kubectl kustomize` instead");
         return Err(Problem { kind: ProblemKind::KustomizeInput, ..place.problem(message) });
     }

@@ -1,5 +1,5 @@
-//! Repeated entries of keyed lists. Helm 3 and `kubectl apply` send them as they are, but server-side apply rejects them, so
-//! each such list is rewritten into one with the same effect.
+//! Repeated entries of keyed lists. Helm 3 and `kubectl apply` send them as they are, but server-side apply rejects
+//! them, so each such list is rewritten into one with the same effect.
 
 use crate::kinds::Kind;
 use crate::object::{MAX_EQUAL_PORTS, items, protocol_of, text};
@@ -37,6 +37,7 @@ impl Walk<'_> {
                 for (index, entry) in entries.iter_mut().enumerate() {
                     self.value(entry, item, &format!("{path}[{index}]"));
                 }
+                // Variables, ports and host aliases have rules of their own. Elsewhere only equal entries merge.
                 let merged = match (list_type, &**item) {
                     (ListType::Atomic, _) => Ok(()),
                     (_, Shape::Object("core.EnvVar")) => merge_variables(entries, self.leaves),
@@ -92,7 +93,8 @@ fn merge_host_aliases(entries: &mut Vec<Json>) {
     }
 }
 
-/// Drops the ports that add nothing to another one. The rest stay, since a Service may select a port by any of its names.
+/// Drops the ports that add nothing to another one. The rest stay, since a Service may select a port by any of its
+/// names.
 fn merge_ports(entries: &mut Vec<Json>) -> Result<(), String> {
     let is_same_port = |first: &Json, second: &Json| {
         first["containerPort"] == second["containerPort"] && protocol_of(first) == protocol_of(second)

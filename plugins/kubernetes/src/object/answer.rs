@@ -35,8 +35,8 @@ pub(crate) enum Secrets {
 /// Set by users: `all` makes the fields that others add drift; the default is `declared`.
 pub(super) const DRIFT_ANNOTATION: &str = "formwork/drift";
 
-/// [`properties`] for a read. If the object asks for it, they include the fields that other people and tools have added.
-/// The answer to a write never does, so those are drift until they are removed or declared.
+/// [`properties`] for a read. If the object asks for it, they include the fields that other people and tools have
+/// added. The answer to a write never does, so those are drift until they are removed or declared.
 pub(crate) fn observed(of: Type, live: &Json, prior: Option<&Json>, secrets: Secrets) -> Json {
     let with_additions =
         live["metadata"]["annotations"][DRIFT_ANNOTATION] == "all" && entries(live).iter().any(is_ours);
@@ -44,8 +44,8 @@ pub(crate) fn observed(of: Type, live: &Json, prior: Option<&Json>, secrets: Sec
     answer(of, live, prior, secrets, &Extra { additions: added, helms: Json::Null })
 }
 
-/// [`properties`] for the adoption of an object of which Helm has stored these manifests. They include the fields of those,
-/// so that the plan removes the ones that are not declared, as an upgrade by Helm would.
+/// [`properties`] for the adoption of an object of which Helm has stored these manifests. They include the fields of
+/// those, so that the plan removes the ones that are not declared, as an upgrade by Helm would.
 pub(crate) fn adopted_from_helm(
     of: Type,
     live: &Json,

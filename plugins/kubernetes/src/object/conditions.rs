@@ -1,4 +1,5 @@
-//! Readiness by `status.conditions`: the conventions of Kubernetes' kstatus library, or the conditions that a user names.
+//! Readiness by `status.conditions`: the conventions of Kubernetes' kstatus library, or the conditions that a user
+//! names.
 
 use super::readiness::{Readiness, explained};
 use super::{items, text};
@@ -25,7 +26,7 @@ pub(super) fn parse(annotation: &str) -> Option<Vec<(&str, &str)>> {
 pub(super) fn declared(live: &Json) -> Option<Readiness> {
     let wanted = parse(live["metadata"]["annotations"][READY_ANNOTATION].as_str()?)?;
     let unmet = || wanted.iter().find_map(|(name, value)| unmet(live, name, value));
-    Some(unobserved(live, &live["status"]).or_else(unmet).unwrap_or(Readiness::Ready))
+    Some(wait_if_outdated(live, &live["status"]).or_else(unmet).unwrap_or(Readiness::Ready))
 }
 
 /// Judges a custom resource. One without any of these signs is ready, since nothing says that it has a controller.
@@ -35,7 +36,7 @@ pub(super) fn conventional(live: &Json) -> Readiness {
         Some(Readiness::Waiting(with_reason("waiting for the controller to reconcile it", condition)))
     };
     let unready = || find(live, "Ready").and_then(|_| unmet(live, "Ready", "True"));
-    let found = unobserved(live, &live["status"]).or_else(|| stalled(live));
+    let found = wait_if_outdated(live, &live["status"]).or_else(|| stalled(live));
     found.or_else(reconciling).or_else(unready).unwrap_or(Readiness::Ready)
 }
 
@@ -47,7 +48,7 @@ fn find<'a>(live: &'a Json, name: &str) -> Option<&'a Json> {
 }
 
 /// Waits if a status or a condition says that it is about an earlier generation.
-fn unobserved(live: &Json, part: &Json) -> Option<Readiness> {
+fn wait_if_outdated(live: &Json, part: &Json) -> Option<Readiness> {
     let is_old = part["observedGeneration"].as_i64()? < live["metadata"]["generation"].as_i64()?;
     is_old.then(|| Readiness::Waiting("waiting for the controller to see the change".to_owned()))
 }
@@ -55,14 +56,15 @@ fn unobserved(live: &Json, part: &Json) -> Option<Readiness> {
 /// The controller's own statement that it cannot go on. It may pass, as when another step creates what is missing.
 fn stalled(live: &Json) -> Option<Readiness> {
     let condition = find(live, "Stalled").filter(|condition| condition["status"] == "True")?;
-    unobserved(live, condition).or_else(|| Some(Readiness::Stalled(with_reason("it is stalled", condition))))
+    wait_if_outdated(live, condition)
+        .or_else(|| Some(Readiness::Stalled(with_reason("it is stalled", condition))))
 }
 
 /// Waits unless the condition `name` has this value for the current generation; `None` if it is met.
 fn unmet(live: &Json, name: &str, value: &str) -> Option<Readiness> {
     let condition = find(live, name).unwrap_or(&Json::Null);
     if text(&condition["status"]).eq_ignore_ascii_case(value) {
-        return unobserved(live, condition);
+        return wait_if_outdated(live, condition);
     }
     Some(Readiness::Waiting(with_reason(&format!("waiting for the condition `{name}={value}`"), condition)))
 }

@@ -160,6 +160,7 @@ fn encode_secret(manifest: &mut Json, secrets: &mut Redactor) -> Result<(), Fail
             } else {
                 value.into()
             };
+            // A message may quote the value in either form. As on the server, `stringData` wins over `data`.
             let encoded = STANDARD.encode(&bytes);
             secrets.add_json(&json!([encoded, String::from_utf8_lossy(&bytes)]));
             data.insert(key, encoded.into());
@@ -172,7 +173,7 @@ fn encode_secret(manifest: &mut Json, secrets: &mut Redactor) -> Result<(), Fail
 }
 
 /// Whether calls wait for an object's readiness and deletion.
-pub(crate) fn waits(object: &Json) -> bool {
+pub(crate) fn is_awaited(object: &Json) -> bool {
     object["metadata"]["annotations"][WAIT_ANNOTATION] != "false"
 }
 

@@ -1,7 +1,7 @@
 //! `metadata.managedFields`: which manager set which fields.
 //!
-//! A field set is a JSON tree. Its keys are `f:NAME` for a member, `k:{KEYS}` for an item of a keyed list, `v:VALUE` for
-//! an item of a set, and `.` for the node itself. An atomic list or map has no children.
+//! A field set is a JSON tree. Its keys are `f:NAME` for a member, `k:{KEYS}` for an item of a keyed list, `v:VALUE`
+//! for an item of a set, and `.` for the node itself. An atomic list or map has no children.
 
 use super::{items, text};
 use formwork_core_model::{Json, same};

@@ -93,8 +93,8 @@ impl Identity {
         }
     }
 
-    /// Rejects a namespace for an object that has none. The server would ignore it, so one object could be adopted under
-    /// many ids, and the delete of one would remove the object of another.
+    /// Rejects a namespace for an object that has none. The server would ignore it, so one object could be adopted
+    /// under many ids, and the delete of one would remove the object of another.
     pub(crate) fn check_scope(&self, live: &formwork_core_model::Json) -> Result<(), Failure> {
         if self.namespace.is_empty() || live["metadata"]["namespace"].is_string() {
             return Ok(());

@@ -21,14 +21,14 @@ mod secret_keys;
 mod system;
 
 pub(crate) use answer::{Secrets, adopted_from_helm, observed, properties, shows_helms_fields};
-pub(crate) use declared::{DeclaredObject, TOKEN_ANNOTATION, manifest_of, timeout, waits};
+pub(crate) use declared::{DeclaredObject, TOKEN_ANNOTATION, is_awaited, manifest_of, timeout};
 pub(crate) use fields::{MANAGER, is_our_annotation};
 pub(crate) use identity::{Identity, Type, group_of};
 pub(crate) use overwrite::{check_overwrite, is_unwritten};
 pub(crate) use ports::{MAX_EQUAL_PORTS, protocol_of};
-pub(crate) use projection::dropped;
-pub(crate) use readiness::{Readiness, deletion, pod_trouble, readiness};
-pub(crate) use release::released;
+pub(crate) use projection::dropped_fields;
+pub(crate) use readiness::{Readiness, deletion_status, pod_trouble, readiness};
+pub(crate) use release::managed_fields_for_removal;
 pub(crate) use secret_keys::record_helms_keys;
 pub(crate) use system::{RECORD_TYPE, is_aggregation_remnant, is_applied_by_us, is_system};
 

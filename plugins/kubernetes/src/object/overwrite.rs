@@ -11,7 +11,8 @@ use std::collections::BTreeMap;
 /// Set by users: `true` lets an adoption change the values of a Secret.
 const OVERWRITE_ANNOTATION: &str = "formwork/overwrite";
 
-/// Whether an object is a Secret that its resource has never written. One that was replaced by hand since is drift instead.
+/// Whether an object is a Secret that its resource has never written. One that was replaced by hand since is drift
+/// instead.
 pub(crate) fn is_unwritten(of: Type, live: &Json, prior: Option<&Json>) -> bool {
     is_secret(live) && !is_applied_by_us(live) && secret_keys::changed(of, live, prior).is_none()
 }

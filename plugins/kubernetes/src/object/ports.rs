@@ -1,7 +1,7 @@
 //! Container ports that have the same number under several names.
 //!
-//! Server-side apply rejects two entries with the same number and protocol. But it merges before it fills in defaults, so it
-//! takes `TCP`, `""` and `null` for three protocols, and stores each as `TCP`.
+//! Server-side apply rejects two entries with the same number and protocol. But it merges before it fills in defaults,
+//! so it takes `TCP`, `""` and `null` for three protocols, and stores each as `TCP`.
 
 use formwork_core_model::Json;
 

@@ -205,7 +205,7 @@ fn is_zero(value: &Json) -> bool {
 }
 
 /// The declared fields that the answer lacks. The server silently drops a field whose feature gate is off.
-pub(crate) fn dropped(declared: &Json, answered: &Json) -> Vec<Path> {
+pub(crate) fn dropped_fields(declared: &Json, answered: &Json) -> Vec<Path> {
     fn collect(declared: &Json, answered: &Json, path: &Path, found: &mut Vec<Path>) {
         for (name, value) in declared.as_object().into_iter().flatten() {
             match answered.get(name) {

@@ -31,6 +31,7 @@ fn of_kind(live: &Json) -> Readiness {
     let status = &live["status"];
     let is_observed = count(&status["observedGeneration"]) >= count(&live["metadata"]["generation"]);
     match (group_of(text(&live["apiVersion"])), text(&live["kind"])) {
+        // A paused Deployment rolls nothing out, so there is nothing to wait for.
         ("apps", "Deployment") if spec["paused"] == true => Ready,
         ("apps", "Deployment" | "StatefulSet" | "DaemonSet" | "ReplicaSet") if !is_observed => {
             Waiting("waiting for the controller to see the change".to_owned())
@@ -39,6 +40,7 @@ fn of_kind(live: &Json) -> Readiness {
         ("apps", "StatefulSet") => stateful_set(spec, status),
         ("apps", "DaemonSet") => {
             let wanted = count(&status["desiredNumberScheduled"]);
+            // With the strategy `OnDelete`, no pod has to be updated.
             let updated = if is_on_delete(spec) { 0 } else { wanted };
             counts(
                 status,
@@ -63,6 +65,7 @@ fn of_kind(live: &Json) -> Readiness {
                 None => Waiting("waiting for the kind to be served".to_owned()),
             }
         }
+        // A custom resource is judged by its conditions.
         (_, kind) if kinds::by_manifest(text(&live["apiVersion"]), kind).is_none() => {
             conditions::conventional(live)
         }
@@ -171,7 +174,7 @@ pub(crate) fn pod_trouble(pod: &Json) -> Option<String> {
 }
 
 /// Explains why a deleted object still exists.
-pub(crate) fn deletion(live: &Json) -> String {
+pub(crate) fn deletion_status(live: &Json) -> String {
     let conditions = items(&live["status"]["conditions"]).iter();
     let holding =
         conditions.filter(|entry| text(&entry["type"]).starts_with("Namespace") && entry["status"] == "True");

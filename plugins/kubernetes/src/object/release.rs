@@ -14,7 +14,7 @@ const SHARED: [&str; 6] =
     ["f:metadata", "f:labels", "f:annotations", "f:finalizers", "f:data", "f:binaryData"];
 
 /// The `managedFields` that must be written before `desired` is applied, if they differ from the live ones.
-pub(crate) fn released(live: &Json, prior: &Json, desired: &Json) -> Option<Vec<Json>> {
+pub(crate) fn managed_fields_for_removal(live: &Json, prior: &Json, desired: &Json) -> Option<Vec<Json>> {
     let mut prior = prior.clone();
     // The field set that is moved to our entry.
     let mut taken = json!({});

@@ -69,8 +69,8 @@ pub(crate) fn was_scaled_by(live: &Json, manager: &str) -> bool {
     entries(live).iter().any(|entry| owns_count(entry) && text(&entry["manager"]).starts_with(manager))
 }
 
-/// Adds a manager that holds an object's count, so that an apply without one does not reset it. Returns `false` if the object
-/// has such a manager already.
+/// Adds a manager that holds an object's count, so that an apply without one does not reset it. Returns `false` if the
+/// object has such a manager already.
 pub(crate) fn hold_count(live: &mut Json) -> bool {
     if entries(live).iter().any(|entry| entry["subresource"] == "scale" && owns_count(entry)) {
         return false;

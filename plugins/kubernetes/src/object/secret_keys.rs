@@ -1,7 +1,7 @@
 //! Finds the keys of a Secret that were changed outside Formwork, without keeping anything that derives from a value.
 //!
-//! The server takes a field from its manager when another one changes or removes it. So each write records its keys in an
-//! annotation, and a key that is recorded but no longer ours has changed.
+//! The server takes a field from its manager when another one changes or removes it. So each write records its keys in
+//! an annotation, and a key that is recorded but no longer ours has changed.
 
 use super::fields::{entries, is_ours};
 use super::{SECRET_FIELDS, Type, is_secret};
@@ -23,8 +23,8 @@ pub(super) fn annotation(manifest: &Json) -> String {
     keys.join(",")
 }
 
-/// Notes in a copy of a live Secret that the keys of Helm's stored manifests were its last write. The undeclared ones are
-/// then guarded and removed like those of an earlier resource.
+/// Notes in a copy of a live Secret that the keys of Helm's stored manifests were its last write. The undeclared ones
+/// are then guarded and removed like those of an earlier resource.
 pub(crate) fn record_helms_keys(live: &mut Json, stored: &[Json]) {
     if !stored.is_empty() {
         let keys: Vec<String> = stored.iter().map(annotation).collect();

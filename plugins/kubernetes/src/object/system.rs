@@ -15,11 +15,12 @@ const GENERATED_SECRETS: [&str; 3] =
 pub(crate) fn is_system(live: &Json) -> bool {
     let metadata = &live["metadata"];
     let entries = entries(live);
+    let is_only_of_control_plane =
+        entries.iter().any(|entry| entry["subresource"] != "status") && !entries.iter().any(is_users);
     SYSTEM_NAMESPACES.contains(&text(&metadata["namespace"]))
         || is_terminating(live)
         || !items(&metadata["ownerReferences"]).is_empty()
-        // Only the control plane has written it.
-        || entries.iter().any(|entry| entry["subresource"] != "status") && !entries.iter().any(is_users)
+        || is_only_of_control_plane
         || !metadata["annotations"]["meta.helm.sh/release-name"].is_null()
         || metadata["labels"]["kubernetes.io/bootstrapping"] == "rbac-defaults"
         || is_secret(live) && GENERATED_SECRETS.contains(&text(&live["type"]))

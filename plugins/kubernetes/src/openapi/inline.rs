@@ -37,6 +37,7 @@ impl<'a> Inliner<'a> {
             return json!({});
         }
         if let Some(name) = referred(schema) {
+            // The field's own description takes precedence over that of the schema that it refers to.
             let mut part = self.referred(name, depth);
             if let Some(description) = schema.get("description") {
                 part["description"] = self.copy(description);
@@ -58,6 +59,7 @@ impl<'a> Inliner<'a> {
             self.bytes += key.len();
             part.insert(key.clone(), value);
         }
+        // A CRD marks such a field with an extension instead of a format.
         if schema["format"] == "int-or-string" {
             part.insert("x-kubernetes-int-or-string".to_owned(), true.into());
         }

@@ -1,8 +1,8 @@
 //! Which module declares each nested class, and under which name: the module of the only kind that uses it, or else the
 //! shared `k8s.pkl`.
 //!
-//! **Architecture invariant:** a later version never moves a class in an earlier version's tree. Where it comes to share
-//! a class, the kind that had it keeps an alias.
+//! **Architecture invariant:** a later version never moves a class in an earlier version's tree. Where it comes to
+//! share a class, the kind that had it keeps an alias.
 
 use super::Api;
 use super::properties::{self, Property, Resource};

@@ -234,6 +234,7 @@ impl Module<'_> {
         } else if is_top_level {
             self.text.push_str("  @formae.FieldHint\n");
         }
+        // A resource's own `metadata` must have a name, and a namespace if its kind is namespaced.
         let declared = match (property.constant, property.shape) {
             (Some(constant), _) => format!("\"{constant}\" = \"{constant}\""),
             (_, Shape::Object(METADATA))

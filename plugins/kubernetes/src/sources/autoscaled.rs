@@ -15,7 +15,8 @@ pub(super) fn mark(mut manifests: Vec<&mut Json>) {
     for autoscaler in &autoscalers {
         for workload in &mut manifests {
             // If the workload declares a count, removing the annotation causes the update that sets the count again.
-            // KEDA's autoscaler needs the annotation too: it is created only after the update that would reset the count.
+            // KEDA's autoscaler needs the annotation too: it is created only after the update that would reset the
+            // count.
             let is_needed = !workload["spec"]["replicas"].is_null() || autoscaler["kind"] == "ScaledObject";
             let annotations = &workload["metadata"]["annotations"];
             if is_needed

@@ -87,8 +87,8 @@ pub(super) fn rendered(
     if request.command != "destroy"
         && let Some(reader) = call.surroundings.reader
     {
-        // Record the CRDs that the source leaves out because the cluster has them: it relies on them.
-        for name in definitions::withheld(&capabilities, &rendered, needs, render) {
+        // Record the CRDs that the source leaves out only because the cluster has them, so that no plan deletes them.
+        for name in definitions::omitted_because_installed(&capabilities, &rendered, needs, render) {
             reader.rely_on(call, CRD_TYPE, &name);
         }
     }

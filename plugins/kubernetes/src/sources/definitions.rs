@@ -1,8 +1,8 @@
 //! Lets a source, such as a chart, see the kinds that its own CRDs define, so that its second plan renders the same
 //! objects as its first.
 //!
-//! A chart may also render a CRD only if the cluster lacks it. Seeing that kind would make it drop the CRD, with all objects
-//! of the kind, so it never sees it.
+//! A chart may also render a CRD only if the cluster lacks it. Seeing that kind would make it drop the CRD, with all
+//! objects of the kind, so it never sees it.
 
 use super::cluster::{Needs, Render};
 use super::leaves::Leaves;
@@ -84,8 +84,8 @@ fn added(rendered: &Rendered, capabilities: &Capabilities) -> Vec<String> {
     added
 }
 
-/// Renders a source, and leaves in `capabilities` what it has seen. `installed` are the kinds of the CRDs that its stack has
-/// and no other part of the forma declares, and `packaged` is the YAML of those that it has in any case.
+/// Renders a source, and leaves in `capabilities` what it has seen. `installed` are the kinds of the CRDs that its
+/// stack has and no other part of the forma declares, and `packaged` is the YAML of those that it has in any case.
 pub(super) fn settle(
     capabilities: &mut Capabilities,
     installed: &BTreeSet<String>,
@@ -119,7 +119,7 @@ pub(super) fn settle(
 }
 
 /// The names of the CRDs that a source leaves out only because it sees their kinds, whoever has installed them.
-pub(super) fn withheld(
+pub(super) fn omitted_because_installed(
     capabilities: &Capabilities,
     rendered: &Rendered,
     needs: &Needs,

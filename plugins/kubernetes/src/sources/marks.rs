@@ -4,7 +4,7 @@
 use super::objects::Object;
 use super::warning;
 use crate::helm::annotations::events;
-use crate::marks::{MAY_DELETE_ANNOTATION, Mark, Unfollowed, is_untimely_hook};
+use crate::marks::{MAY_DELETE_ANNOTATION, Mark, Unfollowed, is_hook_outside_sync};
 use formwork_core_model::Diagnostic;
 
 /// Retains or protects the objects that are marked against pruning, and leaves out the hooks that are not due. Returns
@@ -13,7 +13,7 @@ pub(super) fn apply(objects: &mut [Object], source: &str, is_chart: bool) -> Vec
     let mut unfollowed = Unfollowed::new();
     for object in objects.iter_mut().filter(|object| !object.is_omitted) {
         let name = object.to_string();
-        if !is_chart && is_untimely_hook(&object.manifest) {
+        if !is_chart && is_hook_outside_sync(&object.manifest) {
             object.is_omitted = true;
             unfollowed.add_left_out(&object.manifest, &name, &());
             continue;

@@ -1,8 +1,8 @@
 //! Sources: YAML, kustomizations and charts that a forma (a Pkl file of declarations) includes. This code runs in the
 //! client, not in the plugin's process.
 //!
-//! A [`Renderer`] produces documents. They get their namespaces, pass through the forma's rules, are checked, and become
-//! resources with the labels that `import manifests` would give them.
+//! A [`Renderer`] produces documents. They get their namespaces, pass through the forma's rules, are checked, and
+//! become resources with the labels that `import manifests` would give them.
 
 mod autoscaled;
 pub mod cluster;

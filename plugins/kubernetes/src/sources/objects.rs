@@ -333,7 +333,8 @@ pub(super) fn resources(
     let mut places = HashMap::new();
     for object in &objects {
         warnings.extend(object.remark());
-        // An object of unknown scope has its namespace already, unless a CRD that is left out has said that it needs none.
+        // An object of unknown scope has its namespace already, unless a CRD that is left out has said that it needs
+        // none.
         let namespaced = object.is_namespaced(&scopes);
         let namespace = namespaced.and(request.namespace).unwrap_or(DEFAULT_NAMESPACE);
         let converted = object.converted(namespaced, namespace);

@@ -55,7 +55,8 @@ fn unflag(value: &mut Json, path: &Path, found: &mut Vec<Path>) {
     }
 }
 
-/// Takes the flags off documents that the rules have been applied to, and rejects the values whose changes are not ignored.
+/// Takes the flags off documents that the rules have been applied to, and rejects the values whose changes are not
+/// ignored.
 pub(super) fn check(documents: &mut [Document]) -> Result<(), Vec<Diagnostic>> {
     let mut mistakes = Vec::new();
     for document in documents {

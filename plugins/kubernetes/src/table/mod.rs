@@ -1,7 +1,7 @@
 //! The table of the stable kinds of Kubernetes, with their classes and fields, and the minor versions that have each.
 //!
-//! `cargo xtask kubernetes-table` writes it from OpenAPI documents, and `formwork schema add k8s` writes one like it for
-//! another version. Each line is one row of tab-separated columns:
+//! `cargo xtask kubernetes-table` writes it from OpenAPI documents, and `formwork schema add k8s` writes one like it
+//! for another version. Each line is one row of tab-separated columns:
 //!
 //! ```text
 //! kind   API-VERSION  KIND  PLURAL  namespaced|cluster  MINORS  CLASS

@@ -6,7 +6,8 @@ use std::ops::RangeInclusive;
 /// The longest spelling of a type, which bounds its depth.
 const MAX_SHAPE: usize = 200;
 
-/// Parses a table from outside the program. Its names go into Pkl as they are, and every class that it names must exist.
+/// Parses a table from outside the program. Its names go into Pkl as they are, and every class that it names must
+/// exist.
 pub(super) fn checked(text: &'static str) -> Result<Table, String> {
     let table = table(text).map_err(|row| {
         let number = text.lines().position(|line| line == row).unwrap_or_default() + 1;
@@ -21,6 +22,7 @@ pub(super) fn checked(text: &'static str) -> Result<Table, String> {
     };
     table.kinds.iter().try_for_each(|row| check_exists(row.class))?;
     for (name, class) in &table.classes {
+        // A class is named `GROUP.Name`, such as `apps.Deployment`.
         let (group, own) = name.split_once('.').unwrap_or_default();
         let is_valid = is_name(group)
             && own.starts_with(|character: char| character.is_ascii_uppercase())
@@ -79,6 +81,7 @@ fn add_row(table: &mut Table, line: &'static str) -> Option<()> {
             let name = next()?;
             table.classes.insert(name, Class { description: next().unwrap_or_default(), fields: Vec::new() });
         }
+        // A field belongs to the class above it.
         "field" => table.classes.last_mut()?.1.fields.push(Field {
             name: next()?,
             minors: minors(next()?)?,

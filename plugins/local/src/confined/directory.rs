@@ -69,7 +69,7 @@ pub(crate) struct Entry {
 
 impl OpenFile {
     /// Gives the file attributes, and leaves its content alone.
-    pub(crate) fn set(self, attributes: Attributes, path: &FilePath) -> Result<(), Fault> {
+    pub(crate) fn set_attributes(self, attributes: Attributes, path: &FilePath) -> Result<(), Fault> {
         let failed = |errno| Fault::system(errno, format_args!("set the mode and owner of `{path}`"));
         let descriptor = OwnedFd::from(self.file);
         // Another hard link to the same file may be outside the root.
@@ -203,7 +203,7 @@ impl Directory {
     }
 
     /// Gives this directory attributes.
-    pub(crate) fn set(&self, attributes: Attributes) -> Result<(), Fault> {
+    pub(crate) fn set_attributes(&self, attributes: Attributes) -> Result<(), Fault> {
         attributes.apply(&self.descriptor).map_err(|errno| {
             Fault::system(errno, format_args!("set the mode and owner of `{}`", self.path))
         })?;

@@ -163,7 +163,7 @@ impl Directory {
             Ok(()) => {}
             Err(errno) => return Err(self.creation_fault(errno, "make", name)),
         }
-        let made = self.enter(name).and_then(|made| made.set(attributes));
+        let made = self.enter(name).and_then(|made| made.set_attributes(attributes));
         if let Err(fault) = made {
             // It is empty, and ours.
             self.remove_directory(name).map_err(Fault::after_effect)?;

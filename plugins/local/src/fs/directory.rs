@@ -1,8 +1,8 @@
 //! The resource type `LOCAL::FS::Directory`: a directory with its mode and owner. Only an empty one is deleted.
 
 use super::located::{
-    OwnerAccess, attributes, capabilities, check_not_moved, gone, location, page_of, path_of, present,
-    show_attributes, show_location, with_parent_hint,
+    OwnerAccess, attributes, capabilities, check_not_moved, gone, location, none_if_missing, page_of,
+    path_of, show_attributes, show_location, with_parent_hint,
 };
 use crate::confined::{Attributes, Directory, FilePath, Kind};
 use crate::fault::Fault;
@@ -51,12 +51,12 @@ impl DirectoryType {
         if !path.is_root() {
             // A link in the place of the directory is something else; one on the way to it is refused.
             let status =
-                present(context.root.parent_of(&path).and_then(|parent| parent.status(path.name())))?;
+                none_if_missing(context.root.parent_of(&path).and_then(|parent| parent.status(path.name())))?;
             if status.is_none_or(|status| status.kind != Kind::Directory) {
                 return Ok(None);
             }
         }
-        present(context.root.directory(&path).map(Some))
+        none_if_missing(context.root.directory(&path).map(Some))
     }
 
     /// A directory's properties: its location, mode and owner.
@@ -104,7 +104,7 @@ impl LocalType for DirectoryType {
         let directory = Self::find(context, id)?.ok_or_else(|| gone("directory", id))?;
         let DeclaredDirectory { path, attributes } = fields::read("a directory", properties, desired)?;
         check_not_moved(&path, id)?;
-        directory.set(attributes)?;
+        directory.set_attributes(attributes)?;
         Self::object(&directory)
     }
 

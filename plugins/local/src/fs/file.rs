@@ -2,8 +2,8 @@
 
 use super::content::{Content, ContentForm, FileNotes, show};
 use super::located::{
-    OwnerAccess, attributes, capabilities, check_not_moved, gone, location, page_of, path_of, present,
-    show_attributes, show_location, with_parent_hint,
+    OwnerAccess, attributes, capabilities, check_not_moved, gone, location, none_if_missing, page_of,
+    path_of, show_attributes, show_location, with_parent_hint,
 };
 use super::named_files::{self, NATIVE_IDS};
 use super::owner_only;
@@ -40,7 +40,8 @@ impl FileType {
     /// Opens the file with a native id; `None` if there is no regular file at that path.
     pub(super) fn find(context: &LocalContext, id: &str) -> Result<Option<(FilePath, OpenFile)>, Fault> {
         let Some(path) = path_of(id).filter(|path| !path.is_root()) else { return Ok(None) };
-        let found = present(context.root.parent_of(&path).and_then(|parent| parent.open_file(path.name())))?;
+        let found =
+            none_if_missing(context.root.parent_of(&path).and_then(|parent| parent.open_file(path.name())))?;
         Ok(found.map(|found| (path, found)))
     }
 
@@ -159,7 +160,7 @@ impl LocalType for FileType {
             Some((path?, attributes))
         })?;
         check_not_moved(&path, id)?;
-        found.set(attributes, &path)?;
+        found.set_attributes(attributes, &path)?;
         Self::object(context, &path, properties)
     }
 
@@ -167,7 +168,7 @@ impl LocalType for FileType {
         let Some(path) = path_of(id).filter(|path| !path.is_root()) else { return Ok(false) };
         let mut existed = false;
         // It need not be readable to be removed.
-        if let Some(parent) = present(context.root.parent_of(&path).map(Some))?
+        if let Some(parent) = none_if_missing(context.root.parent_of(&path).map(Some))?
             && parent.status(path.name())?.is_some_and(|status| status.kind == Kind::File)
         {
             parent.unlink(path.name())?;

@@ -117,7 +117,7 @@ pub(super) fn gone(what: &str, id: &str) -> Fault {
 }
 
 /// Turns `NOT_FOUND`, as for a missing parent directory, into `None`.
-pub(super) fn present<T>(found: Result<Option<T>, Fault>) -> Result<Option<T>, Fault> {
+pub(super) fn none_if_missing<T>(found: Result<Option<T>, Fault>) -> Result<Option<T>, Fault> {
     match found {
         Err(fault) if fault.code == OperationErrorCode::NotFound => Ok(None),
         found => found,

@@ -1,7 +1,8 @@
 //! The resource type `LOCAL::FS::Symlink`. Its destination is only a string: the plugin never follows it.
 
 use super::located::{
-    capabilities, check_not_moved, gone, location, page_of, path_of, present, show_location, with_parent_hint,
+    capabilities, check_not_moved, gone, location, none_if_missing, page_of, path_of, show_location,
+    with_parent_hint,
 };
 use crate::confined::{FilePath, Kind};
 use crate::fault::Fault;
@@ -49,7 +50,8 @@ fn shown(path: &FilePath, target: String) -> Json {
 /// The path and the destination of the link with a native id; `None` if there is no link at that path.
 fn find(context: &LocalContext, id: &str) -> Result<Option<(FilePath, String)>, Fault> {
     let Some(path) = path_of(id).filter(|path| !path.is_root()) else { return Ok(None) };
-    let target = present(context.root.parent_of(&path).and_then(|parent| parent.read_link(path.name())))?;
+    let target =
+        none_if_missing(context.root.parent_of(&path).and_then(|parent| parent.read_link(path.name())))?;
     Ok(target.map(|target| (path, target)))
 }
 

@@ -54,6 +54,7 @@ fn declared(fields: &mut Fields<'_>) -> Option<DeclaredKey> {
     if size.is_some() && name != "RSA" {
         fields.report("rsaBits", "is for `RSA` only");
     }
+    // Only the defaults that apply to the chosen algorithm are recorded.
     let algorithm = match name {
         "RSA" => {
             if size.is_none() {

@@ -48,7 +48,7 @@ impl Address {
             _ => return None,
         };
         let id = match &object.native_id {
-            Some(id) => Some(Id::parse(id, kind(type_name).ok()?.parts()).ok()?),
+            Some(id) => Some(Id::parse(id, kind(type_name).ok()?.id_part_count()).ok()?),
             None => None,
         };
         let part = |name: &str| match (parts.iter().position(|part| *part == name), &id) {

@@ -166,11 +166,11 @@ impl Kind for Database {
         "POSTGRES::Server::Database"
     }
 
-    fn parts(&self) -> usize {
+    fn id_part_count(&self) -> usize {
         1
     }
 
-    fn fixed(&self) -> &'static [&'static str] {
+    fn immutable_properties(&self) -> &'static [&'static str] {
         &["name", "encoding", "collation", "characterType"]
     }
 
@@ -186,7 +186,7 @@ impl Kind for Database {
     }
 
     /// Warns that the delete loses all data.
-    fn loss(&self, id: &Id) -> Option<String> {
+    fn delete_warning(&self, id: &Id) -> Option<String> {
         Some(format!("drops the database `{}` and all data in it", id.part(0)))
     }
 
@@ -202,7 +202,7 @@ impl Kind for Database {
         let declared: Properties = read(change.desired)?;
         let id = Id::of([declared.name.as_str()]);
         // An interrupted create may still be running, or may have left a temporary database.
-        self.settle(session, &id).await?;
+        self.wait_for_earlier_statements(session, &id).await?;
         drop_staged(session, id.part(0)).await?;
         // Nobody may be connected to the template, and our own idle connections needn't be.
         let template = declared.template.as_ref().map_or("template1", Name::as_str);
@@ -295,7 +295,7 @@ impl Kind for Database {
 
     /// Waits for an earlier call's `CREATE`, `DROP` or move of this database. A statement outside a transaction runs to
     /// its end even if its client is killed. Until then the catalog does not show whether the database will exist.
-    async fn settle(&self, session: &Session, id: &Id) -> Result<(), Failure> {
+    async fn wait_for_earlier_statements(&self, session: &Session, id: &Id) -> Result<(), Failure> {
         let Ok(name) = Name::try_from(id.part(0).to_owned()) else { return Ok(()) };
         let starts = [
             format!("CREATE DATABASE {} ", name.quoted()),
@@ -331,7 +331,7 @@ impl Kind for Database {
         drop_staged(session, id.part(0)).await
     }
 
-    fn list(&self) -> &'static str {
+    fn list_query(&self) -> &'static str {
         "SELECT ARRAY[datname::text] AS parts, NULL AS parent FROM pg_database"
     }
 }

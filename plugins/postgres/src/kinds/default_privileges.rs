@@ -97,6 +97,7 @@ impl ResolvedDefaults {
             return Ok(Err(format!("the role `{role}`")));
         };
         let mut before = format!("ALTER DEFAULT PRIVILEGES FOR ROLE {} ", name(owner_name)?.quoted());
+        // Without a schema, the defaults apply in all schemas, which the catalog records as the oid 0.
         let mut schema = 0;
         if !schema_name.is_empty() {
             let rows =
@@ -167,7 +168,7 @@ impl Properties {
     }
 
     /// The declared privileges, checked against the type of object.
-    fn held(&self) -> Result<PrivilegeSet, Failure> {
+    fn privilege_set(&self) -> Result<PrivilegeSet, Failure> {
         PrivilegeSet::declared(self.object_type.letters().1, &self.privileges, self.grantable.as_deref())
     }
 }
@@ -178,11 +179,11 @@ impl Kind for DefaultPrivileges {
         "POSTGRES::Database::DefaultPrivileges"
     }
 
-    fn parts(&self) -> usize {
+    fn id_part_count(&self) -> usize {
         5
     }
 
-    fn fixed(&self) -> &'static [&'static str] {
+    fn immutable_properties(&self) -> &'static [&'static str] {
         &["database", "owner", "schema", "objectType", "role"]
     }
 
@@ -191,13 +192,13 @@ impl Kind for DefaultPrivileges {
     }
 
     fn check(&self, desired: &Json) -> Result<(), Failure> {
-        read::<Properties>(desired)?.held().map(drop)
+        read::<Properties>(desired)?.privilege_set().map(drop)
     }
 
     async fn create(&self, session: &Session, change: &Change<'_>) -> Result<Id, Failure> {
         let declared: Properties = read(change.desired)?;
         let id = declared.id();
-        let wanted = declared.held()?;
+        let wanted = declared.privilege_set()?;
         let missing = |what| Failure::new(OperationErrorCode::NotFound, format!("{what} does not exist"));
         let found = ResolvedDefaults::find(session, &id).await?.map_err(missing)?;
         found.lock(session).await?;
@@ -244,7 +245,7 @@ impl Kind for DefaultPrivileges {
         change: &Change<'_>,
     ) -> Result<(), Failure> {
         let declared: Properties = read(change.desired)?;
-        let wanted = declared.held()?;
+        let wanted = declared.privilege_set()?;
         let found = ResolvedDefaults::find(session, id).await?.map_err(|what| Failure::gone(&what))?;
         found.lock(session).await?;
         found.change(session, wanted).await
@@ -261,7 +262,7 @@ impl Kind for DefaultPrivileges {
     }
 
     /// Lists the default privileges, other than the owner's, that differ from PostgreSQL's own.
-    fn list(&self) -> &'static str {
+    fn list_query(&self) -> &'static str {
         "SELECT ARRAY[o.rolname::text, coalesce(n.nspname::text, ''), \
              CASE d.defaclobjtype WHEN 'r' THEN 'TABLES' WHEN 'S' THEN 'SEQUENCES' WHEN 'f' THEN 'FUNCTIONS' \
                WHEN 'T' THEN 'TYPES' ELSE 'SCHEMAS' END, coalesce(r.rolname::text, 'public')] AS parts, \

@@ -29,11 +29,11 @@ impl Kind for Extension {
         "POSTGRES::Database::Extension"
     }
 
-    fn parts(&self) -> usize {
+    fn id_part_count(&self) -> usize {
         2
     }
 
-    fn fixed(&self) -> &'static [&'static str] {
+    fn immutable_properties(&self) -> &'static [&'static str] {
         &["database", "name"]
     }
 
@@ -102,7 +102,7 @@ impl Kind for Extension {
         session.run(&format!("DROP EXTENSION IF EXISTS {}", name.quoted())).await
     }
 
-    fn list(&self) -> &'static str {
+    fn list_query(&self) -> &'static str {
         "SELECT ARRAY[extname::text] AS parts, NULL AS parent FROM pg_extension"
     }
 }

@@ -148,6 +148,7 @@ impl Definition {
     /// The SQL after CREATE, for the function itself or for a temporary copy under another name.
     fn create(&self, name: &str) -> Result<String, Failure> {
         let of = &self.properties;
+        // Arguments of the mode `TABLE` are not in the argument list: they are the columns of `RETURNS TABLE`.
         let mut sql = format!("FUNCTION {name}({})", self.arguments(false));
         let table = self.arguments(true);
         let set = if of.returns_set == Some(true) { "SETOF " } else { "" };
@@ -232,8 +233,8 @@ async fn oid_of(session: &Session, id: &Id) -> Result<Option<u32>, Failure> {
     rows.first().map(|row| Ok(row.try_get(0)?)).transpose()
 }
 
-/// The declared properties with a body and the arguments' defaults. Prior properties lack those that are secret. They are
-/// taken from what was found, so that the other texts keep their spelling.
+/// The declared properties with a body and the arguments' defaults. Prior properties lack those that are secret. They
+/// are taken from what was found, so that the other texts keep their spelling.
 fn completed(declared: &Json, found: &Json) -> Json {
     let mut completed = declared.clone();
     if completed["body"].is_null() {
@@ -254,11 +255,11 @@ impl Kind for Function {
         "POSTGRES::Database::Function"
     }
 
-    fn parts(&self) -> usize {
+    fn id_part_count(&self) -> usize {
         4
     }
 
-    fn fixed(&self) -> &'static [&'static str] {
+    fn immutable_properties(&self) -> &'static [&'static str] {
         &["database", "schema", "name", "returns", "returnsSet"]
     }
 
@@ -353,7 +354,7 @@ impl Kind for Function {
         session.run(&format!("DROP FUNCTION IF EXISTS {function}")).await
     }
 
-    fn list(&self) -> &'static str {
+    fn list_query(&self) -> &'static str {
         // Functions whose body is a text: not those in C, nor those of PostgreSQL or of extensions.
         "SELECT ARRAY[n.nspname::text, p.proname::text, oidvectortypes(p.proargtypes)] AS parts, \
            n.nspname::text AS parent \

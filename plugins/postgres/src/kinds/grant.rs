@@ -175,7 +175,7 @@ impl Properties {
     }
 
     /// The declared privileges, checked against the type of object.
-    fn held(&self) -> Result<PrivilegeSet, Failure> {
+    fn privilege_set(&self) -> Result<PrivilegeSet, Failure> {
         PrivilegeSet::declared(self.object_type.letter(), &self.privileges, self.grantable.as_deref())
     }
 }
@@ -186,11 +186,11 @@ impl Kind for Grant {
         "POSTGRES::Database::Grant"
     }
 
-    fn parts(&self) -> usize {
+    fn id_part_count(&self) -> usize {
         6
     }
 
-    fn fixed(&self) -> &'static [&'static str] {
+    fn immutable_properties(&self) -> &'static [&'static str] {
         &["database", "objectType", "schema", "object", "arguments", "role"]
     }
 
@@ -201,14 +201,14 @@ impl Kind for Grant {
     fn check(&self, desired: &Json) -> Result<(), Failure> {
         let declared: Properties = read(desired)?;
         declared.key()?;
-        declared.held().map(drop)
+        declared.privilege_set().map(drop)
     }
 
     /// Grants the privileges. Fails with `ALREADY_EXISTS` if someone has granted the role others on this object.
     async fn create(&self, session: &Session, change: &Change<'_>) -> Result<Id, Failure> {
         let declared: Properties = read(change.desired)?;
         let key = declared.key()?;
-        let wanted = declared.held()?;
+        let wanted = declared.privilege_set()?;
         let missing = |what| Failure::new(OperationErrorCode::NotFound, format!("{what} does not exist"));
         let found = key.find(session).await?.map_err(missing)?;
         found.prepare(session).await?;
@@ -275,7 +275,7 @@ impl Kind for Grant {
         change: &Change<'_>,
     ) -> Result<(), Failure> {
         let declared: Properties = read(change.desired)?;
-        let wanted = declared.held()?;
+        let wanted = declared.privilege_set()?;
         let found = Key::of_id(id)?.find(session).await?.map_err(|what| Failure::gone(&what))?;
         found.prepare(session).await?;
         found.change(session, wanted).await
@@ -291,7 +291,7 @@ impl Kind for Grant {
         found.change(session, PrivilegeSet::default()).await
     }
 
-    fn list(&self) -> &'static str {
+    fn list_query(&self) -> &'static str {
         // Not those that come with every new object, nor those within what PostgreSQL and extensions bring.
         "WITH s AS (SELECT oid, nspname FROM pg_namespace \
             WHERE nspname NOT LIKE 'pg\\_%' AND nspname <> 'information_schema'), \

@@ -31,7 +31,7 @@ struct Properties {
 
 impl Properties {
     /// The declared privileges, checked against the type of object.
-    fn held(&self) -> Result<PrivilegeSet, Failure> {
+    fn privilege_set(&self) -> Result<PrivilegeSet, Failure> {
         PrivilegeSet::declared(
             object_type(&self.object_type)?.letter(),
             &self.privileges,
@@ -172,11 +172,11 @@ impl Kind for GrantOnAll {
         "POSTGRES::Database::GrantOnAll"
     }
 
-    fn parts(&self) -> usize {
+    fn id_part_count(&self) -> usize {
         4
     }
 
-    fn fixed(&self) -> &'static [&'static str] {
+    fn immutable_properties(&self) -> &'static [&'static str] {
         &["database", "schema", "objectType", "role"]
     }
 
@@ -186,7 +186,7 @@ impl Kind for GrantOnAll {
     }
 
     fn check(&self, desired: &Json) -> Result<(), Failure> {
-        read::<Properties>(desired)?.held().map(drop)
+        read::<Properties>(desired)?.privilege_set().map(drop)
     }
 
     async fn create(&self, session: &Session, change: &Change<'_>) -> Result<Id, Failure> {
@@ -194,7 +194,7 @@ impl Kind for GrantOnAll {
         let Properties { database, schema, object_type, role, .. } = &declared;
         let id = Id::of([database.as_str(), schema.as_str(), object_type, role.as_str()]);
         let found = ResolvedSchemaGrant::find(session, &id).await?.map_err(|what| Failure::gone(&what))?;
-        let wanted = declared.held()?.expanded(session, found.kind.letter()).await?;
+        let wanted = declared.privilege_set()?.expanded(session, found.kind.letter()).await?;
         found.check_free(session, &wanted).await?;
         found.change(session, &wanted).await?;
         Ok(id)
@@ -243,7 +243,7 @@ impl Kind for GrantOnAll {
     ) -> Result<(), Failure> {
         let declared: Properties = read(change.desired)?;
         let found = ResolvedSchemaGrant::find(session, id).await?.map_err(|what| Failure::gone(&what))?;
-        let wanted = declared.held()?.expanded(session, found.kind.letter()).await?;
+        let wanted = declared.privilege_set()?.expanded(session, found.kind.letter()).await?;
         found.change(session, &wanted).await
     }
 
@@ -252,7 +252,7 @@ impl Kind for GrantOnAll {
         found.change(session, &PrivilegeSet::default()).await
     }
 
-    fn list(&self) -> &'static str {
+    fn list_query(&self) -> &'static str {
         // The roles that were granted something on an object of the schema.
         "SELECT DISTINCT ARRAY[n.nspname::text, o.kind, coalesce(r.rolname::text, 'public')] AS parts, \
            n.nspname::text AS parent \

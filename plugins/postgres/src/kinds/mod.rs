@@ -32,10 +32,10 @@ pub(crate) trait Kind: Send + Sync {
     fn name(&self) -> &'static str;
 
     /// How many parts a native id has.
-    fn parts(&self) -> usize;
+    fn id_part_count(&self) -> usize;
 
     /// The properties that never change, as far as they can be read.
-    fn fixed(&self) -> &'static [&'static str];
+    fn immutable_properties(&self) -> &'static [&'static str];
 
     /// How the engine may treat the type.
     fn capabilities(&self) -> TypeCapabilities;
@@ -54,7 +54,7 @@ pub(crate) trait Kind: Send + Sync {
     }
 
     /// The warning for deleting an object, if the type holds data.
-    fn loss(&self, _id: &Id) -> Option<String> {
+    fn delete_warning(&self, _id: &Id) -> Option<String> {
         None
     }
 
@@ -67,7 +67,7 @@ pub(crate) trait Kind: Send + Sync {
     /// is there.
     async fn create(&self, session: &Session, change: &Change<'_>) -> Result<Id, Failure>;
 
-    /// An object's properties, in PostgreSQL's spelling. `known` has the caller's models of it, the newest first:
+    /// An object's properties, in PostgreSQL's spelling. `known` has the caller's versions of them, the newest first:
     /// the catalog alone does not say whether a grant of nothing exists.
     async fn read(&self, session: &Session, id: &Id, known: &[&Json]) -> Result<Option<Json>, Failure>;
 
@@ -109,17 +109,17 @@ pub(crate) trait Kind: Send + Sync {
     }
 
     /// Waits for statements on this object that an earlier call left running at the server.
-    async fn settle(&self, _session: &Session, _id: &Id) -> Result<(), Failure> {
+    async fn wait_for_earlier_statements(&self, _session: &Session, _id: &Id) -> Result<(), Failure> {
         Ok(())
     }
 
     /// Deletes an object, if it is there.
     async fn delete(&self, session: &Session, id: &Id) -> Result<(), Failure>;
 
-    /// The objects in a database: the parts of their ids after the database's name, as `parts`, and
-    /// what `list_parameters` may select them by besides the database, as `parent`. For a type of
-    /// one part, the objects of the server.
-    fn list(&self) -> &'static str;
+    /// The query for the objects in a database. Its column `parts` has the parts of their ids after the database's
+    /// name, and `parent` the value that a list parameter may select them by. For a type whose ids have one part, it
+    /// lists the objects of the server.
+    fn list_query(&self) -> &'static str;
 
     /// The list parameter that selects by `parent`.
     fn parent_parameter(&self) -> &'static str {
@@ -147,7 +147,7 @@ pub(crate) fn kind(name: &str) -> Result<&'static dyn Kind, Failure> {
     found.copied().ok_or_else(|| Failure::invalid(format!("there is no type `{name}`")))
 }
 
-/// A type whose objects are found by properties that together are unique.
+/// The capabilities of a type whose objects can be looked up by these properties, which together are unique.
 fn found_by(properties: &[&str]) -> TypeCapabilities {
     let lookup = LookupRule::ByUnique(properties.iter().map(|name| Path::of([*name])).collect());
     TypeCapabilities { lookup, ..TypeCapabilities::of_plugin() }

@@ -156,11 +156,11 @@ impl Kind for Publication {
         "POSTGRES::Database::Publication"
     }
 
-    fn parts(&self) -> usize {
+    fn id_part_count(&self) -> usize {
         2
     }
 
-    fn fixed(&self) -> &'static [&'static str] {
+    fn immutable_properties(&self) -> &'static [&'static str] {
         &["database", "name", "allTables"]
     }
 
@@ -261,7 +261,7 @@ impl Kind for Publication {
         session.run(&format!("DROP PUBLICATION IF EXISTS {}", name.quoted())).await
     }
 
-    fn list(&self) -> &'static str {
+    fn list_query(&self) -> &'static str {
         "SELECT ARRAY[pubname::text] AS parts, NULL AS parent FROM pg_publication"
     }
 }

@@ -158,11 +158,11 @@ impl Kind for Role {
         "POSTGRES::Server::Role"
     }
 
-    fn parts(&self) -> usize {
+    fn id_part_count(&self) -> usize {
         1
     }
 
-    fn fixed(&self) -> &'static [&'static str] {
+    fn immutable_properties(&self) -> &'static [&'static str] {
         &["name"]
     }
 
@@ -253,7 +253,7 @@ impl Kind for Role {
         session.run(&format!("DROP ROLE IF EXISTS {}", name.quoted())).await
     }
 
-    fn list(&self) -> &'static str {
+    fn list_query(&self) -> &'static str {
         "SELECT ARRAY[rolname::text] AS parts, NULL AS parent FROM pg_roles"
     }
 }

@@ -35,11 +35,11 @@ impl Kind for Schema {
         "POSTGRES::Database::Schema"
     }
 
-    fn parts(&self) -> usize {
+    fn id_part_count(&self) -> usize {
         2
     }
 
-    fn fixed(&self) -> &'static [&'static str] {
+    fn immutable_properties(&self) -> &'static [&'static str] {
         &["database", "name"]
     }
 
@@ -51,7 +51,7 @@ impl Kind for Schema {
         read::<Properties>(desired).map(drop)
     }
 
-    fn loss(&self, id: &Id) -> Option<String> {
+    fn delete_warning(&self, id: &Id) -> Option<String> {
         Some(format!("drops the schema `{}`", id.part(1)))
     }
 
@@ -87,7 +87,7 @@ impl Kind for Schema {
         session.run(&format!("DROP SCHEMA IF EXISTS {}", name.quoted())).await
     }
 
-    fn list(&self) -> &'static str {
+    fn list_query(&self) -> &'static str {
         // The schemas of temporary tables are left out, since they come and go.
         "SELECT ARRAY[nspname::text] AS parts, NULL AS parent FROM pg_namespace \
          WHERE nspname NOT LIKE 'pg\\_temp\\_%' AND nspname NOT LIKE 'pg\\_toast\\_temp\\_%'"

@@ -96,7 +96,7 @@ pub(super) async fn check_delete(
     let objects = if is_cleared {
         find_marked(session, deletes, Extent::Contents).await?
     } else if deletes.namespaces.is_empty() && deletes.definitions.is_empty() && identity.kind != CLAIM {
-        marked_beside(session, deletes, identity).await?
+        find_marked_shared(session, deletes, identity).await?
     } else {
         find_marked(session, deletes, Extent::Dependents).await?
     };
@@ -106,13 +106,13 @@ pub(super) async fn check_delete(
 }
 
 /// The marked objects that could depend on an object. Deletes that wait together share the next search.
-async fn marked_beside(
+async fn find_marked_shared(
     session: &Session,
     deletes: &Deletes,
     identity: &Identity,
 ) -> Result<Objects, Failure> {
     let arrival = Instant::now();
-    let place = (identity.namespace.clone(), identity.namespace.is_empty() && is_operated(identity));
+    let place = (identity.namespace.clone(), identity.namespace.is_empty() && may_have_operator(identity));
     // The lock is held for the whole search. A cached result is reused only if its search began after this call did,
     // so it cannot miss a mark that was set before the call.
     let mut searches = session.searches().await;
@@ -285,7 +285,7 @@ async fn searches(session: &Session, deletes: &Deletes, extent: Extent) -> Resul
     }
     // Any other object takes its dependents. Claims hold data, so even a narrow search lists them for likely owners.
     for identity in objects {
-        if is_wide || is_operated(identity) || is_stateful_set(identity) {
+        if is_wide || may_have_operator(identity) || is_stateful_set(identity) {
             searches.add(&identity.namespace, claims.as_slice());
         }
         if !is_wide {
@@ -295,7 +295,7 @@ async fn searches(session: &Session, deletes: &Deletes, extent: Extent) -> Resul
             searches.add("", &kinds.cluster_wide);
         }
         // Listing every kind in every namespace is worth its cost only for the objects of operators.
-        if !identity.namespace.is_empty() || is_operated(identity) {
+        if !identity.namespace.is_empty() || may_have_operator(identity) {
             searches.add(&identity.namespace, &kinds.namespaced);
         }
     }
@@ -310,7 +310,7 @@ async fn searches(session: &Session, deletes: &Deletes, extent: Extent) -> Resul
 }
 
 /// Whether an operator may manage the object: it is a custom resource or a CRD.
-fn is_operated(identity: &Identity) -> bool {
+fn may_have_operator(identity: &Identity) -> bool {
     matches!(identity.of, Type::Custom) || identity.kind == "CustomResourceDefinition"
 }
 

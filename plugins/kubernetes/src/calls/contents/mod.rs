@@ -170,11 +170,10 @@ pub(crate) async fn contents(session: &Session, request: &ContentsRequest) -> Re
         };
         containers
             .extend(deletes.by_key.get(&key).map(|delete| delete.index).filter(is_same_under_another_id));
-        if containers.is_empty()
-            && (namespaces.contains("")
-                || namespaces.contains(key.namespace.as_str())
-                || key.is("", owners::VOLUME))
-        {
+        let may_have_deleted_owner = namespaces.contains("")
+            || namespaces.contains(key.namespace.as_str())
+            || key.is("", owners::VOLUME);
+        if containers.is_empty() && may_have_deleted_owner {
             exposed.push((index, object, identity));
         }
         add_managed(&mut all, &containers, index);

@@ -68,7 +68,8 @@ pub(crate) async fn try_settle(session: &Session, declared: &mut DeclaredObject)
     Ok(opinion)
 }
 
-/// Rejects the edit of a generated field if the release has upgrade hooks, and nothing else changes that would run them.
+/// Rejects the edit of a generated field if the release has upgrade hooks, and nothing else changes that would run
+/// them.
 async fn check_hooks_run(session: &Session, secret: &Identity, edited: &Entry) -> Result<(), Failure> {
     let Some((revision, release)) = edited.revision.as_ref().zip(release_of(secret)) else { return Ok(()) };
     let mut has_hooks = false;

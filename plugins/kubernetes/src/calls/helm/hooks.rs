@@ -10,7 +10,7 @@ use crate::failure::{Cause, Failure};
 use crate::helm::annotations::{BEFORE_CREATION, DISPOSABLE, events, hooks_of, is_deleted_at, is_kept};
 use crate::helm::phase::Spec;
 use crate::object::{
-    Identity, MANAGER, Readiness, deletion, is_applied_by_us, is_terminating, readiness, text,
+    Identity, MANAGER, Readiness, deletion_status, is_applied_by_us, is_terminating, readiness, text,
 };
 use formwork_core_model::Json;
 use kube::core::params::PostParams;
@@ -158,7 +158,7 @@ async fn step(
                 return Ok(Progress::Failed(reason.to_owned()));
             }
             match delete(session, identity).await? {
-                Some(left) => return Ok(Progress::Waiting(deletion(&left))),
+                Some(left) => return Ok(Progress::Waiting(deletion_status(&left))),
                 None => create(session, hook, identity, run).await?,
             }
         }

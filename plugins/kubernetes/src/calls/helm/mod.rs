@@ -45,7 +45,8 @@ fn spec_of(properties: &Json) -> Result<Spec, Failure> {
     Spec::deserialize(&properties["spec"]).map_err(invalid)
 }
 
-/// Checks a write against the release that Helm may have under its name, the last write, and the objects in its hooks' way.
+/// Checks a write against the release that Helm may have under its name, the last write, and the objects in its hooks'
+/// way.
 pub(crate) async fn dry_run(session: &Session, properties: &Json, is_new: bool) -> Result<Opinion, Failure> {
     let mut known = properties.clone();
     // The hooks may have values that are not known yet, so the rest is parsed without them.
@@ -196,8 +197,8 @@ fn is_restore(context: &CallContext) -> bool {
     context.operation.as_ref().and_then(restored_apply).is_some()
 }
 
-/// Sets [`Record::left_objects_in`] of a release's first phase. Only the last one knows the objects, so a later plan could not
-/// find them.
+/// Sets [`Record::left_objects_in`] of a release's first phase. Only the last one knows the objects, so a later plan
+/// could not find them.
 async fn note_left_objects(
     session: &Session,
     namespace: &str,
@@ -214,7 +215,7 @@ async fn note_left_objects(
 }
 
 /// A target's configuration without the member that tells a delete to run no hooks; `None` if it lacks that.
-pub(crate) fn without_instruction(config: &Secret<Json>) -> Option<Secret<Json>> {
+pub(crate) fn without_leave_objects_flag(config: &Secret<Json>) -> Option<Secret<Json>> {
     config.expose().get(StepHooks::LEAVES_OBJECTS)?;
     let mut members = config.expose().as_object()?.clone();
     members.shift_remove(StepHooks::LEAVES_OBJECTS);
@@ -352,7 +353,7 @@ pub(crate) async fn poll(
         _ if run.event == TAKE_OVER => {
             releases::hide_from_helm(session, namespace, &spec.release).await.map(|()| Progress::Done)
         }
-        // A release whose install hooks never succeeded runs no delete hooks.
+        // No delete hook runs if the install hooks never succeeded, or if the delete hooks have already finished.
         Operation::Delete if !record.is_installed => Ok(Progress::Done),
         _ => hooks::advance(session, namespace, spec, &mut run).await,
     };

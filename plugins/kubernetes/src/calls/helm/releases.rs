@@ -1,5 +1,5 @@
-//! Helm's own records of a release. Helm finds them by the label `owner=helm`, so changing that label hides the release from
-//! `helm uninstall` and loses nothing.
+//! Helm's own records of a release. Helm finds them by the label `owner=helm`, so changing that label hides the release
+//! from `helm uninstall` and loses nothing.
 
 use super::identity_of;
 use super::record::{put, unpacked};
@@ -100,8 +100,8 @@ async fn load(session: &Session, identity: &Identity) -> Result<Option<Json>, Fa
     })
 }
 
-/// The manifests that Helm has stored of a live object: that of the deployed revision, and those of failed upgrades since.
-/// There are none if Helm does not have its release, or if the user may not read the records.
+/// The manifests that Helm has stored of a live object: that of the deployed revision, and those of failed upgrades
+/// since. There are none if Helm does not have its release, or if the user may not read the records.
 pub(crate) async fn stored_manifests(session: &Session, live: &Json) -> Result<Vec<Json>, Failure> {
     // Helm names the release in the annotations of each object that it installs.
     let annotations = &live["metadata"]["annotations"];
@@ -232,7 +232,8 @@ async fn prefer_client_side_apply(session: &Session, identity: &Identity) -> Res
 
 /// Hides a release from Helm.
 pub(super) async fn hide_from_helm(session: &Session, namespace: &str, release: &str) -> Result<(), Failure> {
-    // `helm upgrade --install` would take the objects back, but fails while this name is taken. Helm prunes old records.
+    // `helm upgrade --install` would take the objects back, but fails while this name is taken. Helm prunes old
+    // records.
     let first = identity_of("v1", "Secret", namespace, &format!("sh.helm.release.v1.{release}.v1"));
     if find(session, &first).await?.is_none() {
         put(session, &first, json!({"owner": GUARD, "name": release}), json!({})).await?;

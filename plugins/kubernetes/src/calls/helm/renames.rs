@@ -11,8 +11,8 @@ use crate::sources::UNINSTALL;
 use formwork_core_model::Json;
 use formwork_plugin::{ContentsRequest, Fate};
 
-/// The deletes that would run a release's delete hooks while its chart is installed in its namespace under another name:
-/// each as its index in the request, with the reason to refuse it.
+/// The deletes that would run a release's delete hooks while its chart is installed in its namespace under another
+/// name: each as its index in the request, with the reason to refuse it.
 pub(crate) async fn renames(
     session: &Session,
     request: &ContentsRequest,

@@ -169,8 +169,8 @@ fn predicted_run(query: &HookQuery<'_>, phase: &Phase) -> Announcement {
     Announcement { event: Some(usize::from(is_installed)), done: 0 }
 }
 
-/// The hooks that the restore of an update would run: those of the revision to which it returns. It rewrites both phases,
-/// so a step also names the hooks of one that has no step of its own.
+/// The hooks that the restore of an update would run: those of the revision to which it returns. It rewrites both
+/// phases, so a step also names the hooks of one that has no step of its own.
 fn rollback_hooks(query: &HookQuery<'_>, phase: &Phase) -> Vec<Hook> {
     let own = query.step;
     let mut hooks = Vec::new();

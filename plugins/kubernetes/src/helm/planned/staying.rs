@@ -43,7 +43,8 @@ fn treatment<L: Clone>(type_name: Option<&TypeName>, properties: Option<&Tree<L>
     }
 }
 
-/// Groups the plan's steps by their rows, without the steps that run only after a collision.
+/// Groups the plan's steps by their rows, without the fallback steps that run only if a replacement collides with an
+/// existing object.
 fn steps_by_row<'a>(query: &HookQuery<'a>) -> BTreeMap<&'a RowRef, Vec<&'a Step>> {
     let mut by_row: BTreeMap<&RowRef, Vec<&Step>> = BTreeMap::new();
     for step in query.plan.steps.iter().filter(|step| !matches!(step.when, Condition::Collided(_))) {

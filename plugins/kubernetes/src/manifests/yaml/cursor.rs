@@ -1,4 +1,5 @@
-//! A position in a YAML text, and the reading of its tokens. The text ends with a line feed, and has no carriage returns.
+//! A position in a YAML text, and the reading of its tokens. The text ends with a line feed, and has no carriage
+//! returns.
 
 use super::YamlError;
 use std::borrow::Cow;
@@ -215,8 +216,8 @@ impl<'t> Cursor<'t> {
         }
     }
 
-    /// Reads a scalar without quotes. It continues on the lines that begin at `least_column` or further right, and on any
-    /// line inside brackets, where that is `None`.
+    /// Reads a scalar without quotes. It continues on the lines that begin at `least_column` or further right, and on
+    /// any line inside brackets, where that is `None`.
     pub(super) fn plain_scalar(&mut self, least_column: Option<usize>) -> Cow<'t, str> {
         let ends_word = |cursor: &Self| {
             cursor.is_at_space()
@@ -308,7 +309,8 @@ impl<'t> Cursor<'t> {
         char::from_u32(u32::from_str_radix(number, 16).ok().filter(|_| !number.starts_with('+'))?)
     }
 
-    /// Reads a scalar that begins with `|` or `>`, in a collection whose values begin at `least_column` or further right.
+    /// Reads a scalar that begins with `|` or `>`, in a collection whose values begin at `least_column` or further
+    /// right.
     pub(super) fn block_scalar(&mut self, least_column: usize) -> Result<String, YamlError> {
         let folds = self.peek() == b'>';
         self.advance();

@@ -1,7 +1,8 @@
 //! Reads a YAML document as Helm and `kubectl` do, whose parser is go-yaml 2.
 //!
-//! That parser accepts much that YAML 1.2 forbids, and published charts rely on it: repeated keys, and brackets or quotes that
-//! continue at any indentation. The rule here is that a text which it accepts has the same value. No message quotes the text.
+//! That parser accepts much that YAML 1.2 forbids, and published charts rely on it: repeated keys, and brackets or
+//! quotes that continue at any indentation. The rule here is that a text which it accepts has the same value. No
+//! message quotes the text.
 
 mod cursor;
 mod scalars;

@@ -154,11 +154,13 @@ impl<'a> Parts<'a> {
             let name = part.name().map(|name| format!("CONSTRAINT {} ", name.quoted())).unwrap_or_default();
             format!("ALTER TABLE {table} ADD {name}{}", part.definition(table))
         };
+        // The primary key and the unique keys come before the foreign keys, which may refer to them.
         if let (Some(wanted), Some(key)) = (self.primary_key(), &self.declared.primary_key)
             && !self.current.get("primaryKey").is_some_and(|now| same(wanted, now))
         {
             sql.push(("primaryKey", add(key)));
         }
+        // A changed part counts as new, since `drops` has removed its old version.
         let is_new = |list: &str, wanted: &Json| {
             !named(self.current, list, wanted).is_some_and(|element| same(wanted, element))
         };

@@ -27,11 +27,11 @@ impl Kind for Table {
         "POSTGRES::Database::Table"
     }
 
-    fn parts(&self) -> usize {
+    fn id_part_count(&self) -> usize {
         3
     }
 
-    fn fixed(&self) -> &'static [&'static str] {
+    fn immutable_properties(&self) -> &'static [&'static str] {
         &["database", "schema"]
     }
 
@@ -55,7 +55,7 @@ impl Kind for Table {
         review::update(call, id, request).await
     }
 
-    fn loss(&self, id: &Id) -> Option<String> {
+    fn delete_warning(&self, id: &Id) -> Option<String> {
         Some(format!("drops the table `{}.{}` and all its rows", id.part(1), id.part(2)))
     }
 
@@ -135,7 +135,7 @@ impl Kind for Table {
         session.run(&format!("DROP TABLE IF EXISTS {}", qualified(&name(1)?, &name(2)?))).await
     }
 
-    fn list(&self) -> &'static str {
+    fn list_query(&self) -> &'static str {
         // Ordinary tables that somebody made: not those of PostgreSQL, of extensions, or of partitions.
         "SELECT ARRAY[n.nspname::text, c.relname::text] AS parts, n.nspname::text AS parent \
          FROM pg_class AS c JOIN pg_namespace AS n ON n.oid = c.relnamespace \

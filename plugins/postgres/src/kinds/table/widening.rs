@@ -3,8 +3,8 @@
 /// Whether a column can change its type without any value losing something. Types are as PostgreSQL
 /// spells them.
 pub(super) fn is_widening(from: &str, to: &str) -> bool {
-    let (one, limits) = parts(from);
-    let (other, wider) = parts(to);
+    let (one, limits) = split_limits(from);
+    let (other, wider) = split_limits(to);
     match (&*one, &*other) {
         ("smallint", "integer" | "bigint")
         | ("integer", "bigint")
@@ -24,7 +24,7 @@ pub(super) fn is_widening(from: &str, to: &str) -> bool {
             }
             _ => false,
         },
-        (one, other) if one == other && has_longest(one) => match (&limits[..], &wider[..]) {
+        (one, other) if one == other && has_optional_limit(one) => match (&limits[..], &wider[..]) {
             (_, []) => true,
             ([from], [to]) => to >= from,
             _ => false,
@@ -43,7 +43,7 @@ fn digits(integer: &str) -> i64 {
 }
 
 /// Whether a type's limit is a length or a precision, and without one there is none.
-fn has_longest(name: &str) -> bool {
+fn has_optional_limit(name: &str) -> bool {
     matches!(name, "character varying" | "bit varying")
         || name.starts_with("time ")
         || name.starts_with("timestamp ")
@@ -51,7 +51,7 @@ fn has_longest(name: &str) -> bool {
 
 /// The name of a type without its limits, and the limits: they stand in the middle of
 /// `timestamp(3) with time zone`.
-fn parts(text: &str) -> (String, Vec<i64>) {
+fn split_limits(text: &str) -> (String, Vec<i64>) {
     let whole = || (text.to_owned(), Vec::new());
     let Some((before, rest)) = text.split_once('(') else { return whole() };
     let Some((limits, after)) = rest.split_once(')') else { return whole() };
