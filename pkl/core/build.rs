@@ -23,13 +23,15 @@ fn main() {
     names.sort();
     let interner = Interner::new();
     let mut table = String::from("&[\n");
+    // `form` is the fingerprint that a cache of syntax trees must match.
     let mut form = DefaultHasher::new();
-    // What is kept is of no use once the code that parses, checks or outlines a source has changed.
+    // Cached trees are stale once the code that parses, checks or outlines a source has changed.
     for code in ["../parser/src", "src/lower/outline.rs", "src/lower/parents.rs", "src/ir/module.rs"] {
         let path = Path::new(&root).join(code);
         println!("cargo::rerun-if-changed={}", path.display());
         hash_files(&path, &mut form);
     }
+    // Encode each module's tree, and generate the table that embeds it.
     for name in names {
         let source = directory.join(format!("{name}.pkl"));
         let tree = out.join(format!("{name}.tree"));
@@ -46,6 +48,7 @@ fn main() {
     }
     table.push(']');
     fs::write(out.join("stdlib.rs"), table).expect("the output directory can be written");
+    // The trees refer to names by number, so every evaluation's interner starts with these names.
     let texts = interner.names();
     let fixed = format!("FixedNames::new(&{texts:?}, &{:?})", FixedNames::table(&texts));
     fs::write(out.join("names.rs"), fixed).expect("the output directory can be written");
@@ -67,7 +70,7 @@ fn hash_files(path: &Path, hasher: &mut DefaultHasher) {
     }
 }
 
-/// The written tree of a module.
+/// Parses a module and encodes its syntax tree. A syntax error fails the build.
 fn tree_of(path: &Path, interner: &Interner) -> Vec<u8> {
     let source = fs::read_to_string(path).expect("the library's modules can be read");
     let parsed = parse_module(&source, interner);

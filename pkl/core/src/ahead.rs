@@ -1,10 +1,11 @@
-//! Modules that are read and parsed before they are asked for: once a program goes through what `import*` found, it will
-//! most likely want all of it. It begins at one end, another thread at the other, until they meet. Then that thread
-//! goes before the program, from the first module to the last, and reads their trees and lowers their classes and
-//! annotations.
+//! Prefetches the modules of a glob import (`import*`) on a background thread.
 //!
-//! What is made ahead is never an effect: only readers that say so are asked ([`ModuleReader::is_local`]), what can't be
-//! read or parsed is left to the program to find out, and what it never asks for is never evaluated.
+//! A program that starts to iterate over the matched modules will most likely need them all. The program loads them
+//! from the front while the thread parses them from the back, until the two meet. The thread then starts again at the
+//! front, and lowers (translates to IR) each module's classes and annotations.
+//!
+//! Prefetching is not observable. It uses only readers without side effects ([`ModuleReader::is_local`]), ignores read
+//! and parse errors, which the program finds by itself, and evaluates nothing.
 //!
 //! [`ModuleReader::is_local`]: crate::host::ModuleReader::is_local
 
@@ -16,16 +17,16 @@ use crate::ir::{Expr, IrId, ModuleIr};
 use crate::reader::Readers;
 use crate::store::Store;
 
-/// From how many modules on it pays to have a thread.
-const WORTH_A_THREAD: usize = 16;
-/// How many modules a program takes in their order until it looks as if it wanted all.
-const CONVINCING: usize = 2;
+/// The fewest matched modules for which a thread is worth starting.
+const MIN_MODULES_FOR_THREAD: usize = 16;
+/// How many modules the program must load in order before prefetching starts.
+const LOADS_BEFORE_PREFETCH: usize = 2;
 /// The most bytes of sources that are read ahead at a time.
 const MOST_BYTES: usize = 32 << 20;
-/// How many modules count as taken when none is wanted any more.
+/// The value of `Work::taken` that tells the thread to stop.
 const STOPPED: usize = usize::MAX;
 
-/// What one thread makes.
+/// The job of one prefetching thread, shared with the evaluation.
 #[derive(Default)]
 pub(crate) struct Work {
     uris: Vec<String>,
@@ -35,7 +36,7 @@ pub(crate) struct Work {
 }
 
 impl Work {
-    /// Does the work, or as much of it as there is time for.
+    /// Parses and then lowers the modules, until it is stopped or reaches the size limit.
     pub(crate) fn run(&self, store: &Store, readers: &Readers) {
         self.add_modules(store, readers);
         self.lower_declarations(store);
@@ -56,6 +57,7 @@ impl Work {
         }
     }
 
+    /// Lowers the classes and annotations of the modules that are in the store, from the first to the last.
     fn lower_declarations(&self, store: &Store) {
         let mut bytes = 0;
         for module in self.uris.iter().filter_map(|uri| store.latest(uri)) {
@@ -70,17 +72,19 @@ impl Work {
         }
     }
 
-    /// Makes nothing more.
+    /// Tells the thread to stop after its current module.
     fn stop(&self) {
         self.taken.store(STOPPED, Ordering::Relaxed);
     }
 
+    /// Locks the table of the modules that were parsed and that the program has not taken yet.
     fn ready(&self) -> std::sync::MutexGuard<'_, FxHashMap<Arc<str>, IrId>> {
         self.ready.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// Of annotations that are written alike, an evaluation mostly needs the code of the first only.
+/// Lowers a module's annotations. Of those with the same text only the first is lowered, since an evaluation rarely
+/// needs the code of the others.
 fn lower_annotations(store: &Store, module: &ModuleIr) {
     let mut seen = FxHashSet::default();
     for annotation in
@@ -94,9 +98,9 @@ fn lower_annotations(store: &Store, module: &ModuleIr) {
     }
 }
 
-/// What an evaluation has made ahead.
+/// The prefetching state of one evaluation.
 pub(crate) struct Ahead<'ir> {
-    /// Lets a thread do some work; whether there is one.
+    /// Starts a thread for the work, and returns whether that succeeded.
     start: Box<dyn Fn(Arc<Work>) -> bool + 'ir>,
     /// What `import*` found last.
     found: Vec<String>,
@@ -106,22 +110,22 @@ pub(crate) struct Ahead<'ir> {
 }
 
 impl<'ir> Ahead<'ir> {
-    /// Nothing yet.
+    /// Creates an idle prefetcher that starts its threads with `start`.
     pub(crate) fn new(start: Box<dyn Fn(Arc<Work>) -> bool + 'ir>) -> Self {
         Self { start, found: Vec::new(), taken: 0, work: None }
     }
 
-    /// Takes note of what `import*` found.
+    /// Records the (key, URI) pairs that `import*` matched, unless they are few or an earlier prefetch is under way.
     pub(crate) fn found(&mut self, modules: &[(String, String)]) {
         let is_busy = self.work.is_some() && self.taken < self.found.len();
-        if !is_busy && modules.len() >= WORTH_A_THREAD {
+        if !is_busy && modules.len() >= MIN_MODULES_FOR_THREAD {
             self.found = modules.iter().map(|(_, uri)| uri.clone()).collect();
             self.taken = 0;
             self.stop();
         }
     }
 
-    /// Takes note that the program wants one of the modules that a pattern found.
+    /// Records that the program loads a matched module, and starts the thread once enough were loaded in order.
     pub(crate) fn wants(&mut self, uri: &str) {
         if self.found.get(self.taken).is_none_or(|next| next != uri) {
             return;
@@ -129,18 +133,19 @@ impl<'ir> Ahead<'ir> {
         self.taken += 1;
         if let Some(work) = &self.work {
             work.taken.store(self.taken, Ordering::Relaxed);
-        } else if self.taken == CONVINCING {
+        } else if self.taken == LOADS_BEFORE_PREFETCH {
             let work = Work { uris: self.found.clone(), taken: self.taken.into(), ..Work::default() };
             let work = Arc::new(work);
             if (self.start)(Arc::clone(&work)) {
                 self.work = Some(work);
             } else {
+                // No thread could be started, so give up on this import.
                 self.found = Vec::new();
             }
         }
     }
 
-    /// The module, if it is ready.
+    /// Removes and returns the prefetched module at `uri`, if the thread has parsed it.
     pub(crate) fn take(&self, uri: &str) -> Option<IrId> {
         self.work.as_ref()?.ready().remove(uri)
     }

@@ -1,5 +1,6 @@
-//! Modules that extend `pkl:Command`: what their command lines are like, and what they do with one. Splitting the
-//! command line into options is the host's part.
+//! Describes and runs modules that extend `pkl:Command`, Pkl's template for command-line tools. The host (the program
+//! that embeds the evaluator) splits the command line into options. A `Referent` is a declared type with its aliases
+//! expanded and its constraints left out.
 
 mod values;
 
@@ -16,7 +17,7 @@ use crate::vm::{Known, Vm};
 
 const MODULE: &str = "pkl:Command";
 /// How deep subcommands may nest.
-const DEEPEST: usize = 32;
+const MAX_SUBCOMMAND_DEPTH: usize = 32;
 
 /// A command of one evaluation.
 #[derive(Clone, Debug)]
@@ -120,6 +121,7 @@ impl<E: From<DetailedError>> Session<'_, '_, E> {
 /// The annotation of an option, with the kind that it says.
 type Annotated = (OptionKind, Value);
 
+/// The error for a command or option that is declared wrongly.
 fn invalid(message: String) -> Failure {
     Raised::new(ErrorCode::InvalidDeclaration, message)
 }
@@ -131,10 +133,12 @@ impl Vm<'_> {
         Ok(self.find_property(of, self.store.symbol(name))?.filter(|value| !value.is_null()))
     }
 
+    /// Reads a property as text; `None` if it is missing or null.
     fn text_setting(&mut self, of: Option<Value>, name: &str) -> Result<Option<String>> {
         self.setting(of, name)?.map(|value| self.display_text(value)).transpose()
     }
 
+    /// Reads the description of the command `value` and of its subcommands. `depth` counts the commands above it.
     fn command(&mut self, value: Value, depth: usize) -> Result<Command> {
         let template = self.load_module(MODULE)?;
         let class = self.class_of(value)?;
@@ -143,8 +147,8 @@ impl Vm<'_> {
             let message = format!("Module `{}` is not a command.", self.class_name(class));
             return Err(invalid(message).with_hint("Begin it with `extends \"pkl:Command\"`."));
         }
-        if depth > DEEPEST {
-            return Err(invalid(format!("Subcommands are nested more than {DEEPEST} deep.")));
+        if depth > MAX_SUBCOMMAND_DEPTH {
+            return Err(invalid(format!("Subcommands are nested more than {MAX_SUBCOMMAND_DEPTH} deep.")));
         }
         let info = self.setting(Some(value), "command")?;
         let name = self.text_setting(info, "name")?.unwrap_or_default();
@@ -161,6 +165,7 @@ impl Vm<'_> {
                 subcommands.push(subcommand);
             }
         }
+        // A command whose `options` has the plain type `Typed` takes no options.
         let class = match self.property_referent(class, self.store.symbol("options"))? {
             Referent::Class(class, _) if self.is_known(class, Known::Typed) => None,
             Referent::Class(class, _) if self.is_kind(class, Known::Typed)? => Some(class),
@@ -179,25 +184,33 @@ impl Vm<'_> {
         })
     }
 
+    /// Describes each property of an options class that a command line can set, in the order of declaration.
     fn options_of(&mut self, class: ClassId) -> Result<Vec<CommandOption>> {
         self.check_instantiable(class)?;
         let shape = self.heap.object(self.class_definer(class)).shape;
         let mut options = Vec::new();
         for key in self.heap.shapes.get(shape).keys().to_vec() {
             let crate::heap::PropertyKey::Named(name) = key else { continue };
-            let unset = [ModifierKind::Hidden, ModifierKind::Fixed, ModifierKind::Const];
+            let not_settable = [ModifierKind::Hidden, ModifierKind::Fixed, ModifierKind::Const];
             let property = self.heap.properties_of(class).get(&name);
-            if property.is_some_and(|property| !unset.iter().any(|kind| property.modifiers.contains(*kind))) {
+            if property
+                .is_some_and(|property| !not_settable.iter().any(|kind| property.modifiers.contains(*kind)))
+            {
                 options.push(self.option(class, name)?);
             }
         }
         Ok(options)
     }
 
-    /// The nearest doc comment of a property, and its nearest annotation of this module with the kind that it says.
-    fn described(&mut self, class: ClassId, name: Symbol) -> Result<(Option<String>, Option<Annotated>)> {
+    /// Finds a property's doc comment and its `pkl:Command` annotation, each in the most derived class that has one.
+    fn doc_and_annotation(
+        &mut self,
+        class: ClassId,
+        name: Symbol,
+    ) -> Result<(Option<String>, Option<Annotated>)> {
         let mut help = None;
         let mut found = None;
+        // `display` lists the ancestors from the root down, so a subclass's declaration wins.
         for declaring in self.class(class).display.clone() {
             let module = self.class(declaring).module;
             let members = self.class(declaring).members;
@@ -220,15 +233,17 @@ impl Vm<'_> {
         Ok((help, found))
     }
 
+    /// Describes the option for one property of `class`, and checks that its type can be parsed from text.
     fn option(&mut self, class: ClassId, symbol: Symbol) -> Result<CommandOption> {
         let name = self.text_of(symbol).to_string();
         let property = self.heap.properties_of(class)[&symbol];
         if property.typed.is_none() {
             return Err(invalid(format!("Option `{name}` needs a type annotation.")));
         }
-        let (help, annotated) = self.described(class, symbol)?;
+        let (help, annotated) = self.doc_and_annotation(class, symbol)?;
         let kind = annotated.map_or(OptionKind::Flag, |(kind, _)| kind);
         let annotation = annotated.map(|(_, annotation)| annotation);
+        // Remove `Null` from the type: it only makes the option optional.
         let declared = self.property_referent(class, symbol)?;
         let (null, mut members): (Vec<_>, Vec<_>) =
             declared.members().iter().cloned().partition(|member| self.is_class(member, Known::Null));
@@ -270,7 +285,7 @@ impl Vm<'_> {
         })
     }
 
-    /// A command with its `options` and `parent` set.
+    /// Copies the command's object, and sets its `options` from the command line's texts and its `parent`.
     fn with_options(
         &mut self,
         command: &Command,
@@ -283,6 +298,7 @@ impl Vm<'_> {
         if let Some(class) = command.class {
             let mut properties = Vec::new();
             for (option, texts) in command.options.iter().zip(texts) {
+                // An option that was not given keeps its default, if it has one.
                 if !(texts.is_empty() && option.has_default) {
                     properties.push((
                         self.store.symbol(&option.name),

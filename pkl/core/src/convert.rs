@@ -28,6 +28,7 @@ enum PathPart {
     AnyKey,
 }
 
+/// A key of `converters` that selects values by path, such as `^servers[*].port`.
 #[derive(Clone, Debug)]
 struct PathPattern {
     /// Whether it begins at the rendered value.
@@ -94,6 +95,7 @@ impl Converters {
 
     /// The value that is rendered in the place of `value`.
     pub(crate) fn convert(&self, vm: &mut Vm<'_>, value: Value, path: &[Step]) -> Result<Value> {
+        // Path converters take precedence over class converters. `mutant!` is false except in mutation tests.
         let class_first = mutant!(ConverterClassFirst) && self.by_class.contains_key(&vm.class_of(value)?);
         for (pattern, function) in &self.by_path {
             if !class_first && pattern.matches(vm, path)? {
@@ -103,7 +105,7 @@ impl Converters {
         self.convert_key(vm, value)
     }
 
-    /// The same for a value that has no path.
+    /// Applies the converter for a value's class, ignoring path converters. Keys are converted this way.
     pub(crate) fn convert_key(&self, vm: &mut Vm<'_>, value: Value) -> Result<Value> {
         if self.by_class.is_empty() {
             return Ok(value);
@@ -124,6 +126,7 @@ impl Converters {
     }
 }
 
+/// Whether `object` is an `xml.Element` (a marked `Dynamic`) and `member` is part of its structure or content.
 fn is_of_xml_element(vm: &Vm<'_>, object: ObjectId, member: MemberKey) -> bool {
     let marker = vm.heap.find_property(object, PropertyKey::Named(vm.words.xml_marker));
     marker.is_some_and(|index| matches!(vm.heap.slot(index).cache, Cache::Ready(Value::True)))
@@ -136,6 +139,7 @@ fn is_of_xml_element(vm: &Vm<'_>, object: ObjectId, member: MemberKey) -> bool {
 }
 
 impl PathPattern {
+    /// Parses a path of `.name` and `[key]` parts, in which `*` matches any name or key and `^` anchors at the root.
     fn parse(text: &str) -> Result<Self> {
         let invalid = || {
             let message = format!("Converter path `{text}` has invalid syntax.");
@@ -166,9 +170,11 @@ impl PathPattern {
         if parts.is_empty() && !anchored && !text.is_empty() {
             return Err(invalid());
         }
+        // The empty path selects the root value.
         Ok(Self { anchored: anchored || text.is_empty(), parts })
     }
 
+    /// Whether the pattern matches the end of `path`, or all of it if the pattern is anchored.
     fn matches(&self, vm: &mut Vm<'_>, path: &[Step]) -> Result<bool> {
         if self.parts.len() > path.len() || (self.anchored && self.parts.len() != path.len()) {
             return Ok(false);

@@ -54,6 +54,7 @@ pub fn from_tree<T: DeserializeOwned>(tree: &Tree) -> Result<T, DeserializeError
     T::deserialize(Value(tree))
 }
 
+/// The deserializer of one exported value.
 #[derive(Clone, Copy)]
 struct Value<'a>(&'a Tree);
 
@@ -65,6 +66,7 @@ impl IntoDeserializer<'_, DeserializeError> for Value<'_> {
     }
 }
 
+/// Visits `items` as a sequence, and fails if the visitor leaves any.
 fn sequence<'de, V: Visitor<'de>>(items: &[Tree], visitor: V) -> Result<V::Value, DeserializeError> {
     let mut items = SeqDeserializer::new(items.iter().map(Value));
     let value = visitor.visit_seq(&mut items)?;
@@ -72,6 +74,7 @@ fn sequence<'de, V: Visitor<'de>>(items: &[Tree], visitor: V) -> Result<V::Value
     Ok(value)
 }
 
+/// Visits `entries` as a map, and fails if the visitor leaves any.
 fn map<'de, 'a, V: Visitor<'de>>(
     entries: impl Iterator<Item = (Key<'a>, &'a Tree)>,
     visitor: V,
@@ -82,6 +85,7 @@ fn map<'de, 'a, V: Visitor<'de>>(
     Ok(value)
 }
 
+/// Visits a `Duration` or `DataSize` as a map of `value` and `unit`.
 fn amount<'de, V: Visitor<'de>>(
     number: pkl_data::number::Number,
     unit: &str,
@@ -156,6 +160,7 @@ impl<'de> de::Deserializer<'de> for Value<'_> {
         if let Tree::String(text) = self.0 {
             return visitor.visit_enum(StringDeserializer::new(text.to_string()));
         }
+        // A variant with content is an object whose only key is the variant's name.
         let entries: Vec<(Key<'_>, &Tree)> = match self.0 {
             Tree::Map(entries) | Tree::Mapping(entries) => {
                 entries.iter().map(|(key, value)| (Key::Value(key), value)).collect()
@@ -179,6 +184,7 @@ impl<'de> de::Deserializer<'de> for Value<'_> {
     }
 }
 
+/// The key and value of a property or entry; `None` for an element.
 fn named(member: &Member) -> Option<(Key<'_>, &Tree)> {
     match member {
         Member::Property(name, value) => Some((Key::Name(name), value)),
@@ -187,6 +193,7 @@ fn named(member: &Member) -> Option<(Key<'_>, &Tree)> {
     }
 }
 
+/// Visits a `Dynamic` as a sequence if it has only elements, and as a map if it has none.
 fn dynamic<'de, V: Visitor<'de>>(members: &[Member], visitor: V) -> Result<V::Value, DeserializeError> {
     let entries: Vec<(Key<'_>, &Tree)> = members.iter().filter_map(named).collect();
     if entries.is_empty() && !members.is_empty() {

@@ -173,6 +173,7 @@ impl fmt::Display for Error {
     }
 }
 
+/// Prints a message and then each frame's source line, with carets under its place. The hint follows the first frame.
 pub(crate) fn write_error(
     f: &mut fmt::Formatter<'_>,
     message: &str,
@@ -185,6 +186,7 @@ pub(crate) fn write_error(
         let number = place.line.to_string();
         let text = place.text.trim_start();
         let cut = place.text.chars().count() - text.chars().count();
+        // The carets move left by the trimmed indentation, and right by the line number and ` | `.
         let indent = (place.column as usize).saturating_sub(1 + cut) + number.len() + 3;
         writeln!(f, "\n{number} | {text}")?;
         writeln!(f, "{}{}", " ".repeat(indent), "^".repeat(place.width as usize))?;
@@ -217,7 +219,7 @@ pub(crate) struct Raised {
     pub(crate) detail: Option<Detail>,
     /// The object and the property without a value that was read.
     pub(crate) undefined: Option<(ObjectId, Symbol)>,
-    /// It happened inside of a constraint: the type isn't merely another one.
+    /// Whether it arose while a constraint was evaluated, and so is more than a value that does not match a type.
     pub(crate) fatal: bool,
     /// The place in the frame that is being left.
     pub(crate) pending: Option<(IrId, Span)>,
@@ -226,6 +228,7 @@ pub(crate) struct Raised {
     pub(crate) omitted: usize,
 }
 
+/// A stack frame of a raised error, whose span is not yet resolved to a line and column.
 #[derive(Debug)]
 pub(crate) struct RaisedFrame {
     pub(crate) module: IrId,
@@ -284,7 +287,7 @@ impl Raised {
         self
     }
 
-    /// Notes that the frame of `member` is left.
+    /// Adds the pending place to the trace as a frame of `member`, as the error unwinds out of that member.
     #[cold]
     pub(crate) fn leave(mut self: Box<Self>, member: impl FnOnce() -> String) -> Failure {
         if let Some((module, span)) = self.pending.take() {

@@ -1,4 +1,4 @@
-//! The host's side: an evaluator is built once and evaluates many modules.
+//! The entry point for a host (a program that embeds Pkl): an evaluator is built once and evaluates many modules.
 
 use pkl_data::tree::Tree;
 use std::path::Path;
@@ -22,7 +22,7 @@ const STACK_SIZE: usize = if cfg!(debug_assertions) { 2 << 30 } else { 1 << 30 }
 /// Enough for programs that aren't made to nest. Without optimisation frames are of any size.
 const LEAST_STACK_SIZE: usize = if cfg!(debug_assertions) { STACK_SIZE } else { 128 << 20 };
 
-/// The size of the stack of an evaluation that may take so much memory: what it uses of the stack is memory too.
+/// The stack size of an evaluation. It follows the memory limit, since the stack takes memory too.
 fn stack_size(limits: &Limits) -> usize {
     limits.memory.clamp(LEAST_STACK_SIZE, STACK_SIZE)
 }
@@ -187,8 +187,8 @@ impl EvaluatorBuilder {
         self
     }
 
-    /// Keeps syntax trees for later evaluations. `text` is what [`Evaluator::kept`] gave before; any other
-    /// text is as good as none.
+    /// Turns on the cache of syntax trees. `text` is an earlier result of [`Evaluator::kept`]; any other content is
+    /// treated as an empty cache.
     #[must_use]
     pub fn keep(mut self, text: Vec<u8>) -> Self {
         self.kept = Some(text);
@@ -204,7 +204,7 @@ impl EvaluatorBuilder {
 
     /// The evaluator.
     pub fn build(mut self) -> Evaluator {
-        // Modules ask for the property that names their format.
+        // Modules read their output format from an external property, so `prop:` always needs a reader.
         if !self.resources.iter().any(|reader| reader.scheme() == "prop") {
             self.resources.push(Box::new(PropertyReader::default()));
         }
@@ -266,8 +266,8 @@ impl Evaluator {
         }
     }
 
-    /// The syntax trees of all modules so far, for [`EvaluatorBuilder::keep`], if those are kept and enough
-    /// was parsed anew to be worth it. A tree is used only for the very source that it was parsed from.
+    /// Serialises the cache of syntax trees for [`EvaluatorBuilder::keep`]. `None` if the cache is off, or too little
+    /// was parsed to be worth saving. A cached tree is used only for the exact source that it was parsed from.
     pub fn kept(&self) -> Option<Vec<u8>> {
         self.store.kept()
     }
@@ -278,8 +278,7 @@ impl Evaluator {
         self.store.kept_of(is_wanted)
     }
 
-    /// Drops the evaluator, and leaves the memory of its modules to the end of the process: for a host that
-    /// ends now and has no reason to wait until very many small pieces are given back.
+    /// Drops the evaluator but leaks its modules. A host that is about to exit saves the time of many small frees.
     pub fn end(self) {
         let Self { store, .. } = self;
         std::mem::forget(store);
@@ -375,6 +374,7 @@ impl Evaluator {
         self.on_own_thread(module, work)
     }
 
+    /// Runs an evaluation on a new thread with a large stack, waits for it, and passes on its panic.
     fn on_own_thread<T: Send, E: From<DetailedError> + Send>(
         &self,
         module: &ModuleSource,
@@ -382,6 +382,7 @@ impl Evaluator {
     ) -> Result<T, E> {
         thread::scope(|scope| {
             let evaluation = self.thread("pkl").spawn_scoped(scope, || {
+                // The evaluation may start threads in the same scope, which prefetch the modules of glob imports.
                 let start = |work: Arc<Work>| {
                     let run = move || work.run(&self.store, &self.readers);
                     self.thread("pkl-ahead").spawn_scoped(scope, run).is_ok()
@@ -399,11 +400,12 @@ impl Evaluator {
         })
     }
 
-    /// A thread that can parse what an evaluation can.
+    /// A thread builder with an evaluation's stack size, so that any thread can parse equally deep sources.
     fn thread(&self, name: &str) -> thread::Builder {
         thread::Builder::new().name(name.to_owned()).stack_size(stack_size(&self.limits))
     }
 
+    /// Creates the virtual machine on the current thread, loads `module`, and calls `work` with a session for it.
     fn run<'ir, T, E: From<DetailedError>>(
         &'ir self,
         module: &ModuleSource,
@@ -419,6 +421,7 @@ impl Evaluator {
         let limits = self.limits.clone();
         let stack_size = stack_size(&self.limits);
         let mut vm = Vm::new(&self.store, &self.readers, ahead, limits, stack_size, trace);
+        // Readers learn the time limit from this thread-local.
         crate::host::DEADLINE.set(vm.deadline());
         vm.trace_mode = self.trace_mode;
         vm.cancellation = self.cancellation.clone();
@@ -428,6 +431,7 @@ impl Evaluator {
         }
         let loaded = match module {
             ModuleSource::Uri(uri) => vm.load_module(uri),
+            // A module that is given as text needs no reader, but must still be allowed.
             ModuleSource::Text { uri, text } => self
                 .readers
                 .check_module(uri)
@@ -442,6 +446,7 @@ impl Evaluator {
 
 /// An error as the host sees it: places as lines and columns.
 pub(crate) fn resolve_error(store: &Store, failure: Failure) -> DetailedError {
+    // Turn a place that is still pending into a last frame, without a member name.
     let failure = failure.leave(String::new);
     let trace = failure
         .frames
@@ -457,7 +462,7 @@ pub(crate) fn resolve_error(store: &Store, failure: Failure) -> DetailedError {
     DetailedError { code, message, hint, advice: None, trace, detail: detail.map(Box::new) }
 }
 
-/// The place of a span.
+/// Resolves a byte span of a module to lines and columns, with the text of its first line.
 pub(crate) fn source_place(store: &Store, module: crate::ir::IrId, span: pkl_parser::Span) -> SourcePlace {
     let ir = store.module(module);
     let (line, column, text) = crate::store::line_of(ir, span.start);

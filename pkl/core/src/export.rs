@@ -1,4 +1,5 @@
-//! Values as owned trees, converted on the way.
+//! Exports a value of the evaluation's heap as an owned `Tree`. On the way it evaluates the members, applies the
+//! renderer's converters, and refuses values that the output format cannot represent.
 
 mod json;
 mod refusal;
@@ -29,7 +30,7 @@ pub(crate) enum Export {
     Collecting,
 }
 
-/// Walks a value.
+/// Walks a value recursively to build its tree, and tracks the path from the root for converters and errors.
 pub(crate) struct Exporter<'r> {
     mode: Export,
     converters: Option<Converters>,
@@ -38,7 +39,7 @@ pub(crate) struct Exporter<'r> {
     refusal: Option<Refusal<'r>>,
     /// Whether the format has no lists, whatever is in them.
     refuses_lists: bool,
-    /// What was refused.
+    /// The renderer's error for the value that stopped the export, if the format cannot represent one.
     pub(crate) refused: Option<RenderError>,
     path: Vec<Step>,
     depth: usize,
@@ -64,6 +65,7 @@ impl Exporter<'_> {
         self.export_converted(vm, converted)
     }
 
+    /// Applies the converter that matches `value` or the current path, if there is one.
     fn converted(&self, vm: &mut Vm<'_>, value: Value) -> Result<Value> {
         match &self.converters {
             Some(converters) => converters.convert(vm, value, &self.path),
@@ -71,6 +73,7 @@ impl Exporter<'_> {
         }
     }
 
+    /// Exports a value to which no further converter applies, one nesting level down.
     fn export_converted(&mut self, vm: &mut Vm<'_>, value: Value) -> Result<Tree> {
         self.descend(vm, value)?;
         let tree = self.tree(vm, value);
@@ -78,7 +81,7 @@ impl Exporter<'_> {
         tree
     }
 
-    /// Goes one level down, into a value.
+    /// Enters one nesting level, after checking the limits. The caller decrements `depth` afterwards.
     #[inline]
     fn descend(&mut self, vm: &mut Vm<'_>, value: Value) -> Result<()> {
         vm.check_stack()?;
@@ -94,13 +97,13 @@ impl Exporter<'_> {
         Ok(())
     }
 
-    /// Whether a value that is no object is rendered as it is, wherever in the value that is being walked it stands.
+    /// Whether a non-object value is exported unchanged: no converter can apply, and the depth limit is not reached.
     #[inline(always)]
     fn stays(&self, vm: &Vm<'_>, value: Value) -> bool {
         self.depth < MAX_DEPTH && !self.converters.as_ref().is_some_and(|all| all.may_convert(vm, value))
     }
 
-    /// The tree of a member that nothing can go wrong with and that no converter is for: its path does not matter.
+    /// The fast path for a null, Boolean, integer or string that no converter applies to. It needs no path tracking.
     #[inline(always)]
     fn plain(&self, vm: &Vm<'_>, value: Value) -> Option<Tree> {
         if !self.stays(vm, value) {
@@ -115,7 +118,7 @@ impl Exporter<'_> {
         }
     }
 
-    /// A member of an object, or of a collection.
+    /// Converts and exports the member at `step` of an object (`owner`) or of a collection (`None`).
     fn member(
         &mut self,
         vm: &mut Vm<'_>,
@@ -133,8 +136,8 @@ impl Exporter<'_> {
         self.converted_member(vm, owner, converted)
     }
 
-    /// A property or element. That of a directive is not converted, and is no step of a path; what is inside of it is
-    /// converted, but for the attributes of an XML element.
+    /// Exports a property or element. A member of a render directive is not converted and adds no step to the path.
+    /// The values inside such a member are converted, except for the attributes of an XML element.
     fn member_of_object(
         &mut self,
         vm: &mut Vm<'_>,
@@ -152,7 +155,8 @@ impl Exporter<'_> {
         tree
     }
 
-    /// The member at the end of the path, which ends with it.
+    /// Exports the converted member at the end of the path, and pops that step. When errors are collected, a failure
+    /// other than an exceeded limit becomes an error node.
     fn converted_member(
         &mut self,
         vm: &mut Vm<'_>,
@@ -161,7 +165,7 @@ impl Exporter<'_> {
     ) -> Result<Tree> {
         let depth = self.depth;
         let result = converted.and_then(|converted| self.export_converted(vm, converted));
-        let result = result.map_err(|error| self.hinted(vm, owner, error));
+        let result = result.map_err(|error| self.with_path_hint(vm, owner, error));
         self.path.pop();
         match result {
             Err(error) if self.mode == Export::Collecting && error.code != ErrorCode::LimitExceeded => {
@@ -172,9 +176,9 @@ impl Exporter<'_> {
         }
     }
 
-    /// The error of the member at the end of the path, which tells that path if a value is missing in its owner.
+    /// Adds the rendered path as a hint to an error about an undefined property of `owner`.
     #[cold]
-    fn hinted(&self, vm: &mut Vm<'_>, owner: Option<ObjectId>, mut error: Failure) -> Failure {
+    fn with_path_hint(&self, vm: &mut Vm<'_>, owner: Option<ObjectId>, mut error: Failure) -> Failure {
         if error.code == ErrorCode::UndefinedValue
             && error.hint.is_none()
             && self.mode == Export::Strict
@@ -186,8 +190,7 @@ impl Exporter<'_> {
         error
     }
 
-    /// On which way the value that is missing was reached: it is a property of the object that has the member
-    /// at the end of the path.
+    /// The hint with the path of the undefined property `name`, a sibling of the member at the end of the path.
     fn rendering_hint(&self, vm: &mut Vm<'_>, name: Symbol) -> Option<String> {
         let mut path = String::new();
         let owner = &self.path[..self.path.len().saturating_sub(1)];
@@ -211,6 +214,7 @@ impl Exporter<'_> {
         Some(format!("The above error occurred when rendering path `{path}` of module `{uri}`."))
     }
 
+    /// Builds the tree of a converted value according to its kind, after checking that the format accepts it.
     fn tree(&mut self, vm: &mut Vm<'_>, value: Value) -> Result<Tree> {
         if may_be_refused(value) || self.refuses_lists && matches!(value, Value::List(_) | Value::Set(_)) {
             self.check_value(vm, value)?;
@@ -261,6 +265,7 @@ impl Exporter<'_> {
         })
     }
 
+    /// Exports the elements of a list or set. `items` borrows them anew each time, since exporting changes the heap.
     fn items(
         &mut self,
         vm: &mut Vm<'_>,
@@ -298,6 +303,7 @@ impl Exporter<'_> {
         self.path.push(Step::Entry(converted_key));
         let converted = value.and_then(|value| self.converted(vm, value));
         let exported = match converted {
+            // The value's error is reported below, so a placeholder does for the key.
             Err(_) if self.mode == Export::Strict => Ok(Tree::Null),
             _ => self.key(vm, owner, converted_key, converted.as_ref().ok().copied()),
         };
@@ -310,8 +316,9 @@ impl Exporter<'_> {
         }
     }
 
-    /// A converted key of an object or map, with its converted value if it has one.
+    /// Exports a converted key, and checks that the format accepts it. `value` is the entry's converted value.
     fn key(&mut self, vm: &mut Vm<'_>, owner: Value, key: Value, value: Option<Value>) -> Result<Tree> {
+        // The key is exported on its own: outside the path, and without the format's checks of values.
         let path = std::mem::take(&mut self.path);
         let refusal = self.refusal.take();
         let exported = self.export_converted(vm, key);
@@ -334,11 +341,12 @@ impl Exporter<'_> {
         if vm.heap.object(object).is_module() {
             vm.verify(object)?;
         }
+        // The order of evaluation can differ from the order of output.
         let ordered = vm.are_waiting(listed).then(|| vm.reordered(object, listed)).flatten();
         for &(key, place) in ordered.as_deref().unwrap_or(listed) {
             if let Err(error) = vm.force(object, place) {
                 self.path.push(key);
-                let error = self.hinted(vm, Some(object), error);
+                let error = self.with_path_hint(vm, Some(object), error);
                 self.path.pop();
                 return Err(error);
             }
@@ -346,7 +354,7 @@ impl Exporter<'_> {
         Ok(())
     }
 
-    /// For a format without lists, a `Dynamic` with elements is a listing of them, which a converter may yet replace.
+    /// Exports a `Dynamic`'s elements as a `Listing`, which a converter may replace if the format has no lists.
     fn as_listing(&mut self, vm: &mut Vm<'_>, object: ObjectId) -> Result<Tree> {
         let elements = vm.elements(object)?;
         let listing = vm.make_listing(&elements)?;
@@ -354,6 +362,7 @@ impl Exporter<'_> {
         self.export_converted(vm, converted)
     }
 
+    /// Exports the visible members of a `Dynamic`, `Listing`, `Mapping` or typed object.
     fn object(&mut self, vm: &mut Vm<'_>, object: ObjectId) -> Result<Tree> {
         let class = vm.heap.object(object).class;
         if vm.is_reference(object) {
@@ -367,6 +376,7 @@ impl Exporter<'_> {
         } else {
             None
         };
+        // Only the vector for this kind of object is filled.
         let room = |wanted| if kind == wanted { listed.len() } else { 0 };
         let mut properties = Vec::with_capacity(room(ObjectKind::Typed));
         let mut entries = Vec::with_capacity(room(ObjectKind::Mapping));
@@ -375,6 +385,7 @@ impl Exporter<'_> {
         if self.mode == Export::Strict {
             self.force_members(vm, object, &listed)?;
         }
+        // Refuse what the format cannot represent before descending into any member.
         self.check_inline(vm, object)?;
         if kind == ObjectKind::Listing && self.refuses_lists {
             self.check_value(vm, Value::Object(object))?;
@@ -390,6 +401,7 @@ impl Exporter<'_> {
             let mut value = vm.force(object, place);
             match key {
                 MemberKey::Property(mut symbol) => {
+                    // `ConvertProperty` annotations may change both the name and the value.
                     if let (Some(renderer), Some(annotations), Ok(before)) =
                         (self.renderer, conversions.as_ref().and_then(|all| all.get(&symbol)), &value)
                     {
@@ -433,6 +445,7 @@ impl Exporter<'_> {
     }
 }
 
+/// The node that replaces a failed member, placed at the innermost frame outside the standard library.
 fn error_node(vm: &Vm<'_>, failure: Failure) -> Tree {
     let user = failure.frames.iter().find(|frame| !vm.store.module(frame.module).uri.starts_with("pkl:"));
     let place = user.map(|frame| source_place(vm.store, frame.module, frame.span));

@@ -39,6 +39,7 @@ pub trait StringGuard {
     fn check(&self, call: &GuardedCall<'_>) -> std::result::Result<(), String>;
 }
 
+/// A host's guard, with the names of its guarded members interned.
 pub(crate) struct Guard {
     members: FxHashMap<Symbol, &'static str>,
     host: Box<dyn StringGuard>,
@@ -54,7 +55,7 @@ impl<E: From<DetailedError>> Session<'_, '_, E> {
 }
 
 impl Vm<'_> {
-    /// Runs the native of the member `name`.
+    /// Calls the Rust implementation of the library member `name`, then lets the host's guard check the call.
     #[inline(always)]
     pub(crate) fn run_native(
         &mut self,
@@ -79,6 +80,7 @@ impl Vm<'_> {
         self.check_guarded(name, text, &[], result)
     }
 
+    /// Passes a finished call to the host's guard, if both the member and the string are guarded.
     #[inline(never)]
     fn check_guarded(&self, name: Symbol, this: Value, args: &[Value], result: Value) -> Result<()> {
         let text = |value: Value| match value {

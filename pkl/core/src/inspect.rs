@@ -55,6 +55,7 @@ pub struct PropertyRead {
     pub empty_list: Option<CodeSpan>,
 }
 
+/// The public form of an object body's location.
 fn body_code((module, span): (IrId, Span)) -> CodeSpan {
     CodeSpan { source: SourceId(module), start: span.start, end: span.end, name: None }
 }

@@ -58,7 +58,7 @@ impl Allowed {
         patterns.into_iter().map(pattern).collect::<Result<_, _>>().map(Self::Patterns)
     }
 
-    /// Whether a URI may be read. What takes a pattern too many steps to tell may not.
+    /// Whether a URI may be read. A pattern that exceeds its step budget counts as not matching.
     pub fn permits(&self, uri: &str) -> bool {
         let matches = |pattern: &Pattern| {
             let found = pattern.0.match_start(uri, &mut pkl_regex::Budget::default());
@@ -115,6 +115,7 @@ pub(crate) struct Readers {
 }
 
 impl Readers {
+    /// The module reader for a URI's scheme.
     pub(crate) fn module_reader(&self, uri: &str) -> Option<&dyn ModuleReader> {
         let scheme = scheme(uri)?;
         self.modules.iter().map(|reader| &**reader).find(|reader| reader.scheme() == scheme)
@@ -136,23 +137,24 @@ impl Readers {
         }
         if let Some(rest) = uri.strip_prefix("...") {
             let exists = |uri: &str| self.module_reader(uri).is_some_and(|reader| reader.read(uri).is_ok());
-            let missing = || refused("module", uri, &ReadError::NotFound);
+            let missing = || read_failure("module", uri, &ReadError::NotFound);
             return resolve_triple_dot(base, rest, exists).ok_or_else(missing);
         }
         resolve(base, uri).ok_or_else(|| no_relative(base, "import"))
     }
 
-    /// `@name/path`, given without its sign.
+    /// Resolves dependency notation, `@name/path`, to a package URI. `notation` lacks the `@`.
     fn resolve_dependency(&self, base: &str, notation: &str) -> Result<String> {
         let Some(dependencies) = &self.dependencies else {
-            return Err(refused("module", base, &ReadError::no_project()));
+            return Err(read_failure("module", base, &ReadError::no_project()));
         };
         let (name, path) = notation.split_once('/').unwrap_or((notation, ""));
-        let package = dependencies.locate(base, name).map_err(|error| refused("module", base, &error))?;
+        let package =
+            dependencies.locate(base, name).map_err(|error| read_failure("module", base, &error))?;
         Ok(format!("{package}{}", uri::normalise(&format!("/{path}"))))
     }
 
-    /// Whether a module may be loaded, wherever its text is from.
+    /// Fails unless the allowlist permits the module, even if its text is given directly.
     pub(crate) fn check_module(&self, uri: &str) -> Result<()> {
         if self.allowed_modules.permits(uri) {
             return Ok(());
@@ -169,10 +171,10 @@ impl Readers {
         let Some(reader) = self.module_reader(uri) else {
             return Err(Raised::new(ErrorCode::NotFound, no_reader("module", uri)));
         };
-        reader.read(uri).map_err(|error| refused("module", uri, &error))
+        reader.read(uri).map_err(|error| read_failure("module", uri, &error))
     }
 
-    /// The text of a module that nobody has asked for yet, if it can be had in passing.
+    /// Reads a module for prefetching; `None` unless it is allowed, readable, and its reader has no side effects.
     pub(crate) fn read_ahead(&self, uri: &str) -> Option<String> {
         let reader = self.module_reader(uri).filter(|reader| reader.is_local())?;
         if self.allowed_modules.permits(uri) { reader.read(uri).ok() } else { None }
@@ -213,7 +215,7 @@ impl Readers {
         match reader.read(uri) {
             Ok(resource) => Ok(resource),
             Err(ReadError::NotFound) => Ok(None),
-            Err(error) => Err(refused("resource", uri, &error)),
+            Err(error) => Err(read_failure("resource", uri, &error)),
         }
     }
 
@@ -251,7 +253,7 @@ impl Readers {
             return Err(glob::invalid(pattern, "The path after `file:` must begin with `/`."));
         }
         check_pattern("Resource", pattern)?;
-        // A pattern that stays relative has no scheme, and is told so.
+        // A pattern that cannot be made absolute has no scheme, which the message calls `null`.
         let absolute = self.resolve_pattern(base, pattern, || {
             Raised::new(ErrorCode::NotFound, "No resource reader is registered for scheme `null`.")
         })?;
@@ -267,6 +269,7 @@ impl Readers {
         glob::expand(&request, &|uri| reader.list(uri))
     }
 
+    /// Makes a glob pattern absolute. `unresolved` is the error if `base` has no path to resolve it against.
     fn resolve_pattern(
         &self,
         base: &str,
@@ -291,12 +294,12 @@ fn resolve_triple_dot(base: &str, rest: &str, exists: impl Fn(&str) -> bool) -> 
     candidates.take_while(|uri| !uri.contains("/../")).find(|uri| uri != base && exists(uri))
 }
 
-/// Whether a pattern is one.
+/// Whether a text is a valid glob pattern.
 pub(crate) fn is_glob(pattern: &str) -> bool {
     glob::Glob::parse(pattern, pattern).is_ok()
 }
 
-/// Whether the URI or pattern of an import is well formed, which is looked at whether it is used or not.
+/// Fails if the URI or pattern of an import is malformed. Imports are checked even if they are never used.
 pub(crate) fn check_import(uri: &str, is_pattern: bool) -> Result<()> {
     if is_pattern {
         check_pattern("Module", uri)?;
@@ -308,10 +311,12 @@ pub(crate) fn check_import(uri: &str, is_pattern: bool) -> Result<()> {
     check_form("Module", uri)
 }
 
+/// Whether a `file:` URI lacks the slash that starts its path.
 fn is_opaque_file(uri: &str) -> bool {
     uri.strip_prefix("file:").is_some_and(|path| !path.starts_with('/'))
 }
 
+/// Rejects a malformed triple-dot URI, and a `file:` URI without a slash. `what` starts the message.
 fn check_form(what: &str, uri: &str) -> Result<()> {
     let hint = match uri.strip_prefix("...") {
         Some(rest) if !rest.is_empty() && rest.strip_prefix('/').is_none_or(str::is_empty) => {
@@ -325,12 +330,12 @@ fn check_form(what: &str, uri: &str) -> Result<()> {
     Err(Raised::new(ErrorCode::InvalidUri, format!("{what} URI `{uri}` has invalid syntax.")).with_hint(hint))
 }
 
-/// A module whose URI is no path refers to something beside it.
+/// The error for a relative URI in a module whose own URI has no path.
 fn no_relative(base: &str, what: &str) -> Failure {
     Raised::new(ErrorCode::NotFound, format!("Module `{base}` cannot have a relative {what} URI."))
 }
 
-/// Whether a package's URI says which version is meant: `//host/path@1.2.3`.
+/// Fails unless a package URI has a version, as in `//host/path@1.2.3`. `rest` follows the scheme.
 fn check_package(uri: &str, rest: &str) -> Result<()> {
     let address = rest.split('#').next().unwrap_or(rest).trim_start_matches("//");
     let path = address.find('/').map_or("", |start| &address[start..]);
@@ -344,7 +349,7 @@ fn check_package(uri: &str, rest: &str) -> Result<()> {
     Err(Raised::new(ErrorCode::InvalidUri, message).with_hint(hint))
 }
 
-/// Whether a pattern that names a place by itself is a URI: one that is relative is a path.
+/// Rejects a triple-dot glob, and an absolute glob with a path that is not a valid URI. A relative glob may be any path.
 fn check_pattern(what: &str, pattern: &str) -> Result<()> {
     if pattern.starts_with("...") {
         return Err(Raised::new(
@@ -362,11 +367,12 @@ fn check_pattern(what: &str, pattern: &str) -> Result<()> {
     if is_hierarchical { check_uri(what, pattern) } else { Ok(()) }
 }
 
-/// Whether a resource's absolute URI is one.
+/// Fails if a resource's absolute URI is malformed.
 fn check_syntax(uri: &str) -> Result<()> {
     check_uri("Resource", uri)
 }
 
+/// Fails if a URI has an illegal character, or nothing after its scheme. `what` starts the message.
 pub(crate) fn check_uri(what: &str, uri: &str) -> Result<()> {
     let invalid = |why: &str| {
         let message = format!("{what} URI `{uri}` has invalid syntax.");
@@ -384,6 +390,7 @@ pub(crate) fn check_uri(what: &str, uri: &str) -> Result<()> {
     }
 }
 
+/// The message for a scheme without a reader. `what` is `module` or `resource`.
 fn no_reader(what: &str, uri: &str) -> String {
     match what {
         "module" => format!("No module loader is registered for module `{uri}`."),
@@ -391,7 +398,8 @@ fn no_reader(what: &str, uri: &str) -> String {
     }
 }
 
-fn refused(what: &str, uri: &str, error: &ReadError) -> Failure {
+/// Turns a reader's error into an evaluation error with hint and detail. `what` is `module` or `resource`.
+fn read_failure(what: &str, uri: &str, error: &ReadError) -> Failure {
     if let (ReadError::NotFound, Some(_)) = (error, uri.strip_prefix("pkl:")) {
         let mut names: Vec<&str> = crate::stdlib::names().collect();
         names.sort_by_key(|name| name.to_lowercase());

@@ -45,6 +45,7 @@ impl<'s, 'ir, E: From<DetailedError>> Session<'s, 'ir, E> {
         self.vm
     }
 
+    /// Runs `work` on the virtual machine, restores its stack afterwards, and converts a failure to the host's error.
     pub(crate) fn attempt<T>(
         &mut self,
         work: impl FnOnce(&mut Vm<'ir>) -> Result<T, Failure>,
@@ -135,6 +136,7 @@ impl<'s, 'ir, E: From<DetailedError>> Session<'s, 'ir, E> {
     pub fn place(&self, value: Handle, name: &str) -> Option<MemberPlaces> {
         let Value::Object(object) = value.0 else { return None };
         let key = PropertyKey::Named(self.vm.store.symbol(name));
+        // Walk up the amendment chain, from each object that defines the property to that object's parent.
         let mut places = Vec::new();
         let mut current = Some(object);
         let mut seen = None;
@@ -196,6 +198,7 @@ impl<'s, 'ir, E: From<DetailedError>> Session<'s, 'ir, E> {
         self.bytes_of(self.object)
     }
 
+    /// `output.bytes` of any module object.
     pub(crate) fn bytes_of(&mut self, module: ObjectId) -> Result<Vec<u8>, E> {
         self.attempt(|vm| {
             let output = vm.output_of(module)?;
@@ -211,6 +214,7 @@ impl<'s, 'ir, E: From<DetailedError>> Session<'s, 'ir, E> {
         self.files_of(self.object)
     }
 
+    /// The paths and contents of `output.files` of any module object.
     pub(crate) fn files_of(&mut self, module: ObjectId) -> Result<Vec<(String, Vec<u8>)>, E> {
         self.attempt(|vm| {
             let output = vm.output_of(module)?;
@@ -228,7 +232,7 @@ impl<'s, 'ir, E: From<DetailedError>> Session<'s, 'ir, E> {
 }
 
 impl Vm<'_> {
-    /// `output` of a module, which may have declared another type for it.
+    /// Reads a module's `output`, and checks that it is a `ModuleOutput`, since a module can redeclare its type.
     fn output_of(&mut self, module: ObjectId) -> Result<Value, Failure> {
         let output = self.read_property(Value::Object(module), self.words.output)?;
         let class = self.class_of(output)?;
@@ -244,6 +248,7 @@ impl Vm<'_> {
         Err(Raised::new(ErrorCode::TypeMismatch, message))
     }
 
+    /// Reads `bytes` of a module's or file's output, and fails if they exceed the output limit.
     fn output_bytes(&mut self, output: Value) -> Result<Vec<u8>, Failure> {
         let bytes = self.read_property(output, self.words.bytes)?;
         let bytes = match bytes {
@@ -256,6 +261,7 @@ impl Vm<'_> {
         Ok(bytes)
     }
 
+    /// Copies a string out of the heap, and fails for any other value.
     fn host_text(&mut self, value: Value) -> Result<String, Failure> {
         match value {
             Value::String(id) => Ok(self.heap.text(id).to_owned()),

@@ -16,7 +16,7 @@ static MODULES: &[Module] = include!(concat!(env!("OUT_DIR"), "/stdlib.rs"));
 /// The names in the trees of the library.
 static NAMES: FixedNames = include!(concat!(env!("OUT_DIR"), "/names.rs"));
 
-/// Tells programs apart that write trees down differently, or begin with other names.
+/// A fingerprint of the syntax trees' encoding and the predefined names. A cache with another fingerprint is ignored.
 pub(crate) const FORM: u64 = include!(concat!(env!("OUT_DIR"), "/form.rs"));
 
 fn module(name: &str) -> Option<&'static Module> {

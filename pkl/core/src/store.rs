@@ -1,4 +1,6 @@
-//! Modules that were read, parsed and lowered: shared by all evaluations of a host, never changed.
+//! The store of parsed and lowered (translated to IR) modules, which all evaluations of a host share and never change.
+//! Code is lowered on first use. "Kept" trees are a cache of syntax trees that the host saves between runs, and a
+//! "sound" module is one without syntax errors.
 
 mod trees;
 
@@ -76,7 +78,7 @@ impl Store {
         }
     }
 
-    /// The trees for later evaluations, if they are kept and enough was parsed anew.
+    /// Serialises the tree cache for later runs; `None` if the cache is off, or too little was parsed to be worth it.
     pub(crate) fn kept(&self) -> Option<Vec<u8>> {
         let kept = self.kept.as_ref()?;
         if kept.parsed.load(Ordering::Relaxed) < WORTH_KEEPING {
@@ -96,6 +98,7 @@ impl Store {
         }
         let hashes = kept.hashes.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let modules = hashes.into_iter().map(|(id, source)| (source, self.module(id)));
+        // `old` modules already have a tree in the cache, and `new` ones do not.
         let (old, new): (Vec<_>, Vec<_>) = modules
             .filter(|(_, module)| is_wanted(&module.uri))
             .partition(|(source, _)| kept.trees.has(source));
@@ -141,17 +144,19 @@ impl Store {
         })
     }
 
-    /// As [`add`](Self::add), but nothing stays of a module with mistakes.
+    /// Like [`add`](Self::add), but a module with syntax errors is not stored.
     pub(crate) fn add_sound(&self, uri: &str, text: Arc<str>) -> Result<&ModuleIr, Box<Unsound>> {
         if let Some(known) = self.known().get(uri).and_then(|versions| self.with_text(versions, &text)) {
             return Ok(known);
         }
+        // The standard library's trees are built in, and never cached.
         let kept = if uri.starts_with("pkl:") { None } else { self.kept.as_ref() };
         let kept = kept.map(|kept| (kept, trees::hash(&text)));
         let module = match kept.and_then(|(kept, hash)| kept.trees.find(&hash, &text, &self.interner)) {
             Some((outline, syntax)) => self.lower(Source { uri: uri.into(), text, outline, syntax }),
             None => self.lower(self.parsed_source(uri, text)?),
         };
+        // Parsing ran without the lock, so another thread may have added the same text meanwhile.
         let mut known = self.known();
         let versions = known.entry(Arc::clone(&module.uri)).or_default();
         if let Some(of_another_thread) = self.with_text(versions, &module.source) {
@@ -169,14 +174,17 @@ impl Store {
         Some(self.module(*self.known().get(uri)?.last()?))
     }
 
+    /// Locks the table of modules by URI.
     fn known(&self) -> MutexGuard<'_, FxHashMap<Arc<str>, Vec<IrId>>> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// The version of a module that has exactly this source.
     fn with_text(&self, versions: &[IrId], text: &str) -> Option<&ModuleIr> {
         versions.iter().rev().map(|&id| self.module(id)).find(|module| *module.source == *text)
     }
 
+    /// Assigns a module its id, lowers its outline, and stores it.
     fn lower(&self, source: Source) -> &ModuleIr {
         let index = self.modules.push_get_index(Box::default());
         let id = IrId(u32::try_from(index).expect("modules fill memory before they fill u32"));
@@ -184,6 +192,7 @@ impl Store {
         place.get_or_init(|| lower::lower_module(id, source, &self.interner, &self.numbers))
     }
 
+    /// Parses a module and builds its outline. On a syntax error, the partial result comes with the first diagnostic.
     fn parsed_source(&self, uri: &str, text: Arc<str>) -> Result<Source, Box<Unsound>> {
         let (Parsed { ast, root, .. }, diagnostics) = self.parse(uri, &text);
         let outline = Outline::of(&ast, root, &self.interner);
@@ -216,6 +225,7 @@ impl Store {
         if diagnostics.is_empty() {
             diagnostics = check_expression(text, &parsed, &self.interner);
         }
+        // The expression is stored as an empty module, so that errors can point into its text.
         let root = ast::Module {
             span: pkl_parser::Span::default(),
             decl: None,
@@ -235,6 +245,7 @@ impl Store {
         Ok(ir)
     }
 
+    /// The four shared definitions of members that have no code.
     fn given_members(&self) -> &[Member; 4] {
         self.given.get_or_init(|| {
             let sources = [
@@ -267,16 +278,19 @@ impl Store {
         &self.given_members()[3]
     }
 
+    /// Interns a name.
     pub(crate) fn symbol(&self, text: &str) -> Symbol {
         self.interner.intern(text)
     }
 
+    /// The context for lowering code of a module. Every module but `pkl:base` itself sees the names of `pkl:base`.
     pub(crate) fn context(&self, id: IrId) -> Context<'_> {
         let module = self.module(id);
         let base = (&*module.uri != "pkl:base").then(|| &*self.base().names);
         lower::context(module, &self.numbers, &self.words, base)
     }
 
+    /// The IR of an object body. Like the accessors below, it lowers the code on first use.
     pub(crate) fn body<'a>(&self, lazy: &'a LazyBody) -> &'a Body {
         lazy.body.get_or_init(|| lower::lower_body(self.context(lazy.module), lazy, Arguments::Given))
     }
@@ -287,10 +301,12 @@ impl Store {
         lazy.unapplied.get_or_init(|| Box::new(lower()))
     }
 
+    /// The code of a member's value.
     pub(crate) fn member_code<'a>(&self, member: &'a Member) -> &'a Code {
         member.code.get_or_init(|| Box::new(lower::lower_member(self.context(member.module), member)))
     }
 
+    /// The code of a member's declared type, if it has one.
     pub(crate) fn member_type<'a>(&self, member: &'a Member) -> Option<&'a Code> {
         member.ty?;
         let lower = || lower::lower_member_type(self.context(member.module), member).map(Box::new);

@@ -10,6 +10,7 @@ macro_rules! ids {
         pub(crate) struct $name(NonZeroU32);
 
         impl $name {
+            /// The id of the item at `index` of its arena.
             #[expect(clippy::cast_possible_truncation, reason = "it is checked")]
             pub(crate) const fn at(index: usize) -> Self {
                 assert!(index < u32::MAX as usize, "the memory limit is reached before u32 numbers run out");

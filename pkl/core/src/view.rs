@@ -16,7 +16,7 @@ use crate::vm::{MemberKey, MemberRef};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ClassHandle(pub(crate) ClassId);
 
-/// What a value is.
+/// The kind of a value, with its contents one level deep.
 #[derive(Clone, Debug)]
 pub enum View {
     /// `null`.
@@ -68,7 +68,7 @@ pub enum Members {
 /// A member of an object.
 #[derive(Clone, Debug)]
 pub struct Member {
-    /// What names it.
+    /// Its name, key or index.
     pub key: Key,
     /// The code that defines it; `None` if no code of its own does, only the declaration of its class.
     pub place: Option<CodeSpan>,
@@ -76,7 +76,7 @@ pub struct Member {
     pub(crate) slot: MemberRef,
 }
 
-/// What names a member.
+/// The name, key or index of a member.
 #[derive(Clone, Debug)]
 pub enum Key {
     /// The name of a property.
@@ -105,7 +105,7 @@ pub struct CodeSpan {
 pub struct SourceId(pub(crate) IrId);
 
 impl<E: From<DetailedError>> Session<'_, '_, E> {
-    /// What a value is.
+    /// Describes a value one level deep, without evaluating its members.
     ///
     /// # Errors
     /// If the library's declarations can't be evaluated.
@@ -156,6 +156,7 @@ impl<E: From<DetailedError>> Session<'_, '_, E> {
         Ok(ObjectView { class: ClassHandle(class), kind, members })
     }
 
+    /// The code that gives a member its value; `None` if that is a typed declaration, a spread, or has no source.
     fn code_of(&mut self, member: MemberRef) -> Option<CodeSpan> {
         let vm = self.vm();
         let definition = vm.slot_at(member).member;

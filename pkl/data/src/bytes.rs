@@ -78,6 +78,7 @@ impl std::error::Error for Base64Error {}
 /// # Errors
 /// If it isn't base 64.
 pub fn from_base64(text: &str) -> Result<Vec<u8>, Base64Error> {
+    // Decode Latin-1 bytes, so that errors name the same bytes and positions as Java's decoder.
     let input: Vec<u8> = text.chars().map(|character| u8::try_from(character).unwrap_or(b'?')).collect();
     if input.len() == 1 {
         return Err(Base64Error::TooShort);
@@ -90,6 +91,7 @@ pub fn from_base64(text: &str) -> Result<Vec<u8>, Base64Error> {
         let byte = input[at];
         at += 1;
         if byte == b'=' {
+            // Padding ends the input: `==` after two characters of a group, or `=` after three.
             let wants_second = sextets == 2;
             if sextets == 0 || (wants_second && input.get(at) != Some(&b'=')) {
                 return Err(Base64Error::WrongEnding);
@@ -105,6 +107,7 @@ pub fn from_base64(text: &str) -> Result<Vec<u8>, Base64Error> {
             sextets = 0;
         }
     }
+    // Flush an incomplete last group.
     match sextets {
         1 => return Err(Base64Error::NotEnoughBits),
         2 => out.push((bits >> 4).to_be_bytes()[3]),
@@ -114,6 +117,7 @@ pub fn from_base64(text: &str) -> Result<Vec<u8>, Base64Error> {
     if at < input.len() { Err(Base64Error::IncorrectEnding(at)) } else { Ok(out) }
 }
 
+/// The six-bit value of a character of the standard alphabet.
 fn sextet(byte: u8) -> Option<u8> {
     match byte {
         b'A'..=b'Z' => Some(byte - b'A'),
@@ -169,7 +173,7 @@ impl Charset {
     }
 }
 
-/// With a byte order mark, else the high byte first.
+/// Decodes UTF-16 according to its byte order mark, or as big-endian if it has none.
 fn decode_utf16(bytes: &[u8]) -> Option<String> {
     let (bytes, is_little) = match bytes {
         [0xFF, 0xFE, rest @ ..] => (rest, true),

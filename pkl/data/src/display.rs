@@ -24,6 +24,7 @@ pub fn one_line(value: &Tree) -> String {
     written(value, Layout::OneLine)
 }
 
+/// Formats a whole value in Pkl syntax, without a length limit.
 fn written(value: &Tree, layout: Layout) -> String {
     let mut writer = Writer { out: String::new(), limit: usize::MAX, layout, depth: 0 };
     writer.value(value);
@@ -76,7 +77,7 @@ enum Layout {
 
 struct Writer {
     out: String,
-    /// Once so many bytes are written nothing more is: the rest is cut anyway.
+    /// Writing stops after about this many characters (counted as four bytes each), since the rest is cut anyway.
     limit: usize,
     layout: Layout,
     /// How many objects are open.
@@ -126,6 +127,7 @@ impl Writer {
         }
     }
 
+    /// Appends a constructor call, such as `List(1, 2)`, writing each argument with `item`.
     fn call<T>(&mut self, name: &str, items: impl Iterator<Item = T>, mut item: impl FnMut(&mut Self, T)) {
         self.out.push_str(name);
         self.out.push('(');
@@ -160,6 +162,7 @@ impl Writer {
         }
     }
 
+    /// Appends members in braces, separated according to the layout, writing each with `item`.
     fn members<T>(&mut self, items: impl Iterator<Item = T>, mut item: impl FnMut(&mut Self, T)) {
         self.out.push('{');
         self.depth += 1;
@@ -203,6 +206,7 @@ impl Writer {
         self.assigned(value);
     }
 
+    /// Appends the text after a member's name: ` { … }` for an object, and ` = value` otherwise.
     fn assigned(&mut self, value: &Tree) {
         if is_object(value) {
             self.out.push(' ');
@@ -221,6 +225,7 @@ fn is_object(value: &Tree) -> bool {
     )
 }
 
+/// The class name that follows `new`, without its module.
 fn simple_class_name(value: &Tree) -> String {
     match value {
         Tree::Typed(typed) if typed.class.is_module_class => "ModuleClass".to_owned(),

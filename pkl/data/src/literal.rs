@@ -77,7 +77,7 @@ pub fn multi_line(text: &str, indent: &str, custom_delimiters: bool) -> String {
     literal
 }
 
-/// One line between ordinary delimiters: every third quote of a row is escaped.
+/// Appends one line of a multi-line literal with ordinary delimiters, escaping every third quote in a row.
 fn push_line(literal: &mut String, line: &str) {
     let mut rest = line;
     while let Some(at) = rest.find("\"\"\"") {
@@ -88,15 +88,17 @@ fn push_line(literal: &mut String, line: &str) {
     push_escaped(literal, rest, "\\", false);
 }
 
+/// Appends text, escaping line breaks, tabs and backslashes, and double quotes too if `quotes` is set.
 fn push_escaped(literal: &mut String, text: &str, escape: &str, quotes: bool) {
     push_with(literal, text, escape, |byte| byte == b'\\' || byte == b'"' && quotes);
 }
 
+/// Appends text, escaping only line breaks and tabs, as is enough between custom delimiters.
 fn push_control_escaped(literal: &mut String, text: &str, escape: &str) {
     push_with(literal, text, escape, |_| false);
 }
 
-/// Text with escapes for what isn't visible and for some ASCII characters else.
+/// Appends text, writing `escape` before each line break, tab, and ASCII byte that `is_special` selects.
 fn push_with(literal: &mut String, text: &str, escape: &str, is_special: impl Fn(u8) -> bool) {
     let mut rest = text;
     let is_escaped = |byte: u8| matches!(byte, b'\n' | b'\r' | b'\t') || is_special(byte);
@@ -114,7 +116,7 @@ fn push_with(literal: &mut String, text: &str, escape: &str, is_special: impl Fn
     literal.push_str(rest);
 }
 
-/// So many `#` that nothing in the text reads as an escape or a delimiter; none if nothing would.
+/// The `#`s of a custom delimiter: one more than the longest run after any of `specials`, or none if the text has none.
 fn pounds(text: &str, specials: &[char]) -> String {
     let longest = text
         .match_indices(specials)

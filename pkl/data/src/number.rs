@@ -104,6 +104,7 @@ pub fn ushr(value: i64, by: i64) -> i64 {
     value.cast_unsigned().wrapping_shr(shift(by)).cast_signed()
 }
 
+/// A shift distance modulo 64.
 #[expect(clippy::cast_sign_loss, reason = "0 to 63")]
 fn shift(by: i64) -> u32 {
     (by & 63) as u32

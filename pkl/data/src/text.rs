@@ -1,4 +1,4 @@
-//! What the members of `String` do: by code point, on `&str`.
+//! The operations of Pkl's `String`, on `&str`. Indices and lengths count code points unless stated otherwise.
 
 mod case;
 mod search;
@@ -50,6 +50,7 @@ pub fn split<'t>(text: &'t str, matches: &[Found], limit: Option<usize>) -> Vec<
         parts.push(&text[from..found.start()]);
         from = found.end();
     }
+    // Nothing was split off, so the text is its only part, even if it is empty.
     if from == 0 {
         return vec![text];
     }

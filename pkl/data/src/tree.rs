@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::units::{DataSize, Duration};
 
-/// How deep a [`Tree`] may be nested. Who builds one keeps to it; renderers refuse what is deeper.
+/// How deep a [`Tree`] may be nested. Code that builds one must respect it; renderers refuse anything deeper.
 ///
 /// Far above anything a real program has (the official evaluator gives up at about 200), and low
 /// enough that walking and dropping a tree is safe on a thread of ordinary size.
@@ -120,7 +120,7 @@ impl Typed {
     }
 }
 
-/// The name of a class or type alias. Names are the same whatever their modules' addresses are.
+/// The name of a class or type alias. Equality ignores the module's URI.
 #[derive(Clone, Debug)]
 pub struct ClassName {
     /// The name of the module that declares it, as `pkl.base` or `com.example.Birds`.
@@ -161,7 +161,7 @@ impl ClassName {
         Self { uri: uri.into(), ..self }
     }
 
-    /// The name without that of the module, which all classes of modules share.
+    /// The name without its module. Every module's class is called `ModuleClass`.
     #[must_use]
     pub fn simple_name(&self) -> &str {
         if self.is_module_class { "ModuleClass" } else { &self.name }
@@ -191,7 +191,7 @@ impl fmt::Display for ClassName {
     }
 }
 
-/// What stands in the place of a member that failed.
+/// The placeholder for a member that failed to evaluate.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ErrorNode {
     /// The error's code, as of the evaluator.
@@ -271,7 +271,7 @@ impl Tree {
         }
     }
 
-    /// What a `PcfRenderDirective` says: the value, and the text before and after it.
+    /// For a `PcfRenderDirective`: the text before its value, the value, and the text after it.
     pub fn pcf_directive(&self) -> Option<(&str, &Self, &str)> {
         let Self::Typed(typed) = self else { return None };
         if !typed.class.is("pkl.base", "PcfRenderDirective") {

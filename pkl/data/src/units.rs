@@ -139,9 +139,10 @@ impl<U: Unit> Amount<U> {
         self.value >= 0.0
     }
 
-    /// The order of `<` and `>`, in which `NaN` comes last and is equal to itself, and negative zero
-    /// comes before zero. `==` does not follow it: the amount of the smaller unit is converted to the larger
-    /// one, this one if both have the same, and by that a fraction may become another.
+    /// The order of `<` and `>`, in which `NaN` comes last and equals itself, and negative zero comes before zero.
+    ///
+    /// It can disagree with `==`. The amount with the smaller unit (`self`, if the units are the same) is converted to
+    /// the larger unit, and that conversion may round.
     pub fn compare(self, other: Self) -> Ordering {
         let (a, b) = if self.unit.size() <= other.unit.size() {
             (self.base_value() / other.unit.size(), other.value)

@@ -1,4 +1,5 @@
-//! The texts of a command line as the values of options.
+//! Converts the texts of a command line to the values of a `pkl:Command` module's options. A `Referent` is a declared
+//! type with its aliases expanded and its constraints left out.
 
 use super::{CommandOption, OptionKind};
 use crate::error::{ErrorCode, Failure, Raised, Result};
@@ -11,14 +12,14 @@ const YES: [&str; 6] = ["true", "t", "1", "yes", "y", "on"];
 const NO: [&str; 6] = ["false", "f", "0", "no", "n", "off"];
 
 impl Vm<'_> {
-    /// The class of a type whose values are made of several occurrences.
+    /// The collection class of a type, if it has one. Each occurrence of such an option adds an item.
     pub(super) fn collection_kind(&self, ty: &Referent) -> Option<Known> {
         [Known::Listing, Known::List, Known::Set, Known::Mapping, Known::Map]
             .into_iter()
             .find(|kind| self.is_class(ty, *kind))
     }
 
-    /// The types that one text has: one, or two on either side of `=`.
+    /// The types to which one occurrence is parsed: one for a scalar or an element, two for `key=value`.
     fn parts_of<'t>(&self, ty: &'t Referent) -> &'t [Referent] {
         match ty {
             Referent::Class(_, args)
@@ -30,7 +31,7 @@ impl Vm<'_> {
         }
     }
 
-    /// What help calls a value of a type that is parsed by itself; `None` for other types.
+    /// The placeholder that help shows for a scalar type; `None` for a type that has no built-in parser.
     fn scalar_name(&self, ty: &Referent) -> Option<String> {
         let names = [
             (Known::String, "text"),
@@ -59,16 +60,19 @@ impl Vm<'_> {
         }
     }
 
+    /// Whether an option of this type can be parsed without a `convert` function.
     pub(super) fn is_parsable(&self, ty: &Referent) -> bool {
         self.parts_of(ty).iter().all(|part| self.scalar_name(part).is_some())
     }
 
+    /// The placeholder that help shows for an option's value, such as `text=int`.
     pub(super) fn metavar(&self, ty: &Referent) -> String {
         let names =
             self.parts_of(ty).iter().map(|part| self.scalar_name(part).unwrap_or_else(|| "value".to_owned()));
         names.collect::<Vec<_>>().join("=")
     }
 
+    /// Parses `text` as a number, Boolean, string or string literal; `None` if it does not fit `ty`.
     fn scalar(&mut self, ty: &Referent, text: &str) -> Option<Value> {
         let is = |known| self.is_class(ty, known);
         let int = text.parse().ok().map(Value::Int);
@@ -86,7 +90,8 @@ impl Vm<'_> {
         }
     }
 
-    fn parsed(&mut self, option: &CommandOption, text: &str) -> Option<Value> {
+    /// Parses one occurrence of an option. `key=value` becomes a `Pair` if the type has two parts.
+    fn parse_text(&mut self, option: &CommandOption, text: &str) -> Option<Value> {
         match self.parts_of(&option.ty) {
             // Only `transformAll` can make sense of it.
             _ if !self.is_parsable(&option.ty) => Some(self.heap.string(text)),
@@ -112,7 +117,7 @@ impl Vm<'_> {
                 let text = self.heap.string(text.as_str());
                 self.apply(convert, &[text])?
             } else {
-                self.parsed(option, text).ok_or_else(|| self.unfit(option, text))?
+                self.parse_text(option, text).ok_or_else(|| self.invalid_value_error(option, text))?
             };
             values.push(self.with_imports(value, directory)?);
         }
@@ -129,6 +134,7 @@ impl Vm<'_> {
             Some(Known::List) => Ok(Value::List(self.heap.add_list(values))),
             Some(Known::Set) => self.make_set(&values),
             Some(kind) => {
+                // A `Map` or `Mapping`: each occurrence must be a pair of key and value.
                 let pair = self.known(Known::Pair)?;
                 values.iter().try_for_each(|value| self.check_class(*value, pair))?;
                 let pairs: Vec<_> = values.iter().map(|value| args::pair(self, *value)).collect();
@@ -140,13 +146,15 @@ impl Vm<'_> {
                 }
             }
             None if option.kind == OptionKind::Counter => Ok(values.pop().unwrap_or(Value::Int(0))),
+            // For a single value, the last occurrence wins.
             None => values.pop().ok_or_else(|| {
                 Raised::new(ErrorCode::InvalidArgument, format!("Option `{}` is missing.", option.name))
             }),
         }
     }
 
-    fn unfit(&self, option: &CommandOption, text: &str) -> Failure {
+    /// The error for a text that does not fit its option's type.
+    fn invalid_value_error(&self, option: &CommandOption, text: &str) -> Failure {
         let message = format!("Invalid value `{text}` for option `{}`.", option.name);
         Raised::new(ErrorCode::InvalidArgument, message)
             .with_hint(format!("Write it as <{}>.", self.metavar(&option.ty)))
@@ -181,6 +189,7 @@ impl Vm<'_> {
         }
     }
 
+    /// Loads the module that an `Import` object names, or for a glob a `Mapping` from URIs to modules.
     fn imported(&mut self, import: Value, directory: &str) -> Result<Value> {
         let load = |vm: &mut Self, uri: &str| {
             vm.load_module(uri).and_then(|id| vm.module_object(id)).map(Value::Object)

@@ -23,9 +23,11 @@ impl Vm<'_> {
         }
     }
 
+    /// Evaluates the `ConvertProperty` annotations of a class and its superclasses, and caches them.
     #[cold]
     fn gather_conversions(&mut self, class: ClassId) -> Result<Option<OfClass>> {
         let mut found: FxHashMap<Symbol, Vec<Value>> = FxHashMap::default();
+        // `display` lists the class's ancestors from the root down, and then the class itself.
         for declaring in self.class(class).display.clone() {
             let module = self.class(declaring).module;
             let members = self.class(declaring).members;
@@ -61,6 +63,7 @@ impl Vm<'_> {
         let mut property = (Value::String(self.name_string(name)), value);
         for &annotation in annotations {
             let class = self.class_of(annotation)?;
+            // The renderer may amend the annotation first, with the mixin for its most specific class.
             let transformer = self.class(class).display.iter().rev().find_map(|class| {
                 transformers.iter().find(|(key, _)| matches!(key, Value::Class(key) if key == class))
             });
@@ -75,6 +78,7 @@ impl Vm<'_> {
                     return Err(self.mismatch(class, other)?);
                 }
             };
+            // The new name must be a string.
             let class = self.known(Known::String)?;
             self.check_class(property.0, class)?;
         }

@@ -1,8 +1,8 @@
-//! JSON, written while a value is walked: a tree in between would take as long as the text, and several times its
-//! memory.
+//! Streams a value as JSON while walking it. Building a `Tree` first would take as long as writing the text, and
+//! several times its memory.
 //!
-//! Only what JSON plainly has a place for is written so: sequences, and members whose keys are strings. Of anything else
-//! a tree is made, so that what is refused, and in which words, is decided in one place.
+//! Only sequences and members with string keys are streamed. Anything else goes through a tree, so that the JSON
+//! renderer alone decides which values are errors and how those are worded.
 
 use pkl_data::error::RenderError;
 use pkl_data::render::json::{Container, Open, Writer};
@@ -22,6 +22,7 @@ impl Exporter<'_> {
         self.write_converted(vm, converted, out)
     }
 
+    /// Writes a value to which its converter was already applied.
     fn write_converted(&mut self, vm: &mut Vm<'_>, value: Value, out: &mut Writer<'_>) -> Result<()> {
         self.descend(vm, value)?;
         match value {
@@ -39,12 +40,14 @@ impl Exporter<'_> {
         Ok(())
     }
 
+    /// The slow path: builds the value's tree, and lets the JSON renderer write or refuse it.
     #[inline(never)]
     fn write_tree(&mut self, vm: &mut Vm<'_>, value: Value, out: &mut Writer<'_>) -> Result<()> {
         let tree = self.tree(vm, value)?;
-        self.accept(vm, out.tree(&tree))
+        self.check_written(vm, out.tree(&tree))
     }
 
+    /// Writes a list or set as an array. `items` borrows the elements anew each time, since writing changes the heap.
     fn write_items(
         &mut self,
         vm: &mut Vm<'_>,
@@ -87,7 +90,7 @@ impl Exporter<'_> {
         Ok(())
     }
 
-    /// What an object with these members is in JSON, if that is plain to see.
+    /// Chooses a JSON object or array for an object with these members; `None` if it must go through a tree.
     fn container_for(
         &self,
         vm: &mut Vm<'_>,
@@ -134,7 +137,7 @@ impl Exporter<'_> {
         let written = self.converted(vm, value).and_then(|value| {
             match step {
                 Step::Element(_) => out.element(open),
-                // It is not written, but is as deep as any other member.
+                // An omitted null is still exported, so that the depth limit applies to it.
                 _ if value.is_null() && out.omits_nulls() => {
                     return self.export_converted(vm, value).map(drop);
                 }
@@ -144,17 +147,21 @@ impl Exporter<'_> {
                     out.key(open, vm.heap.text(name));
                 }
             }
-            self.accept(vm, out.check_length())?;
+            self.check_written(vm, out.check_length())?;
             self.write_converted(vm, value, out)
         });
-        let written = written.map_err(|error| self.hinted(vm, owner, error));
+        let written = written.map_err(|error| self.with_path_hint(vm, owner, error));
         self.path.pop();
         written
     }
 
-    /// What the writer says of the value at the end of the path.
+    /// Turns an error of the JSON writer into a failure at the current path.
     #[inline]
-    fn accept(&mut self, vm: &mut Vm<'_>, written: std::result::Result<(), RenderError>) -> Result<()> {
+    fn check_written(
+        &mut self,
+        vm: &mut Vm<'_>,
+        written: std::result::Result<(), RenderError>,
+    ) -> Result<()> {
         written.or_else(|error| Err(self.refuse(vm, error)?))
     }
 }

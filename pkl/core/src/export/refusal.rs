@@ -1,4 +1,5 @@
-//! What a format has no place for, found out while the value is walked: messages show values as they are then.
+//! Refuses values that an output format cannot represent. The checks run during the export, so that a message shows the
+//! value as far as it was evaluated at that moment. Each check asks the renderer about an empty value of the same kind.
 
 use pkl_data::error::{PathStep, RenderError, RenderErrorCode};
 use pkl_data::tree::{Member, Tree, Typed};
@@ -11,22 +12,22 @@ use crate::value::{ObjectId, Value};
 use crate::vm::amend::ObjectKind;
 use crate::vm::{MemberKey, Vm};
 
-/// What a renderer refuses before it looks any further.
+/// An output format's rules for the values that it rejects.
 pub(crate) struct Refusal<'r> {
     /// The format's name, if it has no objects with both elements and other members.
     pub(crate) mixed: Option<&'static str>,
-    /// What is wrong with a value, or with a document, whose members are left out but for one key.
+    /// Renders a sample tree, which is empty or has one member, and returns the renderer's error.
     pub(crate) render: &'r dyn Fn(&Tree) -> Option<RenderError>,
 }
 
 impl<'r> Exporter<'r> {
-    /// For a renderer that refuses some values.
+    /// Creates a strict exporter that applies a format's rules.
     pub(crate) fn refusing(converters: Option<Converters>, refusal: Refusal<'r>) -> Self {
         let refuses_lists = refused_member(&refusal, Tree::Listing(Vec::new())).is_some();
         Self { refusal: Some(refusal), refuses_lists, ..Self::new(Export::Strict, converters) }
     }
 
-    /// Notes what is refused, at or below the end of the path.
+    /// Prefixes the current path to a renderer's error, stores it in `refused`, and returns the failure to raise.
     pub(super) fn refuse(&mut self, vm: &mut Vm<'_>, mut error: RenderError) -> Result<Failure> {
         let below = std::mem::take(&mut error.path);
         for step in self.path.clone() {
@@ -42,7 +43,7 @@ impl<'r> Exporter<'r> {
         Ok(failure)
     }
 
-    /// Whether a whole document of this kind is refused.
+    /// Fails if the format does not accept this kind of value at the top level.
     pub(super) fn check_document(&mut self, vm: &mut Vm<'_>, value: Value) -> Result<()> {
         let Some(refusal) = &self.refusal else { return Ok(()) };
         let Some(error) = (refusal.render)(&without_members(vm, value)?) else { return Ok(()) };
@@ -54,6 +55,7 @@ impl<'r> Exporter<'r> {
         if error.code != RenderErrorCode::UnsupportedDocument && !(self.refuses_lists && is_plain_object) {
             return Ok(());
         }
+        // The renderer described the empty sample, so show the real value in its place.
         let sentence = error.message.lines().next().unwrap_or_default();
         let message = if error.message.contains('\n') {
             format!("{sentence}\nValue: {}", vm.show_shallow(value)?)
@@ -63,13 +65,13 @@ impl<'r> Exporter<'r> {
         Err(self.refuse(vm, RenderError { message, ..error })?)
     }
 
-    /// Whether the format has nothing for a value.
+    /// Fails if the format cannot represent this kind of value.
     pub(super) fn check_value(&mut self, vm: &mut Vm<'_>, value: Value) -> Result<()> {
         let Some(refusal) = &self.refusal else { return Ok(()) };
         let tree = without_members(vm, value)?;
 
         let refused = match (refusal.render)(&tree) {
-            // It is no document, which it may not be either.
+            // The value is nested, so the rule for documents does not apply. Ask about it as a property.
             Some(error) if error.code == RenderErrorCode::UnsupportedDocument && !self.path.is_empty() => {
                 refused_member(refusal, tree)
             }
@@ -79,6 +81,7 @@ impl<'r> Exporter<'r> {
         if error.code != RenderErrorCode::UnsupportedValue {
             return Ok(());
         }
+        // The renderer described the empty sample, so show the real value in its place.
         if let (true, Some((sentence, _))) = (has_members(value), error.message.split_once('\n')) {
             let shown = vm.show_shallow(value)?;
             error.message = format!("{sentence}\nValue: {shown}");
@@ -87,7 +90,7 @@ impl<'r> Exporter<'r> {
         Err(self.refuse(vm, error)?)
     }
 
-    /// Whether the format has no place for a key of this object or map. That of a null may be left out with it.
+    /// Fails if the format cannot represent this key of `owner`. A renderer that omits nulls may accept the key of one.
     pub(super) fn check_key(
         &mut self,
         vm: &mut Vm<'_>,
@@ -112,7 +115,7 @@ impl<'r> Exporter<'r> {
         Err(self.refuse(vm, error)?)
     }
 
-    /// XML has no place for an `Inline` or an element that is the value of an `Inline`.
+    /// When rendering XML, fails if `object` is an `xml.Inline` whose value is another `Inline` or an element.
     pub(super) fn check_inline(&mut self, vm: &mut Vm<'_>, object: ObjectId) -> Result<()> {
         let is_inline =
             |vm: &Vm<'_>, object| vm.class(vm.heap.object(object).class).full_name.is("pkl.xml", "Inline");
@@ -130,6 +133,7 @@ impl<'r> Exporter<'r> {
         } else {
             return Ok(());
         };
+        // Evaluate the members, so that the message shows their values.
         for (_, place) in vm.members_of(inner) {
             vm.force(inner, place)?;
         }
@@ -139,7 +143,7 @@ impl<'r> Exporter<'r> {
         Err(self.refuse(vm, RenderError { code, message, hint: None, path: Vec::new() })?)
     }
 
-    /// Whether a `Dynamic` with these members is refused.
+    /// Fails if a `Dynamic` mixes elements with properties or entries and the format forbids that. XML elements may.
     pub(super) fn check_mixed(
         &mut self,
         vm: &mut Vm<'_>,
@@ -163,8 +167,8 @@ impl<'r> Exporter<'r> {
     }
 }
 
-/// Whether some format has nothing for values like this one, whatever is in it. Bytes have a place in what is
-/// rendered as it is.
+/// Whether some format rejects this kind of value, so that `check_value` is needed. Bytes are exempt, because
+/// they are valid inside a value that is rendered verbatim.
 pub(super) fn may_be_refused(value: Value) -> bool {
     match value {
         Value::Null(_)
@@ -187,13 +191,13 @@ fn has_members(value: Value) -> bool {
     matches!(value, Value::Pair(_) | Value::List(_) | Value::Set(_) | Value::Object(_))
 }
 
-/// What is wrong with a value as a property.
+/// The renderer's error for `value` as a property of a document, if it has one.
 fn refused_member(refusal: &Refusal<'_>, value: Tree) -> Option<RenderError> {
     let error = (refusal.render)(&Tree::Dynamic(vec![Member::Property("member".into(), value)]))?;
     Some(RenderError { path: Vec::new(), ..error })
 }
 
-/// A message about a key, of its three lines the second about the object as it is.
+/// Replaces the value on the second line of a message about a key with `owner`, the text of the real object.
 fn with_owner(message: &str, owner: &str) -> String {
     let mut lines: Vec<String> = message.split('\n').map(str::to_owned).collect();
     if let [_, shown, .., _] = &mut lines[..]

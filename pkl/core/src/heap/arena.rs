@@ -20,6 +20,7 @@ impl<T> Default for Arena<T> {
 }
 
 impl<T> Arena<T> {
+    /// A piece holds `1 << SHIFT` items, so an index splits into the piece's number and an offset (`MASK`).
     const SHIFT: u32 = (PIECE_BYTES / size_of::<T>()).ilog2();
     const MASK: usize = (1 << Self::SHIFT) - 1;
 
@@ -53,7 +54,7 @@ impl<T> Arena<T> {
         self.pieces.push(Vec::with_capacity(1 << Self::SHIFT));
     }
 
-    /// Adds copies of some of its items, each of them changed.
+    /// Appends copies of the items in `from`, and applies `change` to each copy.
     pub(super) fn extend_from_within(&mut self, mut from: Range<usize>, change: impl Fn(&mut T))
     where
         T: Copy,
@@ -64,6 +65,7 @@ impl<T> Arena<T> {
             if filled == 0 {
                 self.grow();
             }
+            // Copy up to the end of the source piece or of the last piece, whichever comes first.
             let count = from.len().min(Self::MASK + 1 - start.max(filled));
             let (last, full) = self.pieces.split_last_mut().expect("it has grown");
             match full.get(from.start >> Self::SHIFT) {
@@ -87,7 +89,7 @@ impl<T> Arena<T> {
     }
 }
 
-/// Runs of items, each of which lies in one piece.
+/// An arena of slices ("runs"). Each is contiguous, because it lies within one piece.
 #[derive(Debug)]
 pub(super) struct Runs<T> {
     pieces: Vec<Vec<T>>,
@@ -108,6 +110,7 @@ impl<T> Default for Runs<T> {
 }
 
 impl<T: Copy> Runs<T> {
+    /// Appends a copy of `items`, in a new piece if the last one lacks room.
     pub(super) fn push(&mut self, items: &[T]) -> Run {
         let room = |piece: &Vec<T>| piece.capacity() - piece.len() >= items.len();
         if !self.pieces.last().is_some_and(room) {

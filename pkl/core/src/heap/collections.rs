@@ -23,7 +23,7 @@ pub(super) struct Collections {
     page: Option<u32>,
 }
 
-/// How far lists had come.
+/// The sizes of the list tables at one moment, to which `release` rolls back.
 #[derive(Clone, Copy)]
 pub(super) struct Mark {
     pub(super) lists: usize,
@@ -37,7 +37,7 @@ impl Collections {
         Mark { lists: self.lists.len(), buffers: self.list_buffers.len(), page: self.page }
     }
 
-    /// What was appended to an older buffer stays there, beyond the end of every view.
+    /// Frees the lists made since `mark`. Items appended to an older buffer stay there, beyond the end of every view.
     pub(super) fn release(&mut self, mark: Mark) {
         self.lists.truncate(mark.lists);
         self.list_buffers.truncate(mark.buffers);
@@ -51,6 +51,7 @@ pub(crate) type Few = SmallVec<[Value; 4]>;
 /// How many items of short lists share a buffer.
 const PAGE: usize = 256;
 
+/// Converts an index or length to `u32`.
 pub(super) fn narrow(number: usize) -> u32 {
     u32::try_from(number).expect("the memory limit is reached before u32 numbers run out")
 }
@@ -79,6 +80,7 @@ impl Heap<'_> {
         self.add_short_list(&items)
     }
 
+    /// Appends the items to the buffer that short lists share, starting a new one when it is full.
     fn add_short_list(&mut self, items: &[Value]) -> ListId {
         self.bytes += size_of_val(items) + size_of::<ListView>();
         let Collections { list_buffers, page, .. } = &mut self.collections;
@@ -113,6 +115,7 @@ impl Heap<'_> {
         let view = *self.collections.lists.get(id.index());
         let buffer = &mut self.collections.list_buffers[view.buffer as usize];
         self.bytes += size_of_val(items) + size_of::<ListView>();
+        // A list that ends where its buffer ends can grow in place: other views do not see the new items.
         if buffer.len() == (view.start + view.len) as usize {
             buffer.extend_from_slice(items);
             return self.push_list_view(ListView { len: view.len + narrow(items.len()), ..view });

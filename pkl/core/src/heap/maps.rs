@@ -12,6 +12,7 @@ use super::collections::narrow;
 use super::edits::{Edit, Trie, Tries};
 use crate::value::{MapId, SetId, Value};
 
+/// One set or map: a prefix of a buffer, and optionally a patch of edits on top of it.
 #[derive(Clone, Copy)]
 struct View {
     buffer: u32,
@@ -27,6 +28,7 @@ struct Patch {
     len: u32,
     /// The position of the next new key.
     next: u32,
+    /// The entries with the edits applied, built on the first iteration.
     ordered: OnceCell<Box<MapBuffer>>,
 }
 
@@ -44,7 +46,7 @@ pub(crate) struct MapBuffer {
 /// Keys that have one hash, and their positions.
 pub(crate) type Candidates = SmallVec<[(usize, Value); 1]>;
 
-/// Up to so many hashes are looked through, which takes less than making an index of them.
+/// Up to this many keys, a linear scan of the hashes is cheaper than building an index.
 const SCANNED: usize = 32;
 
 impl MapBuffer {
@@ -90,6 +92,7 @@ impl MapBuffer {
         }
     }
 
+    /// Adds the keys that the hash index lacks.
     fn complete_index(&mut self) {
         let hashes = &self.hashes;
         for (position, &hash) in hashes.iter().enumerate().skip(self.index.len()) {
@@ -103,6 +106,7 @@ impl MapBuffer {
             + size_of::<Self>()
     }
 
+    /// Copies the first `len` entries.
     fn prefix(&self, len: usize) -> Self {
         if len == self.len() {
             return self.clone();
@@ -127,7 +131,7 @@ pub(super) struct Maps {
     pub(super) ordered_bytes: Cell<usize>,
 }
 
-/// How far sets and maps had come.
+/// The sizes of the set and map tables at one moment, to which `release` rolls back.
 #[derive(Clone, Copy)]
 pub(super) struct Mark {
     pub(super) views: usize,
@@ -149,7 +153,7 @@ impl Maps {
         }
     }
 
-    /// What was appended to an older buffer stays there, beyond the end of every view.
+    /// Frees the maps made since `mark`. Entries appended to an older buffer stay there, beyond the end of every view.
     pub(super) fn release(&mut self, mark: Mark) {
         (mark.patches..self.patches.len()).for_each(|patch| self.forget_order(patch));
         self.views.truncate(mark.views);
@@ -159,6 +163,7 @@ impl Maps {
         self.tries.links.truncate(mark.links);
     }
 
+    /// Drops a patch's cached ordered entries.
     fn forget_order(&mut self, patch: usize) {
         if let Some(ordered) = self.patches.get_mut(patch).ordered.take() {
             *self.ordered_bytes.get_mut() -= ordered.bytes();
@@ -178,6 +183,7 @@ impl Maps {
         }
     }
 
+    /// Merges a view's entries with its edits into a new buffer, in order of insertion.
     #[cold]
     fn ordered(&self, view: View, edits: Trie) -> Box<MapBuffer> {
         let buffer = self.buffers.get(view.buffer as usize);
@@ -202,6 +208,7 @@ impl Maps {
                 position,
             }));
         }
+        // The remaining edits add new keys.
         edits.for_each(keep);
         self.ordered_bytes.set(self.ordered_bytes.get() + ordered.bytes());
         Box::new(ordered)
@@ -212,15 +219,18 @@ impl Maps {
         view.patch.map_or(view.len, |patch| self.patches.get(patch as usize).len) as usize
     }
 
+    /// The view's edits of keys with this hash.
     fn edits(&self, view: View, hash: u64) -> impl Iterator<Item = Edit> {
         self.tries.find(view.patch.map_or(Trie::EMPTY, |patch| self.patches.get(patch as usize).edits), hash)
     }
 
+    /// The view's keys with this hash, and their positions. The caller compares the keys for equality.
     fn candidates(&self, view: usize, hash: u64) -> Candidates {
         let view = *self.views.get(view);
         let mut found = self.buffers.get(view.buffer as usize).candidates(hash);
         found.retain(|(position, _)| *position < view.len as usize);
         if view.patch.is_some() {
+            // An edit replaces the buffer's entry at its position, or removes it.
             for edit in self.edits(view, hash) {
                 found.retain(|(position, _)| *position != edit.position as usize);
                 found.extend(edit.value.map(|_| (edit.position as usize, edit.key)));
@@ -292,7 +302,7 @@ impl Heap<'_> {
         self.maps.candidates(id.index(), hash)
     }
 
-    /// The value of a candidate.
+    /// The value at a position that `map_candidates` returned for `hash`.
     pub(crate) fn map_value(&self, id: MapId, hash: u64, position: usize) -> Value {
         let view = *self.maps.views.get(id.index());
         let edit = self.maps.edits(view, hash).find(|edit| edit.position as usize == position);
@@ -310,17 +320,20 @@ impl Heap<'_> {
         MapId::at(self.grow(id.index(), hash, key, Some(value)))
     }
 
+    /// Adds an absent key to a set (`value` is `None`) or a map, and returns the new view's index.
     fn grow(&mut self, view: usize, hash: u64, key: Value, value: Option<Value>) -> usize {
         let view = *self.maps.views.get(view);
         let buffer = self.maps.buffers.get_mut(view.buffer as usize);
         let len = view.len as usize;
         let values = if value.is_some() { len } else { 0 };
+        // The view shows its whole buffer, so the buffer can grow in place.
         if view.patch.is_none() && buffer.len() == len && buffer.values.len() == values {
             let before = buffer.bytes();
             buffer.push(hash, key, value);
             self.bytes += buffer.bytes() - before;
             return self.push_view(View { len: view.len + 1, ..view });
         }
+        // A small one is copied. A large one gets an edit.
         if view.patch.is_none() && len <= SCANNED {
             let mut copy = buffer.prefix(len);
             copy.values.truncate(values);
@@ -355,6 +368,7 @@ impl Heap<'_> {
         self.add_map_buffer(copy)
     }
 
+    /// Makes a view with one more edit than `view`, and returns its index.
     fn edit(&mut self, view: View, edit: Edit) -> usize {
         let maps = &mut self.maps;
         let (edits, len, next) = match view.patch {

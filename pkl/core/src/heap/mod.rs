@@ -1,4 +1,6 @@
-//! The contents of values: typed arenas, their bytes counted, freed by regions or when the evaluation ends.
+//! The heap of one evaluation: typed arenas that hold the contents of values, and a count of their bytes for the memory
+//! limit. Memory is freed when the evaluation ends, or with a region (all that was allocated since some moment).
+//! A slot holds one member of one object; a shape lists an object's properties in the order of their slots.
 
 mod arena;
 mod collections;
@@ -163,6 +165,7 @@ impl<'ir> Heap<'ir> {
     pub(crate) fn add_class(&mut self, class: Class<'ir>) -> ClassId {
         self.bytes += size_of::<Class<'_>>();
         self.pin();
+        // Classes are never freed, hence the `pin` above: it stops the open regions from freeing anything.
         self.classes.push(class);
         ClassId::at(self.classes.len() - 1)
     }
@@ -228,6 +231,7 @@ impl<'ir> Heap<'ir> {
         self.env_values.get(self.envs.get(id.index()).values)
     }
 
+    /// Counts bytes that were allocated elsewhere towards the memory limit.
     pub(crate) fn charge(&mut self, bytes: usize) {
         self.bytes += bytes;
     }
@@ -246,6 +250,7 @@ impl<'ir> Heap<'ir> {
         &mut self.classes[id.index()]
     }
 
+    /// Borrows an object to change it, and records the write, so that no region frees what it comes to refer to.
     pub(crate) fn object_mut(&mut self, id: ObjectId) -> &mut Object<'ir> {
         self.note_write(id);
         self.objects.get_mut(id.index())
@@ -259,6 +264,7 @@ impl<'ir> Heap<'ir> {
         self.classes.len()
     }
 
+    /// Appends slots to the arena, and returns the index of the first.
     pub(crate) fn add_slots(&mut self, slots: impl IntoIterator<Item = Slot<'ir>>) -> u32 {
         let start = self.slots.len();
         for slot in slots {
@@ -273,6 +279,7 @@ impl<'ir> Heap<'ir> {
         self.copy_slots(start, len, Slot::forget)
     }
 
+    /// Appends copies of `len` slots, clears their cached values with `forget`, and returns the index of the first.
     fn copy_slots(&mut self, start: u32, len: usize, forget: impl Fn(&mut Slot<'ir>)) -> u32 {
         let new_start = self.slots.len();
         self.slots.extend_from_within(start as usize..start as usize + len, forget);

@@ -1,4 +1,5 @@
-//! Objects, classes, functions and captured variables.
+//! The heap's records of objects, classes, functions and type aliases. Pkl members are lazy and late-bound: each object
+//! has its own slot for each member, which caches the member's value with that object as the receiver (`this`).
 
 use pkl_data::tree::ClassName;
 use pkl_parser::Symbol;
@@ -14,7 +15,7 @@ use crate::mutants::mutant;
 use crate::value::{CheckId, ClassId, EnvId, FunctionId, ItemsId, ModuleId, ObjectId, ShapeId, Value};
 use crate::vm::types::AppliedId;
 
-/// What is known of a member's value.
+/// The evaluation state of a member.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Cache {
     /// Not evaluated yet.
@@ -59,7 +60,7 @@ impl Slot<'_> {
         }
     }
 
-    /// Forgets the value, for another receiver of the same class; what is that of all stays.
+    /// Resets a copied slot for another receiver of the same class. A shared value stays, marked as unread.
     pub(crate) fn forget(&mut self) {
         if self.sharing != Sharing::Own {
             self.sharing = Sharing::Unread;
@@ -89,7 +90,7 @@ pub(crate) enum Role {
     Prototype,
     /// It stands for a module.
     Module,
-    /// It is a mirror that has no slots yet, and was read so often.
+    /// A `pkl:reflect` mirror whose slots are not allocated yet. `reads` counts the reads of its properties.
     Hollow { reads: u8 },
 }
 
@@ -190,9 +191,10 @@ impl<'ir> Items<'ir> {
         self.index.insert_unique(hash, position, |&position| hashes[position as usize]);
     }
 
-    /// Elements that a body added take the place of entries whose key is their index.
+    /// Lets the elements that a body added (`added`) replace the entries whose integer key equals their index.
     ///
-    /// That of an entry of the same body is shown as an element, that of an inherited one still as an entry.
+    /// An element that replaces an entry of the same body is shown as an element. One that replaces an inherited entry
+    /// is still shown as an entry.
     pub(crate) fn replace_entries(&mut self, added: std::ops::Range<usize>, inherited_entries: usize) {
         let by_element = |key: &Value| match *key {
             Value::Int(key) => usize::try_from(key).ok().filter(|index| added.contains(index)),
@@ -201,6 +203,7 @@ impl<'ir> Items<'ir> {
         if added.is_empty() || !self.keys.iter().any(|key| by_element(key).is_some()) {
             return;
         }
+        // Work out what each entry becomes: an element, or an entry at a new position.
         let mut kept = Vec::with_capacity(self.keys.len());
         let mut replacing = FxHashSet::default();
         let places: Vec<Order> = (0..)
@@ -218,6 +221,7 @@ impl<'ir> Items<'ir> {
                 }
             })
             .collect();
+        // A replacing element is shown in its entry's place, so drop its own place.
         let order = std::mem::take(&mut self.order).into_iter().filter_map(|place| match place {
             Order::Entry(position) => Some(places[position as usize]),
             Order::Element(index) if replacing.contains(&index) => None,
@@ -239,8 +243,8 @@ impl<'ir> Items<'ir> {
         }
     }
 
-    /// A copy without values, for an object that amends the owner of these, whose members are checked to a
-    /// type or not.
+    /// Copies the items without their cached values, for an object that amends their owner. `check` is the owner's
+    /// element or value type, to which the inherited members stay subject.
     pub(crate) fn inherit(&self, check: Option<CheckId>) -> Self {
         let mut copy = Self { key_set: None, collection: None, ..self.clone() };
         if check.is_some() {
@@ -255,6 +259,7 @@ impl<'ir> Items<'ir> {
         copy
     }
 
+    /// The approximate number of bytes allocated.
     pub(crate) fn size(&self) -> usize {
         (self.elements.capacity() + self.entries.capacity()) * size_of::<Slot<'_>>()
             + self.keys.capacity() * (size_of::<Value>() + 16)
@@ -338,7 +343,7 @@ pub(crate) struct Class<'ir> {
 }
 
 impl Class<'_> {
-    /// Whether it is `other` or one of its subclasses.
+    /// Whether it is `other` or one of its subclasses. `other_depth` is the number of `other`'s superclasses.
     pub(crate) fn is_subclass_of(&self, other: ClassId, other_depth: usize) -> bool {
         self.display.get(other_depth) == Some(&other)
     }

@@ -31,7 +31,8 @@ impl<'ir> Heap<'ir> {
         self.class(class).properties.get_or_init(|| self.gather_properties(class))
     }
 
-    /// This goes up by one class only: who declares a subclass has asked for the properties that it overrides.
+    /// Merges a class's own properties over those of its superclass. The recursion is one class deep at most, because
+    /// declaring the subclass already gathered the superclass's properties.
     #[cold]
     fn gather_properties(&self, class: ClassId) -> Properties<'ir> {
         let record = self.class(class);
@@ -41,6 +42,7 @@ impl<'ir> Heap<'ir> {
         properties.extend(inherited.into_iter().flatten());
         for (name, member) in record.members.named_properties() {
             let overridden = properties.get(&name);
+            // An override without a type inherits the type, and any override inherits `hidden`.
             let typed = match member.ty {
                 Some(_) => Some((member, class)),
                 None => overridden.and_then(|overridden| overridden.typed),

@@ -1,6 +1,7 @@
-//! Freeing all that was made since some moment. That is safe if nothing older refers to it, and older values can
-//! come to do so only by being written to: so each write to an object is noted, and so is each value that the
-//! machine keeps in a table of its own.
+//! Region-based memory management: frees everything that was allocated since a region began.
+//!
+//! That is safe if nothing older refers into the region. An older value can only do so after a write, so the heap
+//! records each write to an object (`note_write`) and each value that the virtual machine stores in a table (`pin`).
 
 use rustc_hash::FxHashMap;
 
@@ -32,6 +33,7 @@ pub(crate) struct Region {
 const WORTH_COPYING: usize = 4;
 
 impl Region {
+    /// Whether the value was allocated in this region.
     fn holds(&self, value: Value) -> bool {
         match value {
             Value::Null(None)
@@ -65,7 +67,7 @@ impl Heap<'_> {
         self.written = self.written.min(object.index());
     }
 
-    /// Keeps all that exists now: something that no region frees refers to it.
+    /// Stops all open regions from freeing anything, because a table outside the heap refers into them.
     #[inline]
     pub(crate) fn pin(&mut self) {
         self.written = 0;
@@ -94,10 +96,11 @@ impl Heap<'_> {
         }
     }
 
-    /// Ends a region. If its result needs nothing that was made in it, all of that is freed, and the result is
-    /// returned as it is from then on.
+    /// Ends a region, and frees it if nothing needs its contents. Returns the value to use in place of `result` if the
+    /// region was freed, and `None` otherwise.
     #[inline]
     pub(crate) fn end_region(&mut self, region: &Region, result: Option<Value>) -> Option<Value> {
+        // A write to an object from before the region may have stored a reference into it.
         let escaped = self.written < region.objects;
         self.written = self.written.min(region.written);
         let made = self.bytes - region.bytes;
@@ -109,6 +112,7 @@ impl Heap<'_> {
                 self.release(region);
                 Some(older)
             }
+            // A string that is small compared with the garbage is copied out.
             Value::String(id) if self.text(id).len() * WORTH_COPYING + 64 < made => {
                 let text = self.text(id).to_owned();
                 self.release(region);
@@ -146,6 +150,7 @@ impl Heap<'_> {
         if texts.iter().map(|id| self.text(*id).len()).sum::<usize>() > self.made_in(region) {
             return None;
         }
+        // Move the strings out of the heap, free the region, and allocate them again.
         let texts: Vec<String> = texts.into_iter().map(|id| self.text(id).to_owned()).collect();
         self.release(region);
         self.written = usize::MAX;
@@ -160,6 +165,7 @@ impl Heap<'_> {
         Some(self.add_list(items))
     }
 
+    /// Truncates every arena to its size at the start of the region.
     fn release(&mut self, region: &Region) {
         self.bytes = region.bytes;
         self.strings.release(region.strings);

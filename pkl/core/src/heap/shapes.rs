@@ -25,6 +25,7 @@ impl Hash for PropertyKey {
     }
 }
 
+/// Up to this many keys, a shape is scanned and has no index.
 const SMALL: usize = 8;
 
 /// An ordered set of property keys.
@@ -107,7 +108,7 @@ impl Shapes {
             return known;
         }
         if keys.len() <= SMALL && keys.iter().all(|key| self.get(base).position(*key).is_some()) {
-            // This takes no longer than to remember it.
+            // The body adds no key. Checking that is as fast as the cache, so it is not cached.
             return base;
         }
         let shape = self.grow_once(base, keys.iter().copied());
@@ -115,7 +116,7 @@ impl Shapes {
         shape
     }
 
-    /// As [`Shapes::grow`], not remembered.
+    /// Like [`Shapes::grow`], without caching the result.
     pub(crate) fn grow_once(&mut self, base: ShapeId, keys: impl Iterator<Item = PropertyKey>) -> ShapeId {
         let inherited = self.get(base);
         let mut all = Vec::with_capacity(inherited.len() + keys.size_hint().1.unwrap_or_default());
@@ -124,7 +125,7 @@ impl Shapes {
         if all.len() == inherited.len() {
             return base;
         }
-        // The keys of a shape that is known are not repeated.
+        // A list that equals a known shape has no duplicates, so only a new list needs them removed.
         self.find(&all).unwrap_or_else(|| {
             let mut seen = FxHashSet::with_capacity_and_hasher(all.len(), FxBuildHasher);
             all.retain(|key| seen.insert(*key));

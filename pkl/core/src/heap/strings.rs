@@ -28,7 +28,7 @@ pub(super) struct Strings {
     pages: Vec<String>,
 }
 
-/// How far strings had come.
+/// The sizes of the string tables at one moment, to which `release` rolls back.
 #[derive(Clone, Copy)]
 pub(super) struct Mark {
     pub(super) texts: usize,
@@ -54,7 +54,7 @@ impl Strings {
         }
     }
 
-    /// What was appended to an older buffer stays there, beyond the end of every string.
+    /// Frees the strings made since `mark`. Text appended to an older buffer stays there, beyond every string's end.
     pub(super) fn release(&mut self, mark: Mark) {
         self.texts.truncate(mark.texts);
         self.whole.truncate(mark.whole);
@@ -65,6 +65,7 @@ impl Strings {
         }
     }
 
+    /// Copies a short text to the last page, or to a new one if it does not fit.
     #[inline(always)]
     fn add_short(&mut self, text: &str) -> Text {
         match self.pages.last() {
@@ -144,6 +145,7 @@ impl Heap<'_> {
             return self.add_string(text);
         }
         let right_text = self.shared_text(right);
+        // Append in place if `left` is the whole of its buffer. Otherwise start a buffer with room to grow.
         let buffer = match *self.strings.texts.get(left.index()) {
             Text::Prefix { buffer, len } if self.strings.buffers[buffer as usize].len() == len as usize => {
                 buffer

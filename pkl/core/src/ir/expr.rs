@@ -211,7 +211,7 @@ pub(crate) enum Expr {
 }
 
 impl Expr {
-    /// Whether its value often needs less than what is made on the way to it.
+    /// Whether evaluating it often allocates temporary values that its result does not need.
     pub(crate) fn may_leave_garbage(&self) -> bool {
         matches!(
             self,
@@ -278,7 +278,7 @@ impl Expr {
     }
 }
 
-/// What may not be used where only const members may.
+/// A reference that is forbidden where only const members may be used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NotConst {
     Property(Symbol),

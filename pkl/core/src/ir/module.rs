@@ -1,4 +1,5 @@
-//! Modules, classes, members and object bodies.
+//! The intermediate representation (IR) of modules, classes, members and object bodies. The parts in a `OnceLock` are
+//! lowered, that is translated from the syntax tree, on first use.
 
 use bitcode::{Decode, Encode};
 use pkl_parser::ast;
@@ -29,7 +30,7 @@ pub(crate) struct ModuleIr {
     pub(crate) source: Arc<str>,
     pub(crate) ast: Syntax,
     pub(crate) link: Option<ModuleLink>,
-    /// A `new` of which nothing tells what it amends: the module can't be loaded.
+    /// The place of a `new { … }` whose parent cannot be inferred. A module that has one cannot be loaded.
     pub(crate) orphan: Option<Span>,
     /// The oldest version of the language that it is written for, and where it says so.
     pub(crate) min_version: Option<(String, Span)>,
@@ -207,7 +208,7 @@ pub(crate) struct LazyBody {
     /// How many variables of the frame are visible.
     pub(crate) visible: u32,
     pub(crate) body: OnceLock<Body>,
-    /// The body where its parameters are nothing.
+    /// The body as lowered to amend an object instead of a function, so that its parameters are not bound.
     pub(crate) unapplied: OnceLock<Box<Body>>,
 }
 

@@ -14,7 +14,7 @@ pub(crate) struct Name {
     pub(crate) constant: bool,
     /// Whether only a generator declares it, so that an object of the body may lack it.
     pub(crate) sometimes: bool,
-    /// What is meant where an object lacks it: the property of the same name that a local hides.
+    /// For a local: the non-local property of the same name, which the name means if the object lacks the local.
     pub(crate) hides: Option<PropertyKey>,
 }
 
@@ -133,6 +133,7 @@ pub(crate) enum FoundMethod {
     Nowhere,
 }
 
+/// Locates the variable in `slot`: in this frame, or `depth` captures outward in an environment that starts at `base`.
 fn variable(depth: u32, slot: u32, base: u32) -> Found {
     if depth == 0 { Found::Local(slot) } else { Found::Captured { depth: depth - 1, index: slot - base } }
 }
@@ -142,18 +143,23 @@ impl Scope {
         Arc::new(Self { parent: None, kind })
     }
 
+    /// Makes a scope nested in this one.
     pub(crate) fn inside(self: &Arc<Self>, kind: ScopeKind) -> Arc<Self> {
         Arc::new(Self { parent: Some(Arc::clone(self)), kind })
     }
 
+    /// This scope and its ancestors, innermost first.
     fn chain(&self) -> impl Iterator<Item = &Self> {
         std::iter::successors(Some(self), |scope| scope.parent.as_deref())
     }
 
     /// The scopes from the innermost on, each with whether only const members of it may be used.
     fn guarded_chain(&self) -> impl Iterator<Item = (&Self, bool)> {
+        // `outside`: a barrier has been passed, so all further scopes are restricted.
         let mut outside = false;
+        // `next`: the restriction starts at the next object, which owns the const member or alias.
         let mut next = false;
+        // `header`: the place is in a body's keys or generators, which a const member does not restrict.
         let mut header = false;
         self.chain().map(move |scope| {
             match &scope.kind {
@@ -172,7 +178,8 @@ impl Scope {
         })
     }
 
-    /// Where `name` is, as a property or variable. That a generator may leave a property out does not matter.
+    /// Resolves `name` to a property or variable. `level` counts the objects passed on the way out, and `depth` the
+    /// captured frames. A property is found even if a generator may leave it out.
     pub(crate) fn find(&self, name: Symbol) -> Found {
         let mut level = 0;
         let mut depth = 0;
@@ -298,7 +305,7 @@ impl Scope {
         None
     }
 
-    /// How many objects outward `outer` is.
+    /// How many objects outward `outer` is: one, or zero inside a function or `let`.
     pub(crate) fn outer_level(&self) -> u32 {
         let inside = self.chain().take_while(|scope| !matches!(scope.kind, ScopeKind::Object(_)));
         u32::from(!inside.into_iter().any(|scope| matches!(scope.kind, ScopeKind::Function)))

@@ -1,4 +1,4 @@
-//! The syntax tree of a module. One that was kept is read when somebody first looks into it, on whichever thread.
+//! The syntax tree of a module. A tree from the cache is decoded on first access, by whichever thread needs it.
 
 use pkl_parser::ast::{self, Ast};
 use std::ops::Deref;
@@ -11,7 +11,7 @@ type Read = Box<dyn FnOnce() -> (Ast, ast::Module) + Send>;
 pub(crate) struct Syntax(LazyLock<(Ast, ast::Module), Read>);
 
 impl Syntax {
-    /// A tree that is there.
+    /// Wraps a tree that is already parsed.
     pub(crate) fn new(ast: Ast, root: ast::Module) -> Self {
         Self::lazy(move || (ast, root))
     }

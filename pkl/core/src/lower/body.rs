@@ -1,4 +1,5 @@
-//! Object bodies.
+//! Lowers (translates from syntax to IR) an object body `{ … }` into its members and the operations that add them to an
+//! object. A generator is a `for` or a `when`.
 
 use pkl_parser::Symbol;
 use pkl_parser::ast::{self, MemberValue, ModifierKind, ObjectMemberKind};
@@ -25,6 +26,7 @@ pub(crate) enum Arguments {
 /// Lowers an object body.
 pub(crate) fn lower_body(cx: Context<'_>, lazy: &LazyBody, arguments: Arguments) -> Body {
     let node = cx.ast[lazy.ast];
+    // Collect all names first, since a member may refer to one that is declared after it.
     let mut names = NameCollector {
         cx,
         names: Names { of_body: true, ..Names::default() },
@@ -40,12 +42,14 @@ pub(crate) fn lower_body(cx: Context<'_>, lazy: &LazyBody, arguments: Arguments)
         Arguments::Given => lowerer.parameters(node.params),
         Arguments::Missing => Box::default(),
     };
+    // Members run in frames of their own, and see the enclosing variables and the parameters as captured.
     let first_slot = lowerer.next;
     let outside = captured(&lowerer.scope, first_slot, 0);
     let object_scope = outside.inside(ScopeKind::Object(Arc::clone(&names)));
     for method in methods {
         method.scope.set(Arc::clone(&object_scope)).expect("a method belongs to one body");
     }
+    // Keys, conditions and iterated values are exempt from the restrictions of an enclosing const member.
     let in_const = lazy.scope.is_in_const();
     if in_const {
         lowerer.scope = lowerer.scope.inside(ScopeKind::Header);
@@ -79,6 +83,7 @@ pub(crate) fn lower_body(cx: Context<'_>, lazy: &LazyBody, arguments: Arguments)
     }
 }
 
+/// The first pass over a body, which gathers the properties and methods that it declares.
 struct NameCollector<'a> {
     cx: Context<'a>,
     names: Names,
@@ -89,6 +94,7 @@ struct NameCollector<'a> {
 }
 
 impl NameCollector<'_> {
+    /// Records the declarations among `members`. `unconditional` is false inside a generator.
     fn collect(&mut self, members: ast::List<ast::ObjectMember>, unconditional: bool) {
         for member in &self.cx.ast[members] {
             match member.kind {
@@ -116,6 +122,7 @@ impl NameCollector<'_> {
         }
     }
 
+    /// Records a property's name, and assigns its key if it is local.
     fn property(&mut self, id: ast::PropertyId, unconditional: bool) {
         let property = &self.cx.ast[id];
         let name = property.name.symbol;
@@ -130,13 +137,13 @@ impl NameCollector<'_> {
         };
         let constant = modifiers.contains(ModifierKind::Const);
         let declared = Name { sometimes: !unconditional, ..Name::new(key, constant) };
-        self.names.properties.entry(name).and_modify(|known| known.meet(declared)).or_insert(declared);
+        self.names.properties.entry(name).and_modify(|known| known.merge(declared)).or_insert(declared);
     }
 }
 
 impl Name {
     /// Joins two declarations of one name in one body. A local comes before a property.
-    fn meet(&mut self, other: Self) {
+    fn merge(&mut self, other: Self) {
         match (self.key, other.key) {
             (PropertyKey::Local(_), PropertyKey::Named(_)) => {
                 self.hides = Some(other.key);
@@ -149,6 +156,7 @@ impl Name {
     }
 }
 
+/// The second pass over a body, which builds its members and operations.
 struct BodyBuilder<'a> {
     lowerer: Lowerer<'a>,
     names: Arc<Names>,
@@ -164,7 +172,7 @@ struct BodyBuilder<'a> {
 }
 
 impl BodyBuilder<'_> {
-    /// `iteration` is the scope of members inside a `for`.
+    /// Lowers members to operations. `iteration` is the members' scope if they are inside a `for`.
     fn ops(&mut self, members: ast::List<ast::ObjectMember>, iteration: Option<&Arc<Scope>>) -> Vec<Op> {
         let ast = self.lowerer.cx.ast;
         let mut ops = Vec::with_capacity(members.len());
@@ -172,6 +180,7 @@ impl BodyBuilder<'_> {
         ops
     }
 
+    /// Lowers one member to its operation; `None` for a method, which the first pass has handled.
     fn op(&mut self, node: &ast::ObjectMember, iteration: Option<&Arc<Scope>>) -> Option<Op> {
         let scope = Arc::clone(iteration.unwrap_or(&self.object_scope));
         if !matches!(node.kind, ObjectMemberKind::Property(_) | ObjectMemberKind::Method(_)) {
@@ -190,6 +199,7 @@ impl BodyBuilder<'_> {
             }
             ObjectMemberKind::Predicate { condition, value } => {
                 let span = self.lowerer.cx.ast[condition].span;
+                // In a predicate `[[…]]`, `this` is the member under test.
                 let (slot, condition) = self.lowerer.scoped(|lowerer| {
                     let slot = lowerer.take_slot();
                     lowerer.scope = lowerer.scope.inside(ScopeKind::This { slot });
@@ -219,6 +229,7 @@ impl BodyBuilder<'_> {
         })
     }
 
+    /// Lowers a `for` generator. Its variables are visible both to nested keys and conditions, and to its members.
     fn for_op(
         &mut self,
         variables: ast::List<ast::Parameter>,
@@ -246,12 +257,14 @@ impl BodyBuilder<'_> {
         }
         let members_scope = around.inside(ScopeKind::Captured { base: self.first_slot });
         let body = self.ops(ast[body].members, Some(&members_scope));
+        // The loop variables go out of scope.
         self.lowerer.scope = scope;
         self.lowerer.next = next;
         let value = declared.pop().expect("a `for` has at least one variable");
         Op::For { key: declared.pop(), value, iterable, body }
     }
 
+    /// Adds the definition of a property, and returns its index in `members`.
     fn property(&mut self, id: ast::PropertyId, scope: Arc<Scope>) -> u32 {
         let cx = self.lowerer.cx;
         let node = &cx.ast[id];
@@ -281,6 +294,7 @@ impl BodyBuilder<'_> {
         })
     }
 
+    /// Adds the definition of an element, entry or spread, and returns its index in `members`.
     fn member(&mut self, source: MemberSource, span: pkl_parser::Span, scope: Arc<Scope>) -> u32 {
         self.add(Member {
             module: self.lowerer.cx.module,

@@ -1,4 +1,5 @@
-//! Expressions.
+//! Lowers expressions: translates them from syntax to IR, resolving each name to a variable, a property of an enclosing
+//! object, a member of `pkl:base`, or a member of `this`.
 
 use pkl_parser::ast::{self, ExprKind, MemberAccess, StringPartKind};
 use pkl_parser::{Span, Symbol};
@@ -15,7 +16,8 @@ impl Lowerer<'_> {
         self.expr_in(id, Inferred::Unknown)
     }
 
-    /// Lowers an expression. What nests to the left is lowered in a loop, for it may be very deep.
+    /// Lowers an expression in which `new { … }` amends `inferred`. A left-nested chain, such as `a.b.c` or
+    /// `a + b + c`, is lowered in a loop, because it may be very deep.
     pub(super) fn expr_in(&mut self, id: ast::ExprId, inferred: Inferred) -> ExprIx {
         let mut spine = vec![id];
         let mut only_amends = true;
@@ -24,10 +26,12 @@ impl Lowerer<'_> {
             spine.push(left);
         }
         let innermost = spine.pop().expect("the spine begins with the expression itself");
+        // The inferred parent passes through `(x) { … }`, but not through any other operator.
         let context = if only_amends { inferred } else { Inferred::Unknown };
+        // A restricted `this`, `outer` or `module` may still be the receiver of a member, which `around` checks.
         let selected =
             spine.last().is_some_and(|&outer| matches!(self.cx.ast[outer].kind, ExprKind::Member { .. }));
-        let mut lowered = match self.forbidden_word(innermost) {
+        let mut lowered = match self.const_restricted_keyword(innermost) {
             Some(word) if !selected => self.push(Expr::NotConst(word), self.cx.ast[innermost].span),
             _ => self.innermost(innermost, context),
         };
@@ -42,7 +46,7 @@ impl Lowerer<'_> {
         nodes.iter().map(|&arg| self.expr(arg)).collect()
     }
 
-    /// An expression whose left part is lowered already.
+    /// Lowers an expression whose left operand or receiver is already lowered to `left`.
     fn around(&mut self, id: ast::ExprId, left: ExprIx) -> ExprIx {
         let node = self.cx.ast[id];
         let expr = match node.kind {
@@ -59,7 +63,7 @@ impl Lowerer<'_> {
                         (NotConst::Property(name.symbol), read)
                     }
                 };
-                if self.forbidden_word(receiver).is_some() {
+                if self.const_restricted_keyword(receiver).is_some() {
                     self.const_member(left, member, expr, node.span)
                 } else {
                     expr
@@ -76,6 +80,7 @@ impl Lowerer<'_> {
         self.push(expr, node.span)
     }
 
+    /// Lowers an expression that has no left operand or receiver.
     fn innermost(&mut self, id: ast::ExprId, inferred: Inferred) -> ExprIx {
         let node = self.cx.ast[id];
         let expr = match node.kind {
@@ -133,6 +138,7 @@ impl Lowerer<'_> {
                     let ty = self.ty(ty);
                     Expr::New { ty, body: Some(self.lazy_body(body)) }
                 } else {
+                    // Errors about the inferred parent point at the keyword `new`.
                     let span = Span::new(node.span.start, (node.span.start + 3).min(node.span.end));
                     let receiver = self.push(Expr::InferredParent(inferred), span);
                     Expr::Amend { receiver, body: self.lazy_body(body) }
@@ -155,6 +161,7 @@ impl Lowerer<'_> {
         self.push(expr, node.span)
     }
 
+    /// Lowers a string literal to a constant, or to its parts if it has interpolations.
     fn string(&mut self, literal: ast::StringId) -> Expr {
         if let Some(text) = self.cx.ast.constant(literal) {
             return Expr::String(text.into(), self.cx.numbers.site());
@@ -170,6 +177,7 @@ impl Lowerer<'_> {
         Expr::Interpolated(parts)
     }
 
+    /// Lowers `let (variable = value) body`. Only the body sees the variable.
     fn let_in(
         &mut self,
         variable: ast::List<ast::Parameter>,
@@ -198,6 +206,7 @@ impl Lowerer<'_> {
         Some(self.push(expr, span))
     }
 
+    /// Resolves an unqualified name: in the lexical scopes, then in `pkl:base`, and last as a property of `this`.
     fn name(&mut self, name: Symbol, span: Span) -> Expr {
         match self.scope.find(name) {
             Found::Either { level, local, key } => {
@@ -218,8 +227,8 @@ impl Lowerer<'_> {
         }
     }
 
-    /// `this`, `outer` or `module` where it may only be used for its const members.
-    fn forbidden_word(&self, expr: ast::ExprId) -> Option<NotConst> {
+    /// If `expr` is `this`, `outer` or `module` at a place where only its const members may be used, says which.
+    fn const_restricted_keyword(&self, expr: ast::ExprId) -> Option<NotConst> {
         match self.cx.ast[expr].kind {
             ExprKind::This => self.scope.is_const().then_some(NotConst::This),
             ExprKind::Outer => self.scope.is_guarded(self.scope.outer_level()).then_some(NotConst::Outer),
@@ -234,7 +243,7 @@ impl Lowerer<'_> {
         }
     }
 
-    /// What uses a member of `this`.
+    /// Wraps `expr`, which uses a member of `this`, in a const check if the code belongs to a const member.
     fn member_of_this(&mut self, member: NotConst, expr: Expr, span: Span) -> Expr {
         if !self.scope.is_const() {
             return expr;
@@ -243,10 +252,12 @@ impl Lowerer<'_> {
         self.const_member(this, member, expr, span)
     }
 
+    /// Wraps `expr` in a run-time check that `member` of `receiver` is const.
     fn const_member(&mut self, receiver: ExprIx, member: NotConst, expr: Expr, span: Span) -> Expr {
         Expr::ConstMember { receiver, member, then: self.push(expr, span) }
     }
 
+    /// Resolves a call without a receiver: in the lexical scopes, then in `pkl:base`, and last as a method of `this`.
     fn call(&mut self, name: Symbol, args: ast::List<ast::ExprId>, span: Span) -> Expr {
         let args = self.args(args);
         // The constructors are no methods: they take any number of arguments, and nothing shadows them.
@@ -268,6 +279,7 @@ impl Lowerer<'_> {
         }
     }
 
+    /// The collection that `name` constructs, if it is `List`, `Set`, `Map` or `Bytes`.
     fn collect(&self, name: Symbol) -> Option<Collect> {
         let words = self.cx.words;
         [

@@ -1,5 +1,5 @@
-//! From syntax to IR. Names are resolved to scopes; what can't be resolved becomes an error when it is
-//! evaluated, as the language wants it.
+//! Lowering: translates syntax trees to the intermediate representation (IR), and resolves names to scopes. A name that
+//! cannot be resolved is an error only when it is evaluated, as the language requires.
 
 mod body;
 mod expr;
@@ -30,10 +30,12 @@ pub(crate) struct Numbers {
 }
 
 impl Numbers {
+    /// Allocates a `Site`: the key under which an evaluation caches something about one place in the code.
     pub(crate) fn site(&self) -> Site {
         Site(self.sites.fetch_add(1, Ordering::Relaxed))
     }
 
+    /// Allocates the key of a `local` property.
     pub(crate) fn local(&self) -> u32 {
         self.locals.fetch_add(1, Ordering::Relaxed)
     }
@@ -112,13 +114,14 @@ impl<'a> Lowerer<'a> {
             .expect("a bounded source has fewer nodes than u32 has numbers")
     }
 
-    /// Takes a variable, visible from here on.
+    /// Allocates a frame slot for a variable, and brings its name into scope.
     fn declare(&mut self, name: Option<Symbol>) -> u32 {
         let slot = self.take_slot();
         self.scope = self.scope.inside(ScopeKind::Variable { name, slot });
         slot
     }
 
+    /// Allocates the next frame slot without naming it.
     fn take_slot(&mut self) -> u32 {
         let slot = self.next;
         self.next += 1;
@@ -136,9 +139,10 @@ impl<'a> Lowerer<'a> {
         result
     }
 
+    /// Lowers the parameters' types, then declares the parameters as variables.
     fn parameters(&mut self, list: ast::List<ast::Parameter>) -> Box<[Parameter]> {
         let parameters = &self.cx.ast[list];
-        // The types can't name the parameters, yet their constraints must not use their places.
+        // The types cannot see the parameters, but their constraints need slots, which must not be the parameters'.
         let first = self.next;
         for _ in parameters {
             self.take_slot();
@@ -162,6 +166,7 @@ impl<'a> Lowerer<'a> {
         captured(&self.scope, self.next, 0)
     }
 
+    /// Records an object body with its scope, to be lowered on first use.
     fn lazy_body(&self, body: ast::BodyId) -> Box<LazyBody> {
         Box::new(LazyBody {
             module: self.cx.module,
@@ -187,6 +192,7 @@ fn push_first_alone<T>(items: &mut Vec<T>, item: T) {
     items.push(item);
 }
 
+/// Marks the variables of `scope` as captured, if it has any in the slots from `base` up to `visible`.
 fn captured(scope: &Arc<Scope>, visible: u32, base: u32) -> Arc<Scope> {
     if visible == base { Arc::clone(scope) } else { scope.inside(ScopeKind::Captured { base }) }
 }
@@ -213,6 +219,7 @@ pub(crate) fn lower_member(cx: Context<'_>, member: &Member) -> Code {
             if member.name == Some(cx.words.default) && lowerer.scope.is_body() {
                 lowerer.scope = lowerer.scope.inside(ScopeKind::Function);
             }
+            // `name { … } { … }` amends the inherited value with each body in turn.
             let mut value = lowerer.push(Expr::Inherited, member.name_span);
             for &body in &cx.ast[bodies] {
                 let lazy = lowerer.lazy_body(body);
@@ -305,7 +312,7 @@ pub(crate) fn context<'a>(
     Context { module: module.id, ast: &module.ast, numbers, base, words }
 }
 
-/// A definition without code.
+/// A synthetic member without name or code, whose value comes from `source`.
 pub(crate) fn given_member(module: &ModuleIr, source: MemberSource) -> Member {
     Member {
         module: module.id,

@@ -1,4 +1,5 @@
-//! Modules and classes.
+//! Lowers (translates to IR) the declarations of modules and classes. A module is lowered from its outline, the list of
+//! its declarations; the code inside them is lowered on first use.
 
 use pkl_parser::ast::{self, ModifierKind};
 use pkl_parser::{Interner, Symbol};
@@ -60,14 +61,14 @@ pub(crate) fn lower_module(id: IrId, source: Source, interner: &Interner, number
     }
 }
 
-/// The name that a module is known by if nothing else says so: the last part of its URI.
+/// The name of a module that declares none: the last part of its URI, without `.pkl`.
 fn import_name(uri: &str) -> &str {
     let path = uri.split_once(':').map_or(uri, |(_, path)| path);
     let last = path.rsplit('/').next().unwrap_or(path);
     last.strip_suffix(".pkl").unwrap_or(last)
 }
 
-/// The classes and aliases among the declarations of a module.
+/// Builds the IR of a module's classes and aliases. Their scopes allow only const members of the module.
 fn types(module: IrId, declarations: Vec<Declaration>, scope: &Arc<Scope>) -> (Vec<ClassIr>, Vec<AliasIr>) {
     let class_scope = scope.inside(ScopeKind::Barrier(Barrier::Class));
     let mut classes = Vec::new();
@@ -137,6 +138,7 @@ struct Owner<'a> {
 }
 
 impl Owner<'_> {
+    /// Builds the name table of a scope. Imports count as local const properties, and types as const ones.
     fn names(self, imports: &[ImportIr], declarations: &[Declaration]) -> Names {
         let methods = method_count(declarations);
         let mut names = Names::default();
@@ -162,6 +164,7 @@ impl Owner<'_> {
         names
     }
 
+    /// Builds the definitions of the imports and declarations, whose code sees `scope`.
     fn members(
         self,
         imports: &[ImportIr],
@@ -181,6 +184,7 @@ impl Owner<'_> {
         let mut classes = 0;
         let mut aliases = 0;
         for &Declaration { head, ref kind } in declarations {
+            // Classes and aliases are hidden properties of their module.
             let hidden = Head { modifiers: head.modifiers.with(ModifierKind::Hidden), ..head };
             match *kind {
                 Kind::Class { .. } => {
@@ -199,6 +203,7 @@ impl Owner<'_> {
                     });
                 }
                 Kind::Method(signature) => {
+                    // A local method was already created for the name table.
                     let local = names.methods.get(&head.name.symbol).and_then(|found| found.local.clone());
                     let method = local.unwrap_or_else(|| self.method(head, signature));
                     // Two declarations of one name share a scope; the second one wins, as for any duplicate.
@@ -210,6 +215,7 @@ impl Owner<'_> {
         ClassMembers { properties, methods, scope: Arc::clone(scope) }
     }
 
+    /// A property definition without type or syntax node, keyed as in `names`.
     fn member(self, head: Head, source: MemberSource, names: &Names, scope: &Arc<Scope>) -> Member {
         Member {
             module: self.module,
@@ -227,6 +233,7 @@ impl Owner<'_> {
         }
     }
 
+    /// A method definition whose scope is set later, and whose code is lowered on the first call.
     fn method(self, head: Head, signature: Signature) -> Arc<Method> {
         let kind = match signature.body {
             Some(body) => MethodKind::Expr(body),

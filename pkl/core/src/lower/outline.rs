@@ -1,4 +1,5 @@
-//! What a module declares, without anything that is inside of its declarations: all that it takes to load it.
+//! The outline of a module: its header, imports and declarations, without their contents. That is enough to load the
+//! module, so a cached syntax tree need not be decoded until its code is used.
 
 use bitcode::{Decode, Encode};
 use pkl_parser::ast::{self, Ast, ModuleBaseKind, ModuleMember};
@@ -15,9 +16,9 @@ pub(crate) struct Outline {
     pub(super) modifiers: Modifiers,
     pub(super) span: Span,
     pub(super) link: Option<ModuleLink>,
-    /// A `new` of which nothing tells what it amends.
+    /// The place of a `new { … }` whose parent cannot be inferred.
     pub(super) orphan: Option<Span>,
-    /// What `@ModuleInfo` says of the language, and where.
+    /// The `minPklVersion` of `@ModuleInfo`, and its place.
     pub(super) min_version: Option<(String, Span)>,
     pub(super) imports: Vec<ImportIr>,
     pub(super) declarations: Vec<Declaration>,
@@ -30,7 +31,7 @@ pub(super) struct Declaration {
     pub(super) kind: Kind,
 }
 
-/// What every declaration has.
+/// The parts that every declaration has.
 #[derive(Clone, Copy, Debug, Encode, Decode)]
 pub(super) struct Head {
     pub(super) name: ast::Name,
@@ -38,7 +39,7 @@ pub(super) struct Head {
     pub(super) span: Span,
 }
 
-/// What is declared.
+/// The kind of a declaration, with its syntax node.
 #[derive(Debug, Encode, Decode)]
 pub(super) enum Kind {
     Class { id: ast::ClassId, type_parameters: Box<[Symbol]>, superclass: Option<ast::TypeId> },
@@ -47,7 +48,7 @@ pub(super) enum Kind {
     Method(Signature),
 }
 
-/// What is known of a method before it is called.
+/// The facts about a method that are needed before its first call.
 #[derive(Clone, Copy, Debug, Encode, Decode)]
 pub(super) struct Signature {
     pub(super) id: ast::MethodId,
@@ -81,7 +82,8 @@ impl Outline {
     }
 }
 
-/// It is read from the syntax alone, so that it can be told of a module that this version cannot make sense of.
+/// Reads `minPklVersion` from a `@ModuleInfo` annotation. It uses the syntax alone, so that it also works for a module
+/// that this version of the language cannot evaluate.
 fn min_version(ast: &Ast, annotation: &ast::Annotation, interner: &Interner) -> Option<(String, Span)> {
     let ast::TypeKind::Declared { name, .. } = ast[annotation.ty].kind else { return None };
     if &*interner.text(ast[name].last()?.symbol) != "ModuleInfo" {
@@ -97,9 +99,10 @@ fn min_version(ast: &Ast, annotation: &ast::Annotation, interner: &Interner) -> 
     })
 }
 
+/// Describes an import clause, which is named by its alias or else by the end of its URI.
 fn import(ast: &Ast, node: &ast::Import, interner: &Interner) -> ImportIr {
     let uri = ast.constant(node.uri).unwrap_or_default();
-    // What a scheme without paths says is a name too.
+    // In a URI without a path, such as `pkl:math`, the name follows the colon.
     let implied = pkl_parser::import_name(uri).rsplit(':').next().unwrap_or_default();
     let name = node.alias.map_or_else(|| interner.intern(implied), |alias| alias.symbol);
     ImportIr { name, uri: uri.to_owned(), glob: node.glob, span: node.span }

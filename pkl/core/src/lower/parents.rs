@@ -10,7 +10,7 @@ use rustc_hash::FxHashSet;
 /// How long the keyword is.
 const NEW_LENGTH: u32 = 3;
 
-/// The first `new` of a module whose parent nothing tells.
+/// Finds the first "orphan" of a module: a `new { … }` without a type, whose parent cannot be inferred.
 pub(super) fn orphan(ast: &Ast, root: ast::Module) -> Option<Span> {
     let untyped = |expr: &&ast::Expr| matches!(expr.kind, ExprKind::New { ty: None, .. });
     // The nodes of a chain `new { … } { … }` begin at the same place.
@@ -40,7 +40,7 @@ fn placed_values(ast: &Ast) -> Vec<ast::ExprId> {
     values
 }
 
-/// Takes out each `new` that is the value of an expression in a place that tells its parent.
+/// Removes from `orphans` each `new` that is one of the `pending` expressions, or inside their `let`, `if` or `trace`.
 fn adopt(ast: &Ast, mut pending: Vec<ast::ExprId>, orphans: &mut FxHashSet<u32>) {
     while let Some(expr) = pending.pop() {
         match ast[expr].kind {
@@ -55,7 +55,7 @@ fn adopt(ast: &Ast, mut pending: Vec<ast::ExprId>, orphans: &mut FxHashSet<u32>)
     }
 }
 
-/// What is looked at first: classes before aliases, before properties, before methods.
+/// A sort key that decides which orphan is reported: those in classes first, then aliases, properties and methods.
 fn rank(ast: &Ast, root: ast::Module, start: u32) -> (u8, u32, u8) {
     let holds = |span: Span| (span.start..span.end).contains(&start);
     for member in &ast[root.members] {

@@ -1,4 +1,4 @@
-//! Types.
+//! Lowers type annotations: translates them from syntax to IR. Names of classes and aliases are resolved on first use.
 
 use pkl_parser::ast::{self, TypeKind};
 use std::sync::Arc;
@@ -20,6 +20,7 @@ impl Lowerer<'_> {
             TypeKind::Union { members, default } => self.union(members, default),
             TypeKind::Constrained { base, constraints } => {
                 let base = self.ty(base);
+                // In a constraint, `this` is the value under test, which gets a slot of its own.
                 self.scoped(|lowerer| {
                     let slot = lowerer.take_slot();
                     lowerer.scope = lowerer.scope.inside(ScopeKind::This { slot });
@@ -39,6 +40,7 @@ impl Lowerer<'_> {
         self.push_type(ty, node.span)
     }
 
+    /// Lowers a type name: a type parameter if one of that name is in scope, otherwise a class or alias.
     fn named(&mut self, name: ast::List<ast::Name>, args: ast::List<ast::TypeId>) -> Ty {
         let path: Box<[_]> = self.cx.ast[name].iter().map(|part| part.symbol).collect();
         if let [single] = path[..]
@@ -56,6 +58,7 @@ impl Lowerer<'_> {
     fn union(&mut self, members: ast::List<ast::TypeId>, default: Option<u32>) -> Ty {
         let nodes = &self.cx.ast[members];
         let members: Box<[TyIx]> = nodes.iter().map(|&member| self.ty(member)).collect();
+        // A union of only string literals gets a set, so that a check is one lookup.
         let literals = members
             .iter()
             .map(|&member| match &self.code.types[member as usize] {

@@ -35,7 +35,7 @@ fn imports_of(
     for uri in plain {
         let absolute = vm.resolve_uri(module, uri)?;
         if !known.contains_key(&absolute) {
-            // The error names it as it is written.
+            // Check here that the module can be read, so that an error can show the URI as it is written.
             vm.readers.read_module(&absolute).map_err(|mut error| {
                 error.message = error.message.replace(&absolute, uri);
                 error
@@ -50,7 +50,7 @@ fn imports_of(
     Ok(found)
 }
 
-/// The graph that some modules are part of, each module with what it imports.
+/// Reads the modules that are reachable from `roots`, and maps each URI to the URIs that it imports.
 fn graph(vm: &mut Vm<'_>, roots: Vec<String>) -> Result<BTreeMap<String, BTreeSet<String>>> {
     let mut graph = BTreeMap::new();
     let mut waiting: VecDeque<String> = roots.into();
@@ -68,6 +68,7 @@ fn graph(vm: &mut Vm<'_>, roots: Vec<String>) -> Result<BTreeMap<String, BTreeSe
     Ok(graph)
 }
 
+/// `importGraph(moduleUris)`: builds an `ImportGraph` of the given absolute URIs.
 fn import_graph(vm: &mut Vm<'_>, _: Value, args: &[Value]) -> Result<Value> {
     let mut roots = Vec::new();
     for uri in vm.heap.set(args::set(args[0])).to_vec() {
@@ -90,7 +91,7 @@ fn import_graph(vm: &mut Vm<'_>, _: Value, args: &[Value]) -> Result<Value> {
             let target = vm.heap.string(target);
             mirrors.push(vm.make_typed(import, &[(uri_name, target)]));
         }
-        // A local dependency is a file.
+        // A module of a local dependency resolves to its file.
         let file = vm.readers.other_uri(&uri).filter(|other| other.starts_with("file:"));
         let key = vm.heap.string(uri);
         imports.push((key, vm.make_set(&mirrors)?));
@@ -104,6 +105,7 @@ fn import_graph(vm: &mut Vm<'_>, _: Value, args: &[Value]) -> Result<Value> {
     Ok(vm.make_typed(class, &fields))
 }
 
+/// A class of `pkl:analyze`.
 fn class_named(vm: &mut Vm<'_>, name: &str) -> Result<ClassId> {
     let module = vm.load_module("pkl:analyze")?;
     let symbol = vm.store.symbol(name);

@@ -1,4 +1,5 @@
 //! `Any`, and the functions of the base module itself.
+//! A function listed in a table implements that Pkl member, given the receiver `this` and type-checked arguments.
 
 use super::{Table, args};
 use crate::error::Result;
@@ -39,6 +40,7 @@ fn infinity(_: &mut Vm<'_>, _: Value, _: &[Value]) -> Result<Value> {
     Ok(Value::Float(f64::INFINITY))
 }
 
+/// `Null(default)`: a null that remembers the value to use when it is amended.
 fn null(vm: &mut Vm<'_>, _: Value, args: &[Value]) -> Result<Value> {
     Ok(Value::Null(Some(vm.heap.add_null(args[0]))))
 }

@@ -1,4 +1,5 @@
-//! Taking the arguments of natives apart. A declaration's types have been checked when a native is called.
+//! Helpers for natives (library members written in Rust). The accessors unwrap arguments, and panic on any other kind of
+//! value, because the call has already checked the declared types.
 
 use crate::error::{ErrorCode, Raised, Result};
 use crate::heap::IntSeq;
@@ -114,7 +115,7 @@ pub(crate) fn join(vm: &mut Vm<'_>, items: &[Value], separator: Value) -> Result
     })
 }
 
-/// What a function gives for each value.
+/// Applies `function` to each item, and returns the results.
 pub(crate) fn applied(vm: &mut Vm<'_>, items: &[Value], function: Value) -> Result<Vec<Value>> {
     let mut results = Vec::with_capacity(items.len());
     for &item in items {
@@ -130,7 +131,7 @@ pub(crate) fn is_distinct(vm: &mut Vm<'_>, items: &[Value]) -> Result<bool> {
     Ok(vm.heap.set(set(distinct)).len() == items.len())
 }
 
-/// The values for which a function gives nothing that it gave for an earlier one.
+/// Keeps the first item for each distinct result of `selector`.
 pub(crate) fn distinct_by(vm: &mut Vm<'_>, items: &[Value], selector: Value) -> Result<Vec<Value>> {
     let mut seen = vm.make_set(&[])?;
     let mut distinct = Vec::new();
@@ -162,7 +163,7 @@ impl Vm<'_> {
         }
     }
 
-    /// A condition that a function gave.
+    /// Applies a predicate, and fails unless it returns a `Boolean`.
     pub(crate) fn holds<const N: usize>(&mut self, function: Value, args: &[Value; N]) -> Result<bool> {
         match self.apply_in_loop(function, args)? {
             Value::False => Ok(false),

@@ -22,6 +22,7 @@ const MAX_REPETITIONS: u32 = 10_000;
 /// How many standard errors from the measured mean the true one lies at most, with a confidence of 99 %.
 const CONFIDENCE: f64 = 2.576;
 
+/// Times the evaluation of the benchmark's `expression`, which must not be a constant.
 fn run_microbenchmark(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let object = args::object(this);
     let name = vm.store.symbol("expression");
@@ -37,6 +38,7 @@ fn run_microbenchmark(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value
     }
     vm.read_property(this, name)?;
     measure(vm, this, |vm| {
+        // A property is cached once it is read, so each repetition needs a fresh copy of the object.
         let copy = vm.unevaluated_copy(object);
         vm.read_property(Value::Object(copy), name).map(|_| ())
     })
@@ -52,6 +54,7 @@ fn is_constant(code: &Code, ix: ExprIx) -> bool {
     }
 }
 
+/// Times the rendering of `output.bytes` of a fresh copy of the benchmark's `sourceModule`.
 fn run_output_benchmark(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let name = vm.store.symbol("sourceModule");
     let module = args::object(vm.read_property(this, name)?);
@@ -62,6 +65,7 @@ fn run_output_benchmark(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Val
     })
 }
 
+/// Times the parsing of the benchmark's `sourceText`.
 fn run_parser_benchmark(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let name = vm.store.symbol("sourceText");
     let text = vm.read_property(this, name)?;
@@ -75,7 +79,7 @@ fn run_parser_benchmark(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Val
     })
 }
 
-/// Does `work` as often as a benchmark says, and tells how long it took.
+/// Times `work` for the benchmark's number of iterations, and returns a `BenchmarkResult`.
 fn measure<'ir>(
     vm: &mut Vm<'ir>,
     benchmark: Value,
@@ -89,6 +93,7 @@ fn measure<'ir>(
     };
     let time = vm.heap.duration(time).value_in(DurationUnit::Nanos);
     let is_verbose = matches!(vm.read_property(benchmark, verbose)?, Value::True);
+    // One trial run tells how many repetitions fill an iteration.
     let once = nanoseconds(vm, 1, &mut work)?;
     let repetitions = repetitions(time, once);
     let mut samples = Vec::new();
@@ -96,9 +101,10 @@ fn measure<'ir>(
         vm.check_count(samples.len())?;
         samples.push(nanoseconds(vm, repetitions, &mut work)?);
     }
-    result(vm, count, repetitions, is_verbose.then_some(&samples), &samples)
+    benchmark_result(vm, count, repetitions, is_verbose.then_some(&samples), &samples)
 }
 
+/// How many runs of `once` nanoseconds fit into `time`, from one up to `MAX_REPETITIONS`.
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
@@ -122,7 +128,8 @@ fn nanoseconds<'ir>(
     Ok(start.elapsed().as_secs_f64() * 1e9 / f64::from(repetitions))
 }
 
-fn result(
+/// Builds a `BenchmarkResult` with the statistics of `samples`, in nanoseconds. `shown` holds the samples to list.
+fn benchmark_result(
     vm: &mut Vm<'_>,
     count: i64,
     repetitions: u32,

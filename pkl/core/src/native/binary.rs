@@ -1,4 +1,5 @@
-//! `pkl:pklbinary`.
+//! The renderer of `pkl:pklbinary`.
+//! A function listed in a table implements that Pkl member, given the receiver `this` and type-checked arguments.
 
 use pkl_data::render::binary;
 
@@ -11,6 +12,7 @@ use crate::vm::Vm;
 pub(super) static METHODS: Table =
     &[("pkl.pklbinary#Renderer.renderDocument", render), ("pkl.pklbinary#Renderer.renderValue", render)];
 
+/// Applies the renderer's converters to the argument, and encodes it as `Bytes` in the `pkl-binary` format.
 fn render(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let tree = converted(vm, this, args[0])?;
     match binary::value(&tree, vm.limits().output) {

@@ -1,4 +1,5 @@
-//! `Bytes`.
+//! The members of `Bytes`.
+//! A function listed in a table implements that Pkl member, given the receiver `this` and type-checked arguments.
 
 use pkl_data::bytes;
 use pkl_data::units::{DataSize, DataSizeUnit};
@@ -27,6 +28,7 @@ pub(super) static PROPERTIES: Table = &[
     ("pkl.base#Bytes.sha256Int", sha256_int),
 ];
 
+/// The contents of a `Bytes` value.
 fn of(vm: &Vm<'_>, value: Value) -> Arc<[u8]> {
     match value {
         Value::Bytes(id) => Arc::clone(vm.heap.bytes_of(id)),
@@ -38,6 +40,7 @@ fn length(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     Ok(args::count(of(vm, this).len()))
 }
 
+/// The length as a `DataSize`, in the largest decimal unit up to gigabytes that it reaches.
 fn size(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let length = i64::try_from(of(vm, this).len()).unwrap_or(i64::MAX);
     let unit = match length {

@@ -1,4 +1,5 @@
-//! `Dynamic`.
+//! The members of `Dynamic`.
+//! A function listed in a table implements that Pkl member, given the receiver `this` and type-checked arguments.
 
 use super::{Table, args, typed};
 use crate::error::Result;
@@ -47,6 +48,7 @@ fn to_list(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     Ok(Value::List(vm.heap.add_list(elements)))
 }
 
+/// `toTyped(class)`: an instance whose visible declared properties are read lazily from the receiver.
 fn to_typed(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let class = args::class(args[0]);
     typed::check_typed(vm, class)?;
@@ -54,6 +56,7 @@ fn to_typed(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let names = typed::property_names(vm, source);
     let converted: Vec<_> = names.into_iter().filter(|name| typed::is_converted(vm, class, *name)).collect();
     let typed = vm.new_instance(class);
+    // The other properties keep the values that they have in a plain instance of the class.
     vm.settle_defaults(typed, &converted);
     vm.forward_properties(typed, source, converted);
     Ok(Value::Object(typed))

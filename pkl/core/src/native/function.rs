@@ -1,4 +1,5 @@
-//! Small classes: functions, `Boolean`, `Class` and `Pair`.
+//! The members of the small classes: functions, `Boolean`, `Class` and `Pair`.
+//! A function listed in a table implements that Pkl member, given the receiver `this` and type-checked arguments.
 
 use super::{Table, args, reflect};
 use crate::error::Result;

@@ -1,4 +1,5 @@
-//! `IntSeq`.
+//! The members of `IntSeq`.
+//! A function listed in a table implements that Pkl member, given the receiver `this` and type-checked arguments.
 
 use super::{Table, args};
 use crate::error::Result;
@@ -48,6 +49,7 @@ fn map(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     Ok(Value::List(vm.heap.add_list(items)))
 }
 
+/// All numbers of the sequence, if they fit in the memory limit.
 fn items(vm: &mut Vm<'_>, this: Value) -> Result<Vec<Value>> {
     let sequence = vm.int_seq(this);
     vm.check_count(sequence.len())?;

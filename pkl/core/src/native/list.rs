@@ -1,4 +1,6 @@
-//! What `List` has and `Set` lacks.
+//! The members of `List` that `Set` lacks.
+//! A function listed in a table implements that Pkl member, given the receiver `this` and type-checked arguments.
+//! `tick` enforces the time and memory limits in loops.
 
 use super::collection::access::distinct;
 use super::collection::search::{search, search_back};
@@ -93,6 +95,7 @@ fn sublist_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value
     })
 }
 
+/// A copy of the list with `item` at `index`.
 fn replaced(vm: &mut Vm<'_>, this: Value, index: usize, item: Value) -> Value {
     let mut items = vm.heap.list(args::list(this)).to_vec();
     items[index] = item;
@@ -104,6 +107,7 @@ fn replace(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let len = len(vm, this);
     match usize::try_from(index).ok().filter(|index| *index < len) {
         Some(index) => Ok(replaced(vm, this, index, args[1])),
+        // The subscript fails with the usual error for an index that is out of range.
         None => vm.subscript(this, args[0]),
     }
 }
@@ -117,6 +121,7 @@ fn replace_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value
     })
 }
 
+/// A copy of the list in which the items of `replacement` take the place of `start..end`.
 fn spliced(vm: &mut Vm<'_>, this: Value, start: usize, end: usize, replacement: Value) -> Value {
     let mut items = vm.heap.list(args::list(this)).to_vec();
     let replacement = vm.collection_items(replacement).expect("the declaration says Collection");
@@ -136,10 +141,12 @@ fn replace_range_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result
     })
 }
 
+/// The index of a search's match, or null.
 fn found_or_null(found: Option<(usize, Value)>) -> Value {
     found.map_or(Value::NULL, |(index, _)| args::count(index))
 }
 
+/// The index of a search's match, or the error that there is none.
 fn found(vm: &mut Vm<'_>, this: Value, found: Option<(usize, Value)>) -> Result<Value> {
     match found {
         Some((index, _)) => Ok(args::count(index)),
@@ -152,8 +159,8 @@ fn found(vm: &mut Vm<'_>, this: Value, found: Option<(usize, Value)>) -> Result<
 }
 
 fn find_index(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let match_ = search(vm, this, args[0])?;
-    found(vm, this, match_)
+    let matched = search(vm, this, args[0])?;
+    found(vm, this, matched)
 }
 
 fn find_index_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
@@ -161,8 +168,8 @@ fn find_index_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Va
 }
 
 fn find_last_index(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let match_ = search_back(vm, this, args[0])?;
-    found(vm, this, match_)
+    let matched = search_back(vm, this, args[0])?;
+    found(vm, this, matched)
 }
 
 fn find_last_index_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
@@ -186,6 +193,7 @@ fn locate(
     Ok(None)
 }
 
+/// The error for an element that is not in the list.
 fn missing(vm: &mut Vm<'_>, this: Value, wanted: Value) -> Result<Failure> {
     let element = vm.show_shallow(wanted)?;
     let collection = vm.show_shallow(this)?;

@@ -1,4 +1,6 @@
-//! `Listing`.
+//! The members of `Listing`, whose elements are evaluated when they are read.
+//! A function listed in a table implements that Pkl member, given the receiver `this` and type-checked arguments.
+//! `tick` enforces the time and memory limits in loops.
 
 use super::{Table, args};
 use crate::error::{ErrorCode, Raised, Result};
@@ -79,6 +81,7 @@ fn distinct_by(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     vm.make_listing(&distinct)
 }
 
+/// The listing's length, or an error if it is empty.
 fn non_empty(vm: &Vm<'_>, this: Value) -> Result<usize> {
     match len(vm, this) {
         0 => Err(Raised::new(ErrorCode::InvalidArgument, "Expected a non-empty Listing.")),
@@ -176,6 +179,7 @@ fn join(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 }
 
 fn to_list(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
+    // The list is cached in the listing.
     vm.derived(
         args::object(this),
         |items| &mut items.collection,

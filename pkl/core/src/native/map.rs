@@ -1,4 +1,6 @@
-//! `Map`.
+//! The members of `Map`.
+//! A function listed in a table implements that Pkl member, given the receiver `this` and type-checked arguments.
+//! `tick` enforces the time and memory limits in loops.
 
 use super::collection::transform::expect_pair;
 use super::{Table, args, typed};
@@ -180,7 +182,7 @@ fn to_map(_: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     Ok(this)
 }
 
-/// Splits entries into those whose key is a string, which can be properties, and the others.
+/// Makes a `Dynamic` in which string keys become properties, and other keys entries.
 fn to_dynamic(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let mut properties = Vec::new();
     let mut entries = Vec::new();
@@ -197,6 +199,7 @@ fn to_dynamic(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 /// get such an instance of a class that is known only at run time. The official evaluator ignores the key.
 const LATE_BOUND: &str = "$lateBound";
 
+/// `toTyped(class)`: an instance whose visible declared properties are set from the string keys.
 fn to_typed(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let class = args::class(args[0]);
     typed::check_typed(vm, class)?;
@@ -213,6 +216,7 @@ fn to_typed(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     }
     let typed = vm.make_typed(class, &properties);
     if !is_late_bound {
+        // The other properties keep the values that they have in a plain instance of the class.
         let given: Vec<_> = properties.iter().map(|(name, _)| *name).collect();
         vm.settle_defaults(args::object(typed), &given);
     }

@@ -1,4 +1,6 @@
-//! `Mapping`.
+//! The members of `Mapping`, whose values are evaluated when they are read.
+//! A function listed in a table implements that Pkl member, given the receiver `this` and type-checked arguments.
+//! `tick` enforces the time and memory limits in loops.
 
 use super::{Table, args};
 use crate::error::Result;
@@ -41,6 +43,7 @@ fn is_empty(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     Ok(Value::boolean(len(vm, this) == 0))
 }
 
+/// The keys as a `Set`, which is cached in the mapping.
 fn keys(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     vm.derived(
         args::object(this),
@@ -98,6 +101,7 @@ fn any(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     Ok(Value::False)
 }
 
+/// Evaluates all entries into a `Map`, which is cached in the mapping.
 fn to_map(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     vm.derived(
         args::object(this),

@@ -56,6 +56,7 @@ fn float(value: Value) -> f64 {
     args::number(value).to_f64()
 }
 
+/// Applies `function` to the first argument as a float.
 fn of_float(args: &[Value], function: impl Fn(f64) -> f64) -> Value {
     Value::Float(function(float(args[0])))
 }
@@ -101,6 +102,7 @@ fn two_positive(args: &[Value]) -> Result<(i64, i64)> {
     }
 }
 
+/// The greatest common divisor, by Euclid's algorithm.
 fn divisor(mut x: i64, mut y: i64) -> i64 {
     while y != 0 {
         let remainder = x % y;
@@ -148,7 +150,7 @@ fn max(_: &mut Vm<'_>, _: Value, args: &[Value]) -> Result<Value> {
     Ok(chosen(args, i64::max, |x, y| if is_less(x, y) { y } else { x }))
 }
 
-/// Integers are compared exactly, other numbers as floats; not-a-number wins.
+/// Picks one of two numbers: with `of_ints` if both are integers, otherwise with `of_floats`. Any NaN gives NaN.
 fn chosen(args: &[Value], of_ints: impl Fn(i64, i64) -> i64, of_floats: impl Fn(f64, f64) -> f64) -> Value {
     if let (Number::Int(x), Number::Int(y)) = (args::number(args[0]), args::number(args[1])) {
         return Value::Int(of_ints(x, y));

@@ -132,6 +132,7 @@ static TABLES: &[(Table, Table)] = &[
 
 type Index = FxHashMap<&'static str, NativeMethod>;
 
+/// The methods and the properties by name, indexed on first use.
 fn index() -> &'static (Index, Index) {
     static INDEX: OnceLock<(Index, Index)> = OnceLock::new();
     INDEX.get_or_init(|| {

@@ -1,4 +1,5 @@
-//! `Module`.
+//! The members of `Module`.
+//! A function listed in a table implements that Pkl member, given the receiver `this` and type-checked arguments.
 
 use super::{Table, args};
 use crate::error::{ErrorCode, Raised, Result};

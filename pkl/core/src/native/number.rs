@@ -1,4 +1,5 @@
-//! `Int` and `Float`.
+//! The members of `Int` and `Float`.
+//! A function listed in a table implements that Pkl member, given the receiver `this` and type-checked arguments.
 
 use pkl_data::number::{self, Number};
 use pkl_data::units::{DataSize, DataSizeUnit, Duration, DurationUnit, Unit as _};
@@ -61,6 +62,7 @@ pub(super) static PROPERTIES: Table = &[
     ("pkl.base#Float.isNonZero", is_non_zero),
 ];
 
+/// Returns the receiver, for members such as `Int.round` that change nothing.
 fn itself(_: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     Ok(this)
 }

@@ -31,7 +31,7 @@ fn parse_json(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let tree = json::parse(&source, use_mapping).map_err(|error| {
         Raised::new(ErrorCode::Parse, "Error parsing JSON document.").with_hint(error.to_string())
     })?;
-    Maker::new(vm, this, None)?.value(vm, tree)
+    ValueBuilder::new(vm, this, None)?.value(vm, tree)
 }
 
 fn yaml_options(vm: &mut Vm<'_>, this: Value) -> Result<yaml::Options> {
@@ -45,6 +45,7 @@ fn yaml_options(vm: &mut Vm<'_>, this: Value) -> Result<yaml::Options> {
     })
 }
 
+/// The error for YAML that cannot be parsed. An exceeded limit is named in the message, other causes in the hint.
 fn yaml_failure(error: &yaml::YamlError) -> Failure {
     if error.is_limit {
         Raised::new(ErrorCode::Parse, format!("Error parsing YAML document: {error}"))
@@ -59,7 +60,7 @@ fn parse_yaml(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let (documents, aliases) =
         yaml::parse_with_aliases(&source, &options).map_err(|error| yaml_failure(&error))?;
     let tree = yaml::only(documents).map_err(|error| yaml_failure(&error))?;
-    Maker::new(vm, this, Some(aliases))?.value(vm, tree)
+    ValueBuilder::new(vm, this, Some(aliases))?.value(vm, tree)
 }
 
 fn parse_all_yaml(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
@@ -67,13 +68,13 @@ fn parse_all_yaml(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value>
     let options = yaml_options(vm, this)?;
     let (documents, aliases) =
         yaml::parse_with_aliases(&source, &options).map_err(|error| yaml_failure(&error))?;
-    let mut maker = Maker::new(vm, this, Some(aliases))?;
-    let items = documents.into_iter().map(|document| maker.value(vm, document)).collect::<Result<_>>()?;
+    let mut builder = ValueBuilder::new(vm, this, Some(aliases))?;
+    let items = documents.into_iter().map(|document| builder.value(vm, document)).collect::<Result<_>>()?;
     Ok(Value::List(vm.heap.add_list(items)))
 }
 
-/// Makes values of the trees of one text, converted from the leaves up.
-struct Maker {
+/// Turns parsed trees into heap values, applying the parser's converters from the leaves up.
+struct ValueBuilder {
     converters: Option<Converters>,
     /// Whether keys are converted too, as those of YAML are.
     converts_keys: bool,
@@ -82,10 +83,12 @@ struct Maker {
     aliases: FxHashMap<usize, usize>,
     /// The collections so far, if there are aliases. What is in one is converted where it is first written.
     made: FxHashMap<usize, Value>,
+    /// The number of the next node. Nodes, including keys, are numbered in the order of the text.
     next: usize,
 }
 
-impl Maker {
+impl ValueBuilder {
+    /// A builder for the converters of `parser`. `yaml_aliases` is `None` for JSON.
     fn new(vm: &mut Vm<'_>, parser: Value, yaml_aliases: Option<yaml::Aliases>) -> Result<Self> {
         Ok(Self {
             converters: Converters::of_renderer(vm, parser)?,
@@ -97,16 +100,19 @@ impl Maker {
         })
     }
 
+    /// Builds a tree's value, and applies the converter for its class or path.
     fn value(&mut self, vm: &mut Vm<'_>, tree: Tree) -> Result<Value> {
         let made = self.unconverted(vm, tree)?;
         self.converters.as_ref().map_or(Ok(made), |converters| converters.convert(vm, made, &self.path))
     }
 
+    /// Builds a tree's value with its members converted, but not the value itself.
     fn unconverted(&mut self, vm: &mut Vm<'_>, tree: Tree) -> Result<Value> {
         vm.tick()?;
         vm.check_stack()?;
         let number = self.next;
         self.next += 1;
+        // A YAML alias reuses the value that was built for its anchor.
         if let Some(&repeated) = self.aliases.get(&number).and_then(|first| self.made.get(first)) {
             return Ok(repeated);
         }
@@ -141,6 +147,7 @@ impl Maker {
         Ok(made)
     }
 
+    /// Builds a `Dynamic`, in which keys that are strings after conversion become properties.
     fn dynamic(&mut self, vm: &mut Vm<'_>, members: Vec<Member>) -> Result<Value> {
         let mut properties = Vec::new();
         let mut entries = Vec::new();
@@ -148,6 +155,7 @@ impl Maker {
         for member in members {
             let (key, tree) = match member {
                 Member::Property(name, tree) if !self.converts_keys || self.converters.is_none() => {
+                    // The key is not built as a value, but still counts as a node.
                     let name = vm.store.symbol(&name);
                     self.next += 1;
                     properties.push((name, self.at(vm, Step::Property(name), tree)?));
@@ -168,7 +176,7 @@ impl Maker {
         vm.make_dynamic(&properties, &entries, &elements)
     }
 
-    /// In a path a key is a property, whatever kind of object it goes into.
+    /// Builds and converts a key and its value. In converter paths a key counts as a property, even in a `Mapping`.
     fn entry(&mut self, vm: &mut Vm<'_>, key: Tree, tree: Tree) -> Result<(Value, Value)> {
         let path = std::mem::take(&mut self.path);
         let key = self.unconverted(vm, key)?;
@@ -179,6 +187,7 @@ impl Maker {
         Ok((converted, self.at(vm, Step::Property(name), tree)?))
     }
 
+    /// Builds and converts a member's value, with `step` added to the path.
     fn at(&mut self, vm: &mut Vm<'_>, step: Step, tree: Tree) -> Result<Value> {
         self.path.push(step);
         let made = self.value(vm, tree)?;

@@ -8,6 +8,7 @@ use crate::vm::Vm;
 
 pub(super) static METHODS: Table = &[("pkl.EvaluatorSettings#located", located)];
 
+/// `located(path, file, onWindows)`: resolves `path` against the directory of the `file:` URI, and normalises it.
 fn located(vm: &mut Vm<'_>, _: Value, args: &[Value]) -> Result<Value> {
     let path = vm.str(args[0]);
     let uri = vm.str(args[1]);
@@ -30,13 +31,15 @@ fn has_drive(path: &str) -> bool {
     matches!(path.as_bytes(), [letter, b':', ..] if letter.is_ascii_alphabetic())
 }
 
-/// All of these have forward slashes.
+/// Resolves `path` against a directory by the rules of Windows. Arguments and result use forward slashes.
 fn on_windows(host: &str, directory: &str, path: &str) -> String {
+    // A URI with a host names a UNC share, and `/C:/…` a drive.
     let directory = match directory.strip_prefix('/') {
         _ if !host.is_empty() => format!("//{host}{directory}"),
         Some(rest) if has_drive(rest) => rest.to_owned(),
         _ => directory.to_owned(),
     };
+    // A path with one leading slash is relative to the root of the directory's drive or share.
     let whole = match path.strip_prefix('/') {
         _ if has_drive(path) || path.starts_with("//") => path.to_owned(),
         Some(_) => format!("{}{path}", split_root(&directory).0),

@@ -1,4 +1,4 @@
-//! `pkl:platform` and `pkl:release`: what a program runs on.
+//! `pkl:platform` and `pkl:release`: the system and the evaluator's version.
 
 use std::sync::OnceLock;
 
@@ -46,7 +46,7 @@ fn architecture() -> &'static str {
     }
 }
 
-/// An object of a class that a module of the library declares.
+/// Creates an instance of a library module's class, with these properties.
 fn make(vm: &mut Vm<'_>, module: &str, class: &str, fields: &[(&str, Value)]) -> Result<Value> {
     let id = vm.load_module(module)?;
     let name = vm.store.symbol(class);

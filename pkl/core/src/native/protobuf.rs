@@ -1,4 +1,5 @@
-//! The renderer of `pkl:protobuf`.
+//! The renderer of `pkl:protobuf`. The text format depends on the declared types of properties, which an exported tree
+//! lacks, so most of this file looks those up.
 
 use pkl_data::RenderError;
 use pkl_data::render::textproto::{self, FieldType};
@@ -33,7 +34,7 @@ fn value(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     render(vm, this, args[0], textproto::value)
 }
 
-/// The official evaluator gives the name of the mirror's class.
+/// `renderType`: returns the simple name of the argument's own class, as the official evaluator does.
 fn render_type(vm: &mut Vm<'_>, _: Value, args: &[Value]) -> Result<Value> {
     let class = vm.class_of(args[0])?;
     let name = vm.class_name(class);
@@ -41,6 +42,7 @@ fn render_type(vm: &mut Vm<'_>, _: Value, args: &[Value]) -> Result<Value> {
     Ok(vm.heap.string(simple))
 }
 
+/// Exports `value` with the renderer's converters, gathers its declared types, and formats it with `render`.
 fn render(
     vm: &mut Vm<'_>,
     this: Value,
@@ -50,7 +52,7 @@ fn render(
     let indent = text(vm, this, "indent")?;
     let tree = converted(vm, this, value)?;
     let mut types = Types::default();
-    types.learn(vm, &tree)?;
+    types.collect_from(vm, &tree)?;
     let options = textproto::Options {
         indent,
         field_type: &|class, name| types.field_type(class, name),
@@ -59,7 +61,7 @@ fn render(
     rendered(vm, value, render(&tree, &options))
 }
 
-/// The properties of the classes in a tree that are declared as unions.
+/// The field types of the classes in a tree, by class name and property name.
 #[derive(Default)]
 struct Types {
     classes: FxHashMap<String, FxHashMap<String, FieldType>>,
@@ -71,8 +73,8 @@ impl Types {
         fields.and_then(|fields| fields.get(name)).cloned().unwrap_or_default()
     }
 
-    /// Notes the declared types of all objects in a tree, which is no deeper than trees are.
-    fn learn(&mut self, vm: &mut Vm<'_>, tree: &Tree) -> Result<()> {
+    /// Records the field types of each class that has an instance in the tree.
+    fn collect_from(&mut self, vm: &mut Vm<'_>, tree: &Tree) -> Result<()> {
         vm.check_stack()?;
         match tree {
             Tree::Typed(typed) => {
@@ -80,16 +82,16 @@ impl Types {
                     let fields = fields(vm, typed)?;
                     class.insert(fields);
                 }
-                typed.properties.iter().try_for_each(|(_, value)| self.learn(vm, value))
+                typed.properties.iter().try_for_each(|(_, value)| self.collect_from(vm, value))
             }
             Tree::List(items) | Tree::Set(items) | Tree::Listing(items) => {
-                items.iter().try_for_each(|item| self.learn(vm, item))
+                items.iter().try_for_each(|item| self.collect_from(vm, item))
             }
             Tree::Map(entries) | Tree::Mapping(entries) => {
-                entries.iter().try_for_each(|(_, value)| self.learn(vm, value))
+                entries.iter().try_for_each(|(_, value)| self.collect_from(vm, value))
             }
             Tree::Dynamic(members) => {
-                members.iter().map(Member::value).try_for_each(|value| self.learn(vm, value))
+                members.iter().map(Member::value).try_for_each(|value| self.collect_from(vm, value))
             }
             _ => Ok(()),
         }
@@ -113,11 +115,11 @@ impl<'ir> Vm<'ir> {
         self.heap.class_ids().find(|&id| *self.class_name(id) == *name)
     }
 
-    /// What protocol buffers need to know of the declared type of a property.
+    /// Describes the nearest declared type of a property, searching from `class` up through its superclasses.
     fn field_type(&mut self, class: ClassId, name: &str) -> Result<FieldType> {
         let symbol = self.store.symbol(name);
-        let lines: Vec<ClassId> = self.class(class).display.iter().rev().copied().collect();
-        for class in lines {
+        let ancestors: Vec<ClassId> = self.class(class).display.iter().rev().copied().collect();
+        for class in ancestors {
             let module = self.module(self.class(class).module).ir;
             let members = self.store.class_members(module, self.class(class).ir);
             let declared =
@@ -129,6 +131,7 @@ impl<'ir> Vm<'ir> {
         Ok(FieldType::default())
     }
 
+    /// Describes a declared type for the text format: its unions, its key types, and the class that it requires.
     fn field_type_of(&mut self, code: &'ir Code) -> Result<FieldType> {
         let Some(ty) = code.ty else { return Ok(FieldType::default()) };
         let ty = bare(code, ty);
@@ -184,6 +187,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    /// Whether `has_refused_keys` holds for any of the types.
     fn have_refused_keys(&mut self, code: &'ir Code, types: &[TyIx]) -> Result<bool> {
         for &ty in types {
             if self.has_refused_keys(code, ty)? {
@@ -193,7 +197,7 @@ impl<'ir> Vm<'ir> {
         Ok(false)
     }
 
-    /// What keys of a type are in protocol buffers, if they can be keys there.
+    /// Whether a key type is a `String`, `Int` or `Boolean` in protocol buffers; `None` if it cannot be a key there.
     fn key_kind(&mut self, code: &'ir Code, ty: TyIx) -> Result<Option<Known>> {
         self.check_stack()?;
         match &code.types[ty as usize] {
@@ -230,13 +234,14 @@ impl<'ir> Vm<'ir> {
         &*self.module(alias.module).ir.uri == "pkl:base" && SIZED_INTEGERS.contains(&&*name)
     }
 
+    /// The type that an alias stands for.
     fn alias_target(&mut self, alias: TypeAliasId) -> Option<(&'ir Code, TyIx)> {
         let code = self.store.alias_type(self.heap.alias(alias).ir);
         code.ty.map(|ty| (code, ty))
     }
 
-    /// The displayed name of the class that values of a type must have, if the type is no more than a class and
-    /// not one that all messages have.
+    /// The name of the class that a type requires, if the type is a plain or nullable class other than `Any` and
+    /// `Typed`. Aliases are followed.
     fn exact_class(&mut self, mut code: &'ir Code, mut ty: TyIx) -> Result<Option<Arc<str>>> {
         loop {
             match &code.types[ty as usize] {
@@ -288,7 +293,7 @@ impl<'ir> Vm<'ir> {
         })
     }
 
-    /// For each class below one of a union's, the simple name of the nearest of those.
+    /// Maps each loaded subclass of one of a union's classes to the simple name of its nearest ancestor in the union.
     fn wrappers(&self, union: &[Option<ClassId>]) -> Vec<(Arc<str>, Arc<str>)> {
         if union.is_empty() {
             return Vec::new();

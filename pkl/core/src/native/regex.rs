@@ -1,4 +1,6 @@
-//! `Regex` and `RegexMatch`.
+//! The members of `Regex`, and the construction of `RegexMatch` objects.
+//! A function listed in a table implements that Pkl member, given the receiver `this` and type-checked arguments.
+//! `tick` enforces the time and memory limits in loops.
 
 use pkl_data::text::utf16_index;
 use pkl_regex::{Budget, LimitError};
@@ -17,13 +19,13 @@ pub(super) static METHODS: Table = &[
 pub(super) static PROPERTIES: Table =
     &[("pkl.base#Regex.pattern", pattern), ("pkl.base#Regex.groupCount", group_count)];
 
-/// A match that took too long.
+/// The error for a match that used up its budget of steps or time.
 pub(super) fn limit_exceeded(error: LimitError) -> Failure {
     Raised::new(ErrorCode::LimitExceeded, error.to_string())
 }
 
 impl Vm<'_> {
-    /// What a search may use up.
+    /// The budget for one search: the default limits, and the evaluation's deadline.
     pub(super) fn regex_budget(&self) -> Budget {
         Budget { deadline: self.deadline(), ..Budget::default() }
     }
@@ -36,6 +38,7 @@ fn id(value: Value) -> RegexId {
     }
 }
 
+/// `Regex(pattern)`: compiles a pattern, once for each evaluation.
 fn regex(vm: &mut Vm<'_>, _: Value, args: &[Value]) -> Result<Value> {
     let pattern = vm.str(args[0]);
     if let Some(known) = vm.heap.known_regex(pattern) {
@@ -96,6 +99,7 @@ pub(super) fn regex_match(vm: &mut Vm<'_>, text: &str, groups: &[Option<(usize, 
     single(vm, text, start, end, items)
 }
 
+/// One `RegexMatch` object for the bytes `start..end` of `text`.
 fn single(vm: &mut Vm<'_>, text: &str, start: usize, end: usize, groups: Vec<Value>) -> Result<Value> {
     let class = vm.known(Known::RegexMatch)?;
     let value = vm.heap.string(&text[start..end]);

@@ -31,8 +31,8 @@ pub(super) static PROPERTIES: Table = &[];
 /// How a format renders a tree.
 pub(crate) type Rendering<'r> = &'r dyn Fn(&Tree) -> std::result::Result<String, RenderError>;
 
-/// A value rendered, converted as `renderer` says. `mixed` names a format that has no objects with both
-/// elements and other members.
+/// Exports `value` with the converters of `renderer`, and formats it with `rendering`. `mixed` is the format's name if
+/// it rejects objects that have both elements and other members.
 pub(crate) fn render(
     vm: &mut Vm<'_>,
     renderer: Value,
@@ -44,7 +44,7 @@ pub(crate) fn render(
     rendered(vm, value, rendering(&tree))
 }
 
-/// Lets an exporter go through a value for a renderer. What that refuses is an error at the place of its definition.
+/// Runs `work` with an exporter for `renderer`. If the format rejects a value, the error points at its definition.
 fn walk<T>(
     vm: &mut Vm<'_>,
     renderer: Value,
@@ -75,6 +75,7 @@ fn json_value(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     Ok(vm.heap.string(text))
 }
 
+/// Streams `value` into a JSON writer, without building a tree.
 fn written_json<'o>(
     vm: &mut Vm<'_>,
     renderer: Value,
@@ -109,6 +110,7 @@ pub(crate) fn rendered(
     }
 }
 
+/// Converts a renderer's error, and points it at the definition of the offending member of `value`.
 pub(crate) fn render_failure(vm: &mut Vm<'_>, value: Value, error: &RenderError) -> Failure {
     let mut failure = Raised::new(ErrorCode::Render, error.message.clone());
     failure.hint = error.hint.map(str::to_owned);
@@ -144,6 +146,7 @@ fn place_of(vm: &mut Vm<'_>, root: Value, path: &[PathStep]) -> Option<(crate::i
         };
         let Some(member) = member else { break };
         let definition = vm.slot_at(member).member;
+        // Keep the deepest known place, preferring a property's declaration in its class.
         if let Some(declared) = declaration(vm, object, step) {
             place = Some((declared.module, declared.span));
         } else if definition.source_is_code() {
@@ -161,13 +164,13 @@ fn declaration<'ir>(vm: &Vm<'ir>, object: ObjectId, step: &PathStep) -> Option<&
     Some(property.typed.map_or(property.member, |(member, _)| member))
 }
 
-/// An option of a renderer.
+/// Reads a Boolean option of a renderer or parser.
 pub(crate) fn flag(vm: &mut Vm<'_>, renderer: Value, name: &str) -> Result<bool> {
     let name = vm.store.symbol(name);
     Ok(matches!(vm.read_property(renderer, name)?, Value::True))
 }
 
-/// A text option of a renderer; none if it is null.
+/// Reads a string option of a renderer or parser; null gives the empty string.
 pub(crate) fn text(vm: &mut Vm<'_>, renderer: Value, name: &str) -> Result<String> {
     let name = vm.store.symbol(name);
     match vm.read_property(renderer, name)? {

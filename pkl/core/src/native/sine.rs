@@ -44,16 +44,18 @@ pub(super) fn cos(x: f64) -> f64 {
 /// A number and, if it was reduced, what rounding took from it.
 type Angle = (f64, Option<f64>);
 
+/// The sine of `quadrant` right angles plus `angle`.
 fn in_quadrant(quadrant: u32, angle: Angle) -> f64 {
     let value = if quadrant.is_multiple_of(2) { near_sine(angle) } else { near_cosine(angle) };
     if quadrant % 4 < 2 { value } else { -value }
 }
 
+/// The upper 32 bits of a float's magnitude: its exponent and the first 20 bits of its fraction.
 fn high_word(x: f64) -> u64 {
     x.abs().to_bits() >> 32
 }
 
-/// How many right angles are nearest to a positive number, and what is left.
+/// Range reduction: the nearest number of right angles to a positive `x`, and the remainder. `None` if `x` is too large.
 #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the count is below 2^20")]
 fn reduced(x: f64) -> Option<(u32, Angle)> {
     if high_word(x) <= high_word(FRAC_PI_4) {
@@ -65,6 +67,7 @@ fn reduced(x: f64) -> Option<(u32, Angle)> {
     let count = (x * FRAC_2_PI + 0.5).floor();
     let mut rest = x - count * HALF_PI[0].0;
     let mut tail = count * HALF_PI[0].1;
+    // The subtraction may have cancelled many bits. If so, refine it with further pieces of π/2.
     if count >= 32.0 || high_word(x) == high_word(count * FRAC_PI_2) {
         for ((piece, after), most_lost) in HALF_PI[1..].iter().zip([16, 49]) {
             if (high_word(x) >> 20).saturating_sub(high_word(rest - tail) >> 20) <= most_lost {
@@ -80,10 +83,12 @@ fn reduced(x: f64) -> Option<(u32, Angle)> {
     Some((count as u32, (angle, Some((rest - angle) - tail))))
 }
 
+/// Evaluates a polynomial in `square` by Horner's rule. The constant coefficient comes first.
 fn polynomial(coefficients: &[f64], square: f64) -> f64 {
     coefficients.iter().rev().fold(0.0, |sum, coefficient| coefficient + square * sum)
 }
 
+/// The sine of an angle of at most about π/4.
 fn near_sine((x, tail): Angle) -> f64 {
     let square = x * x;
     let cube = square * x;
@@ -94,6 +99,7 @@ fn near_sine((x, tail): Angle) -> f64 {
     }
 }
 
+/// The cosine of an angle of at most about π/4.
 fn near_cosine((x, tail): Angle) -> f64 {
     let square = x * x;
     let higher = square * (square * polynomial(&COSINE, square)) - x * tail.unwrap_or(0.0);

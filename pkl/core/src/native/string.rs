@@ -1,4 +1,6 @@
 //! `String`: its properties, parts of it, and what it is read as. Searching is in `string_search`.
+//! A function listed in a table implements that Pkl member, given the receiver `this` and type-checked arguments.
+//! `tick` enforces the time and memory limits in loops.
 
 use pkl_data::bytes::{self, Charset};
 use pkl_data::display::excerpt;
@@ -66,8 +68,8 @@ pub(super) static PROPERTIES: Table = &[
     ("pkl.base#String.codePoints", code_points),
 ];
 
-/// A failure with the string it is about.
-fn about(code: ErrorCode, message: impl std::fmt::Display, text: &str) -> Failure {
+/// An error whose message ends with an excerpt of `text`.
+fn error_with_string(code: ErrorCode, message: impl std::fmt::Display, text: &str) -> Failure {
     Raised::new(code, format!("{message}\nString: {}", excerpt(&Tree::from(text))))
 }
 
@@ -85,6 +87,7 @@ fn natural(value: Value) -> Result<usize> {
 /// Fails if a text of so many bytes would exceed the memory limit.
 fn reserve(vm: &mut Vm<'_>, bytes: usize) -> Result<()> {
     if vm.heap.bytes().saturating_add(bytes) > vm.limits().memory {
+        // Counting the bytes makes the check below fail with the usual error.
         vm.heap.charge(bytes);
     }
     vm.check_limits()
@@ -139,9 +142,10 @@ fn base64(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     Ok(vm.heap.string(encoded))
 }
 
+/// Decodes the receiver as base 64.
 fn decoded(vm: &Vm<'_>, this: Value) -> Result<Vec<u8>> {
     let text = vm.str(this);
-    bytes::from_base64(text).map_err(|error| about(ErrorCode::Parse, error, text))
+    bytes::from_base64(text).map_err(|error| error_with_string(ErrorCode::Parse, error, text))
 }
 
 fn base64_decoded(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
@@ -174,7 +178,7 @@ fn get_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 fn substring(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let text = vm.str(this);
     let part = text::substring(text, args::int(args[0]), args::int(args[1]))
-        .map_err(|error| about(ErrorCode::OutOfRange, error, text))?
+        .map_err(|error| error_with_string(ErrorCode::OutOfRange, error, text))?
         .to_owned();
     Ok(vm.heap.string(part))
 }
@@ -187,7 +191,7 @@ fn substring_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Val
 fn replace_range(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let text = vm.str(this);
     let replaced = text::replace_range(text, args::int(args[0]), args::int(args[1]), vm.str(args[2]))
-        .map_err(|error| about(ErrorCode::OutOfRange, error, text))?;
+        .map_err(|error| error_with_string(ErrorCode::OutOfRange, error, text))?;
     Ok(vm.heap.string(replaced))
 }
 
@@ -298,9 +302,9 @@ fn pad_end(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     Ok(vm.heap.string(padded))
 }
 
-/// A string that isn't of the form that a type needs.
+/// The error for a string that cannot be parsed as `class`.
 fn unreadable(vm: &Vm<'_>, this: Value, class: &str) -> Failure {
-    about(ErrorCode::Parse, format_args!("Cannot parse string as `{class}`."), vm.str(this))
+    error_with_string(ErrorCode::Parse, format_args!("Cannot parse string as `{class}`."), vm.str(this))
 }
 
 fn to_int(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
@@ -330,7 +334,7 @@ fn to_boolean_or_null(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value
 fn encode_to_bytes(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let charset = charset(vm, args[0]);
     let encoded: Arc<[u8]> = match (charset, this) {
-        // The bytes of the text are what it is kept as.
+        // Strings are stored as UTF-8, so their bytes need no conversion.
         (Charset::Utf8, Value::String(id)) => vm.heap.shared_text(id).into(),
         _ => charset.encode(vm.str(this)).into(),
     };

@@ -1,4 +1,6 @@
 //! `String`: finding, replacing and splitting with a text or a regular expression.
+//! A function listed in a table implements that Pkl member, given the receiver `this` and type-checked arguments.
+//! `tick` enforces the time and memory limits in loops.
 
 use pkl_data::display::excerpt;
 use pkl_data::text::{self, Found, Pattern, PatternError, Which};
@@ -29,7 +31,7 @@ pub(super) static METHODS: Table = &[
     ("pkl.base#String.splitLimit", split_limit),
 ];
 
-/// What is sought.
+/// A `String` or `Regex` argument as a search pattern.
 fn pattern<'v>(vm: &'v Vm<'_>, value: Value) -> Pattern<'v> {
     match value {
         Value::String(id) => Pattern::Literal(vm.heap.text(id)),
@@ -74,6 +76,7 @@ fn position(vm: &Vm<'_>, this: Value, pattern: Value, last: bool) -> Result<Opti
     Ok(found.map(|found| args::count(text::index_of_byte(text, found.start()))))
 }
 
+/// The error for a pattern that does not occur in the string.
 fn not_found(vm: &Vm<'_>, this: Value, pattern: Value) -> Failure {
     let (kind, pattern) = match pattern {
         Value::Regex(id) => ("regex", Tree::Regex(vm.heap.regex(id).pattern().into())),
@@ -103,6 +106,7 @@ fn last_index_of_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result
     Ok(position(vm, this, args[0], true)?.unwrap_or(Value::NULL))
 }
 
+/// Replaces the first, the last or all matches of the first argument with the second.
 fn replace(vm: &mut Vm<'_>, this: Value, args: &[Value], which: Which) -> Result<Value> {
     let replaced = pattern(vm, args[0])
         .replace(which, vm.str(this), vm.str(args[1]), &mut vm.regex_budget())
@@ -132,6 +136,7 @@ fn found(vm: &Vm<'_>, this: Value, pattern: Value, which: Which) -> Result<Vec<F
     self::pattern(vm, pattern).find(which, vm.str(this), &mut vm.regex_budget()).map_err(limit_exceeded)
 }
 
+/// Replaces matches of the first argument with the result of applying the second to each `RegexMatch`.
 fn replace_mapped(vm: &mut Vm<'_>, this: Value, args: &[Value], which: Which) -> Result<Value> {
     let Value::String(id) = this else { panic!("the declaration says String, not {this:?}") };
     let text = vm.heap.shared_text(id);
@@ -146,7 +151,7 @@ fn replace_mapped(vm: &mut Vm<'_>, this: Value, args: &[Value], which: Which) ->
                 return Err(vm.mismatch(class, other)?);
             }
         };
-        // The official evaluator escapes the text for a single replacement, and leaves it so.
+        // For a single replacement the official evaluator escapes `\` and `$`, and the escapes reach the result.
         let piece = if which == Which::All { piece } else { piece.replace('\\', "\\\\").replace('$', "\\$") };
         pieces.push((found, piece));
     }
@@ -165,6 +170,7 @@ fn replace_all_mapped(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Va
     replace_mapped(vm, this, args, Which::All)
 }
 
+/// Splits the string at the pattern's matches into a `List`, of at most `limit` parts if one is given.
 fn parts(vm: &mut Vm<'_>, this: Value, pattern: Value, limit: Option<usize>) -> Result<Value> {
     let matches = found(vm, this, pattern, Which::All)?;
     vm.check_count(matches.len())?;

@@ -1,4 +1,5 @@
-//! `Typed`, and what it has in common with `Dynamic`.
+//! The members of `Typed`, and those that it shares with `Dynamic`.
+//! A function listed in a table implements that Pkl member, given the receiver `this` and type-checked arguments.
 
 use pkl_parser::Symbol;
 use pkl_parser::ast::ModifierKind;
@@ -23,6 +24,7 @@ pub(super) static PROPERTIES: Table = &[];
 pub(super) fn has_property(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let name = vm.store.symbol(vm.str(args[0]));
     let object = args::object(this);
+    // Classes, aliases and imports have slots but are not properties. External properties have no slot.
     let declares = match vm.heap.find_property(object, PropertyKey::Named(name)) {
         Some(index) => !matches!(
             vm.heap.slot(index).member.source,
@@ -65,6 +67,7 @@ pub(super) fn property_names(vm: &mut Vm<'_>, object: ObjectId) -> Vec<Symbol> {
     names.collect()
 }
 
+/// Makes a `Dynamic` whose properties are read lazily from the receiver's visible ones.
 fn to_dynamic(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let source = args::object(this);
     let dynamic = vm.make_dynamic(&[], &[], &[])?;
@@ -82,7 +85,7 @@ fn to_map(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     vm.make_map(&pairs)
 }
 
-/// Whether `toTyped` can make an object of a class.
+/// Fails unless `toTyped` can instantiate `class`.
 pub(super) fn check_typed(vm: &mut Vm<'_>, class: ClassId) -> Result<()> {
     if !vm.is_kind(class, Known::Typed)? {
         let name = vm.class_name(class);

@@ -1,4 +1,5 @@
-//! `Duration` and `DataSize`.
+//! The members of `Duration` and `DataSize`.
+//! A function listed in a table implements that Pkl member, given the receiver `this` and type-checked arguments.
 
 use pkl_data::units::{DataSize, DataSizeUnit, Duration, DurationUnit, Unit as _, iso_string};
 

@@ -63,14 +63,17 @@ impl FileReader {
         Self { view: Some(view), ..self }
     }
 
+    /// The text that the host's view provides in place of the file, if any.
     fn overlaid(&self, uri: &str) -> Option<Vec<u8>> {
         Some(self.view.as_ref()?.text(&file_path(uri)?)?.as_bytes().to_vec())
     }
 
+    /// The path of a `file:` URI, after checking that the view permits it and that it is below the root.
     fn path(&self, uri: &str) -> Result<PathBuf, ReadError> {
         let path = file_path(uri).ok_or_else(|| ReadError::InvalidUri("not a file".to_owned()))?;
         if let Some(view) = &self.view {
-            // A path that does not exist is judged too, or the error would tell what exists elsewhere.
+            // Resolve links in the longest existing prefix. A missing path is checked too, because otherwise the
+            // error would reveal which forbidden files exist.
             let real = path.ancestors().find_map(|ancestor| {
                 let rest = path.strip_prefix(ancestor).ok()?;
                 Some(ancestor.canonicalize().ok()?.components().chain(rest.components()).collect::<PathBuf>())
@@ -242,6 +245,7 @@ impl ModulePathReader {
         Self { directories }
     }
 
+    /// The file for a URI in the first directory that has it. A path with `..` is never found.
     fn find(&self, uri: &str) -> Result<PathBuf, ReadError> {
         let path = uri.strip_prefix("modulepath:").unwrap_or(uri).trim_start_matches('/');
         let path = percent_decode(path);
@@ -252,6 +256,7 @@ impl ModulePathReader {
         found.find(|candidate| candidate.exists()).ok_or(ReadError::NotFound)
     }
 
+    /// Merges the entries of this directory across the module path. For a repeated name, the first one wins.
     fn list_all(&self, uri: &str) -> Vec<Listed> {
         let path = percent_decode(uri.strip_prefix("modulepath:").unwrap_or(uri).trim_start_matches('/'));
         let mut listed: BTreeMap<String, bool> = BTreeMap::new();

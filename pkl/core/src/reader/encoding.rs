@@ -8,6 +8,7 @@ use crate::host::ReadError;
 /// rejects files with a mark, so no valid program changes its meaning.
 pub(super) fn module_text(bytes: Vec<u8>) -> Result<String, ReadError> {
     let failed = |what: &str| ReadError::Failed(format!("{what}; save the file as UTF-8."));
+    // Tell the encoding by its byte order mark, or by the zero bytes of ASCII text in UTF-16.
     let mut text = match bytes.as_slice() {
         [0xFF, 0xFE, 0, 0, ..] | [0, 0, 0xFE, 0xFF, ..] => return Err(failed("It is UTF-32")),
         [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..] => {

@@ -1,4 +1,4 @@
-//! Patterns: matched against names, expanded by listing directories.
+//! The glob patterns of `import*` and `read*`: parses them, matches names, and expands them by listing directories.
 
 use std::time::Instant;
 
@@ -13,7 +13,7 @@ const MAX_NAMES: usize = 1_000_000;
 /// How many patterns the alternatives of one pattern may make.
 const MAX_ALTERNATIVES: usize = 4_096;
 
-/// What is to be expanded.
+/// A glob to expand.
 pub(super) struct Request<'a> {
     /// The pattern as written.
     pub(super) pattern: &'a str,
@@ -57,6 +57,7 @@ pub(super) fn invalid(pattern: &str, why: impl Into<String>) -> Failure {
 }
 
 impl Glob {
+    /// Parses `part` of a pattern, expanding `{a,b}` into alternatives. Errors show the whole `pattern`.
     pub(super) fn parse(pattern: &str, part: &str) -> Result<Self> {
         let mut characters = part.chars().peekable();
         let mut done: Vec<Plain> = vec![Vec::new()];
@@ -85,6 +86,7 @@ impl Glob {
                         open = Some((before, finished));
                         continue;
                     }
+                    // At the closing brace, combine each prefix with each alternative.
                     if before.len() * finished.len() > MAX_ALTERNATIVES {
                         return Err(invalid(pattern, "Too many alternatives."));
                     }
@@ -127,6 +129,7 @@ impl Glob {
     }
 }
 
+/// Parses a character class after its `[`. The first member may be `]`.
 fn class(pattern: &str, characters: &mut std::iter::Peekable<std::str::Chars<'_>>) -> Result<Token> {
     let unclosed = || invalid(pattern, "Missing `]` to terminate character class.");
     let negated = characters.next_if_eq(&'!').is_some();
@@ -155,7 +158,7 @@ fn class(pattern: &str, characters: &mut std::iter::Peekable<std::str::Chars<'_>
     Ok(Token::Class { negated, ranges })
 }
 
-/// Whether a name matches. Most patterns are a wildcard and an extension.
+/// Whether a name matches. The literal suffix is compared first, since most patterns are a wildcard and an extension.
 fn matches(mut pattern: &[Token], mut name: &str) -> bool {
     while let [before @ .., Token::Char(last)] = pattern {
         let Some(rest) = name.strip_suffix(*last) else { return false };
@@ -169,7 +172,7 @@ fn matches(mut pattern: &[Token], mut name: &str) -> bool {
     }
 }
 
-/// Whether a name matches, by the set of places in the pattern that can be reached.
+/// Whether a name matches, by simulating an NFA: it tracks every position in the pattern that can be reached.
 fn reaches_end(pattern: &[Token], name: &str) -> bool {
     let mut reached = vec![false; pattern.len() + 1];
     reached[0] = true;
@@ -195,7 +198,7 @@ fn reaches_end(pattern: &[Token], name: &str) -> bool {
     reached[pattern.len()]
 }
 
-/// Wildcards match nothing, too.
+/// Marks the position after each reached `*` or `**`, since those can match the empty string.
 fn skip_empty(pattern: &[Token], reached: &mut [bool]) {
     for (position, token) in pattern.iter().enumerate() {
         if reached[position] && matches!(token, Token::Any | Token::AnyDeep) {
@@ -204,7 +207,7 @@ fn skip_empty(pattern: &[Token], reached: &mut [bool]) {
     }
 }
 
-/// What matches: names as the pattern would have them written, and URIs.
+/// Expands a glob to (key, absolute URI) pairs. A key is written like the pattern: relative if that is relative.
 pub(super) fn expand(request: &Request<'_>, list: List<'_>) -> Result<Vec<(String, String)>> {
     if !request.hierarchical {
         return expand_names(request, list);
@@ -213,6 +216,7 @@ pub(super) fn expand(request: &Request<'_>, list: List<'_>) -> Result<Vec<(Strin
     if rest.split('/').any(|part| part == "..") {
         return Err(invalid(request.pattern, "`..` can stand only before the first wildcard."));
     }
+    // An absolute pattern is a URI, so its escapes are decoded for matching, and its keys are encoded.
     let names_uris = uri::has_scheme(request.pattern);
     let glob = if names_uris {
         Glob::parse(request.pattern, &percent_decode(rest))?
@@ -229,14 +233,14 @@ pub(super) fn expand(request: &Request<'_>, list: List<'_>) -> Result<Vec<(Strin
     Ok(walk.found)
 }
 
-/// The length of a pattern up to the directory in which there is something to search for. A package is
-/// named as a whole.
+/// The length of a pattern's leading directories that have no wildcard. The package part of a URI is never searched.
 fn plain_directory(pattern: &str) -> usize {
     let path = pattern.find("#/").map_or(0, |hash| hash + 1);
     let end = pattern[path..].find(['*', '?', '[', '{', '\\']).map_or(pattern.len(), |wild| path + wild);
     pattern[..end].rfind('/').map_or(0, |slash| slash + 1)
 }
 
+/// The state of a search through the directories below `root`.
 struct Walk<'a> {
     request: &'a Request<'a>,
     list: List<'a>,
@@ -280,6 +284,7 @@ impl Walk<'_> {
         Ok(())
     }
 
+    /// Counts a visited name, and fails once there are too many or the deadline has passed.
     fn count(&mut self) -> Result<()> {
         self.seen += 1;
         let late = self.request.deadline.is_some_and(|deadline| Instant::now() > deadline);
@@ -291,6 +296,7 @@ impl Walk<'_> {
     }
 }
 
+/// Expands a glob for a scheme without directories, such as `env:`. Each match is keyed by its URI.
 fn expand_names(request: &Request<'_>, list: List<'_>) -> Result<Vec<(String, String)>> {
     let (scheme, rest) = request.absolute.split_once(':').unwrap_or_default();
     let glob = Glob::parse(request.pattern, rest)?;
@@ -305,14 +311,14 @@ fn expand_names(request: &Request<'_>, list: List<'_>) -> Result<Vec<(String, St
         .collect())
 }
 
-/// A pattern is in a place that can't be.
+/// The error for a pattern whose directory is not a valid URI for its reader.
 fn no_uri(request: &Request<'_>, why: &str) -> Failure {
     let what = if request.directories { "Resource" } else { "Module" };
     let message = format!("{what} URI `{}` has invalid syntax.", request.absolute);
     Raised::new(ErrorCode::InvalidUri, message).with_hint(why)
 }
 
-/// Why a pattern can't be expanded.
+/// Turns a reader's error into the error for a glob that cannot be expanded.
 pub(super) fn refused(uri: &str, error: &ReadError) -> Failure {
     let message = match error {
         ReadError::NotGlobbable => {

@@ -14,7 +14,7 @@ pub(crate) fn has_scheme(uri: &str) -> bool {
     scheme(uri).is_some()
 }
 
-/// What `relative` means in the document at `base`, or `None` if `base` has no path.
+/// Resolves `relative` against the URI `base`; `None` if `base` has no path.
 pub(crate) fn resolve(base: &str, relative: &str) -> Option<String> {
     let scheme = scheme(base)?;
     let rest = &base[scheme.len() + 1..];
@@ -39,11 +39,11 @@ pub(crate) fn resolve(base: &str, relative: &str) -> Option<String> {
         format!("{directory}{relative}")
     };
     let normal = normalise(&joined);
-    // What comes after a hash is no path of a URI and stands as it is.
+    // A path inside a package is the URI's fragment, and is not percent-encoded.
     Some(if head.ends_with('#') { head + &normal } else { head + &encode_fresh(&normal, path) })
 }
 
-/// Encodes what was added to an encoded path.
+/// Percent-encodes the part of `joined` after the directories that it shares with `base`, which are already encoded.
 fn encode_fresh(joined: &str, base: &str) -> String {
     let directory = &base[..base.rfind('/').map_or(0, |slash| slash + 1)];
     match joined.strip_prefix(directory) {
@@ -70,7 +70,7 @@ pub(crate) fn encode_path(path: &str) -> String {
     encoded
 }
 
-/// Takes `.` and `..` out of a path. What leads out of the root stays.
+/// Resolves `.` and `..` in an absolute path. A `..` that would leave the root is kept.
 pub(super) fn normalise(path: &str) -> String {
     let mut parts: Vec<&str> = Vec::new();
     let mut ends_with_directory = false;

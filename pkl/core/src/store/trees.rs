@@ -1,13 +1,13 @@
-//! Syntax trees of earlier evaluations: one text holds those of many modules, each by what its source hashes
-//! to.
+//! The file format of the syntax tree cache. One buffer (the "text") holds the trees of many modules, each keyed by
+//! the hash of its source.
 //!
 //! ```text
 //! check sum and length of the head │ head: what wrote it, names, entries │ outline and tree of each entry
 //! ```
 //!
-//! A tree names names by numbers. Those of the text are interned first of all, in its order, so that its trees
-//! are read as they are. A tree is used only where a module's very source hashes to its key; what is damaged,
-//! or was written by another program, is as good as absent.
+//! A tree refers to names by their interned numbers. The cache's names are therefore interned first and in their
+//! stored order, so that its trees need no renumbering. A tree is used only for a source with exactly its hash. Data
+//! that is damaged, or was written by another build, is treated as absent.
 
 use bitcode::{Decode, DecodeOwned, Encode};
 use pkl_parser::{Interner, parse_module};
@@ -20,16 +20,16 @@ use crate::ir::Syntax;
 use crate::lower::Outline;
 use crate::stdlib;
 
-/// What a module's source hashes to.
+/// The BLAKE3 hash of a module's source.
 pub(crate) type SourceHash = [u8; 32];
 
 /// The most bytes that are written.
 const LARGEST: usize = 64 << 20;
 
-/// How often a text is continued before one begins anew: names that no tree uses any more stay until then.
+/// How often a cache is rewritten before it is discarded. Unused names accumulate until then.
 const GENERATIONS: u32 = 50;
 
-/// What is kept and was not used is left out from here on.
+/// Once the trees take this many bytes, those that this run did not use are dropped.
 const ROOM_FOR_UNUSED: usize = 16 << 20;
 
 #[derive(Encode, Decode)]
@@ -62,7 +62,7 @@ struct Place {
     sum: u32,
 }
 
-/// What the source of a module hashes to.
+/// Hashes the source of a module.
 pub(crate) fn hash(source: &str) -> SourceHash {
     blake3::hash(source.as_bytes()).into()
 }
@@ -77,6 +77,7 @@ impl Trees {
         })
     }
 
+    /// Validates the head, interns its names, and returns the entries' byte ranges and the generation.
     fn parse(text: &[u8], interner: &Interner) -> Option<(FxHashMap<SourceHash, Place>, u32)> {
         let (sum, rest) = text.split_first_chunk()?;
         let (written, trees) = split(rest)?;
@@ -131,6 +132,7 @@ impl Trees {
         let text = Arc::clone(&self.text);
         let source = Arc::clone(source);
         let interner = Arc::clone(interner);
+        // If the tree cannot be decoded when it is needed, parse the source instead.
         let parse = move || {
             let parsed = parse_module(&source, &interner);
             (parsed.ast, parsed.root)
@@ -138,8 +140,8 @@ impl Trees {
         Some((decode(outline)?, Syntax::lazy(move || decode(&text[tree]).unwrap_or_else(parse))))
     }
 
-    /// The text for the next evaluation: the trees of these modules, and those of before as far as there is
-    /// room. `None` if it would be too long.
+    /// Serialises the next generation of the cache: the trees of `modules`, then unused old ones while there is room.
+    /// `None` if it would be too large.
     pub(crate) fn continued<'a>(
         &self,
         modules: impl Iterator<Item = (SourceHash, &'a Syntax)>,
@@ -158,6 +160,7 @@ impl Trees {
         let mut room = bitcode::Buffer::new();
         for (source, syntax) in modules {
             if used.insert(source) {
+                // A tree that is already cached is copied without decoding it.
                 size = match self.bytes(&source) {
                     Some(bytes) => add(source, bytes)?,
                     None => {
@@ -172,6 +175,7 @@ impl Trees {
         }
         let mut unused: Vec<&SourceHash> =
             self.places.keys().filter(|source| !used.contains(*source)).collect();
+        // Sort, so that the result does not depend on the hash map's order.
         unused.sort_unstable();
         for source in unused {
             if let (true, Some(bytes)) = (size < ROOM_FOR_UNUSED, self.bytes(source)) {
@@ -187,12 +191,12 @@ impl Trees {
     }
 }
 
-/// What is written before a part, so that its end can be found.
+/// The little-endian length prefix of a part.
 fn length_of(part: &[u8]) -> Option<[u8; 4]> {
     Some(u32::try_from(part.len()).ok()?.to_le_bytes())
 }
 
-/// The part whose length comes first, and the rest.
+/// Splits a length-prefixed part from the bytes after it.
 fn split(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     let (length, rest) = bytes.split_first_chunk()?;
     rest.split_at_checked(u32::from_le_bytes(*length) as usize)

@@ -1,4 +1,6 @@
-//! Making objects: a body amends a parent.
+//! Creates objects. In Pkl every object is made by a body `{ … }` that amends a parent: the new object copies the
+//! parent's slots (one for each member) without their cached values, and the body overrides or adds members.
+//! A shape lists an object's properties in the order of their slots; items are its elements and entries.
 
 use pkl_parser::ast::ModifierKind;
 use rustc_hash::FxHashSet;
@@ -14,11 +16,12 @@ use crate::value::{ClassId, EnvId, ObjectId, ShapeId, Value};
 const EXTERNAL: &str = "To create an instance of an external class, use its literal syntax or constructor method.\nExamples:\n* `123` uses literal syntax to create an instance of class `Int`.\n* `Pair(1, 2)` uses the `Pair()` constructor method to create an instance of class `Pair`.";
 const NO_PROPERTY: &str = "Objects of type `Listing` and `Mapping` can only have a `default` property (and `local` properties). If you did not mean to set a property, you probably got the syntax wrong. For example, `obj { name = \"Pigeon\" }` sets a property, whereas `obj { [\"name\"] = \"Pigeon\" }` adds an entry.";
 
-/// A member of an object that has no value yet.
+/// An unevaluated slot for `member`, which the body of `definer` defines with the captured variables `env`.
 pub(crate) fn slot(member: &Member, definer: ObjectId, env: Option<EnvId>) -> Slot<'_> {
     Slot { cache: Cache::Empty, member, definer, env, sharing: Sharing::Own }
 }
 
+/// The error for a member that one body defines twice.
 pub(crate) fn duplicate(name: &str) -> Failure {
     Raised::new(ErrorCode::DuplicateMember, format!("Duplicate definition of member `{name}`."))
         .with_detail(Detail::DuplicateMember { name: name.into() })
@@ -53,7 +56,9 @@ pub(super) struct Building<'ir> {
     pub(super) items: Items<'ir>,
     pub(super) inherited_elements: usize,
     pub(super) inherited_entries: usize,
+    /// The inherited elements that the body has overridden.
     pub(super) touched_elements: FxHashSet<usize>,
+    /// The inherited entries that the body has overridden.
     pub(super) touched_entries: FxHashSet<usize>,
 }
 
@@ -83,6 +88,7 @@ impl<'ir> Vm<'ir> {
                 self.amend_object(id, lazy, frame, &[]).map(Value::Object)
             }
             Value::Null(Some(id)) => {
+                // Amending `Null(default)` amends that default.
                 let default = *self.heap.null_default(id);
                 self.amend(default, lazy, frame)
             }
@@ -91,6 +97,7 @@ impl<'ir> Vm<'ir> {
                 self.amend_object(dynamic, lazy, frame, &[]).map(Value::Object)
             }
             Value::Function(base) => {
+                // The body is applied to the function's result on each call, so capture the frame's variables.
                 let locals = if lazy.visible == 0 {
                     None
                 } else {
@@ -121,6 +128,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    /// The error for instantiating or amending an external class.
     pub(crate) fn not_instantiable(&self, class: ClassId) -> Failure {
         let name = self.class_name(class);
         let message = format!("Cannot instantiate, or amend an instance of, external class `{name}`.");
@@ -156,6 +164,7 @@ impl<'ir> Vm<'ir> {
         args: &[Value],
     ) -> Result<ObjectId> {
         let mut body = self.store.body(lazy);
+        // Without arguments the parameters are not bound, so the body is lowered without them.
         if args.is_empty() && !body.params.is_empty() {
             body = self.store.unapplied_body(lazy);
         }
@@ -168,6 +177,7 @@ impl<'ir> Vm<'ir> {
             return Ok(parent);
         }
         let base = self.stack.len();
+        // The body's keys and generators get a frame with the enclosing variables, followed by the arguments.
         if body.code.frame_size > 0 {
             self.stack.extend_from_within(frame.base..frame.base + lazy.visible as usize);
             self.stack.extend_from_slice(args);
@@ -180,6 +190,7 @@ impl<'ir> Vm<'ir> {
                 self.stack[base + position] = self.check(value, &body.code, ty, &inner)?;
             }
         }
+        // Members are evaluated after this frame has ended, so they capture its variables.
         let env = if body.captures {
             let values = &self.stack[base..base + body.first_slot as usize];
             Some(self.heap.add_env(frame.env, values))
@@ -234,6 +245,7 @@ impl<'ir> Vm<'ir> {
         })
     }
 
+    /// The fast path for a body that only sets properties: fills the new object's slots without running operations.
     fn amend_properties(
         &mut self,
         object: ObjectId,
@@ -253,6 +265,7 @@ impl<'ir> Vm<'ir> {
         let slots = self.heap.inherit_slots(parent_slots, old_len);
         let added = self.heap.shapes.get(shape).len() - old_len;
         if added > 0 {
+            // Reserve the new slots. The loop below overwrites each of them.
             let filler = slot(&body.members[0], object, env);
             self.heap.add_slots(std::iter::repeat_n(filler, added));
         }
@@ -266,6 +279,7 @@ impl<'ir> Vm<'ir> {
         let target = self.heap.object_mut(object);
         target.shape = shape;
         target.slots = slots;
+        // Elements and entries are inherited unchanged. A `Dynamic` also records the order of its new properties.
         if let Some(items) = old_items {
             let check = self.heap.object(parent).check;
             let mut inherited = self.heap.items(items).inherit(check);
@@ -278,13 +292,14 @@ impl<'ir> Vm<'ir> {
         Ok(())
     }
 
+    /// Attaches elements and entries to an object, and counts them towards the memory limit.
     pub(super) fn set_items(&mut self, object: ObjectId, items: Items<'ir>) {
         self.heap.charge(items.size());
         let id = self.heap.add_items(items);
         self.heap.object_mut(object).items = Some(id);
     }
 
-    /// Whether objects of a class can have the properties of a body; asked once per class and body.
+    /// Fails unless objects of `class` can have the body's properties. A success is cached for each class and body.
     fn check_body(&mut self, kind: ObjectKind, class: ClassId, body: &'ir Body) -> Result<()> {
         let key = (class, from_ref(body).addr());
         if self.checks.bodies.contains(&key) {
@@ -297,6 +312,7 @@ impl<'ir> Vm<'ir> {
         Ok(())
     }
 
+    /// Fails unless a body may set this property on an object of `class`. Locals are always allowed.
     pub(super) fn check_property(
         &mut self,
         kind: ObjectKind,
@@ -322,7 +338,7 @@ impl<'ir> Vm<'ir> {
         result.map_err(|error| error.locate(member.module, member.name_span))
     }
 
-    /// Runs a body; the object that it makes, which is the parent if it has nothing to add.
+    /// Runs a body with elements, entries or generators. Returns `object`, or the parent if nothing was added.
     fn build(
         &mut self,
         frame: Frame<'ir>,
@@ -337,6 +353,7 @@ impl<'ir> Vm<'ir> {
             Some(items) => self.heap.items(items).inherit(self.heap.object(parent).check),
             None => Items::default(),
         };
+        // A `Dynamic` that has had only properties has no recorded order yet.
         if kind == ObjectKind::Dynamic && items.order.is_empty() {
             let shape = self.heap.object(parent).shape;
             items.order = self.heap.shapes.get(shape).keys().iter().copied().map(Order::Property).collect();
@@ -372,6 +389,7 @@ impl<'ir> Vm<'ir> {
         Ok(object)
     }
 
+    /// Stores the built properties and items in the object.
     fn finish(&mut self, building: Building<'ir>) {
         let Building {
             object,
@@ -397,6 +415,8 @@ impl<'ir> Vm<'ir> {
         for (key, slot) in properties {
             self.put_property(object, key, slot);
         }
+        // With generators, a `Dynamic` shows its new members as they were added. Without, it shows properties, then
+        // entries, then elements.
         if kind == ObjectKind::Dynamic && generated {
             items.order.extend(order);
         } else if kind == ObjectKind::Dynamic {
@@ -415,7 +435,8 @@ impl<'ir> Vm<'ir> {
         }
     }
 
-    /// Gives an object a grown shape. Its slots are the newest of the arena, or are copied there.
+    /// Gives an object a shape with more properties. Its slots are copied to the end of the arena without their own
+    /// cached values, and the new ones are placeholders for the caller to set.
     pub(crate) fn regrow(&mut self, object: ObjectId, shape: ShapeId) {
         let current = self.heap.object(object);
         if current.shape == shape {

@@ -34,7 +34,7 @@ impl<'ir> Vm<'ir> {
         Ok(objects)
     }
 
-    /// The object of an annotation that is like no earlier one.
+    /// Creates an annotation's object, and caches it: by its text if it is constant, otherwise by its place.
     #[inline(never)]
     fn own_annotation(
         &mut self,
@@ -57,6 +57,7 @@ impl<'ir> Vm<'ir> {
         Ok(object)
     }
 
+    /// Checks that an annotation names a subclass of `Annotation`, and evaluates it in its module.
     fn annotation_object(
         &mut self,
         module: ModuleId,
@@ -76,6 +77,7 @@ impl<'ir> Vm<'ir> {
 
     /// The class that an annotation names, directly or through aliases that add nothing to it.
     fn annotation_class(&mut self, code: &'ir Code) -> Result<Option<ClassId>> {
+        // The annotation's type is the first type in its code.
         let mut resolved = self.resolve_type(code, 0)?;
         for _ in 0..MAX_ALIASES {
             match resolved {

@@ -1,7 +1,7 @@
-//! What the class of a value alone tells of whether it has a type: most checks, and most of `is`.
+//! Fast type tests that need only the class of a value. They decide most type checks and most uses of `is`.
 //!
-//! Nothing is resolved or evaluated here. Where a name was never resolved the answer is that it can't be told, and the
-//! whole check is made, with whatever errors that has.
+//! Nothing is resolved or evaluated here. If a type's name has not been resolved yet, both tests return false, and the
+//! caller runs the full check, which reports any errors.
 
 use super::{Memo, Vm};
 use crate::ir::{Code, Site, Ty, TyIx};
@@ -25,6 +25,7 @@ impl Vm<'_> {
         self.admits_otherwise(value, code, ty)
     }
 
+    /// The less common cases of `admits`: subclasses, nullable types, and the first alternative of a union.
     #[inline(never)]
     fn admits_otherwise(&self, value: Value, code: &Code, ty: &Ty) -> bool {
         let by_name = |ty: &Ty| match ty {
@@ -34,7 +35,7 @@ impl Vm<'_> {
         match (ty, value) {
             (Ty::Unknown | Ty::Variable(_), _) | (Ty::Nullable(_), Value::Null(_)) => true,
             (Ty::Nullable(inner), _) => by_name(&code.types[*inner as usize]),
-            // For these the other members of a union are resolved too.
+            // For these values the full check resolves the union's other alternatives too, which can fail.
             (Ty::Union { .. }, Value::Object(_) | Value::List(_) | Value::Map(_)) => false,
             (Ty::Union { members, .. }, _) => by_name(&code.types[members[0] as usize]),
             _ => by_name(ty),
@@ -60,6 +61,7 @@ impl Vm<'_> {
         (!mutant!(SubclassRefused)).then(|| actual == wanted || self.is_subclass(actual, wanted))
     }
 
+    /// The class that the type name at `site` has been resolved to, if it has.
     fn named_class(&self, site: Site) -> Option<ClassId> {
         match self.memo(site) {
             Memo::Class(class) => Some(class),

@@ -1,4 +1,5 @@
-//! Calls of methods and functions.
+//! Calls methods and applies function values. Arguments lie on the value stack from an index `base` on, and become the
+//! first variables of the callee's frame. A native is the Rust implementation of an `external` library member.
 
 use pkl_parser::Symbol;
 use smallvec::SmallVec;
@@ -17,6 +18,7 @@ pub(crate) type Place<'ir> = (&'ir Code, ExprIx);
 /// Arguments that were taken from the stack.
 type Arguments = SmallVec<[Value; 5]>;
 
+/// The error for a call with the wrong number of arguments.
 #[cold]
 pub(crate) fn wrong_count(expected: usize, got: usize) -> Failure {
     Raised::new(
@@ -39,7 +41,8 @@ impl<'ir> Vm<'ir> {
         self.call_found(found, receiver, base, place)
     }
 
-    /// The method of this name; that there is none is seen before arguments are evaluated.
+    /// Looks up a method in the receiver's class. Callers do this first, so that an unknown method is reported before
+    /// any argument is evaluated.
     #[inline(always)]
     pub(super) fn method_of(&mut self, receiver: Value, name: Symbol) -> Result<ClassMethod<'ir>> {
         let class = self.class_of(receiver)?;
@@ -84,6 +87,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    /// Calls a top-level method of `pkl:base` with the arguments from `base` on.
     pub(crate) fn call_base(&mut self, name: Symbol, _site: Site, base: usize) -> Result<Value> {
         let module = self.base_module()?;
         let object = self.module_object(module)?;
@@ -93,6 +97,7 @@ impl<'ir> Vm<'ir> {
     /// The method that `super.name()` means.
     pub(super) fn super_method(&mut self, frame: &Frame<'ir>, name: Symbol) -> Result<ClassMethod<'ir>> {
         let owner = self.heap.object(frame.owner);
+        // Only code in a class or module body, and not in an object body, can call `super.method()`.
         if !owner.is_prototype() {
             return Err(Raised::new(ErrorCode::InvalidMember, "Cannot invoke a supermethod from here."));
         }
@@ -112,7 +117,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
-    /// Tells once for each place that calls it that a method is deprecated.
+    /// Warns that a method is deprecated, once for each call site.
     #[inline]
     pub(crate) fn warn_of_deprecated(
         &mut self,
@@ -125,6 +130,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    /// Evaluates a method's annotations, and traces a warning for `@Deprecated` unless this call site has had one.
     #[cold]
     fn warn_of_annotated(&mut self, method: &'ir Method, code: &'ir Code, ix: ExprIx) -> Result<()> {
         let place = (code.module, code.spans[ix as usize].start, std::ptr::from_ref(method).addr());
@@ -162,6 +168,7 @@ impl<'ir> Vm<'ir> {
         base: usize,
     ) -> Result<Value> {
         let got = self.stack.len() - base;
+        // `function.apply(…)` applies the function directly, which checks the arguments against its own parameters.
         if let (Value::Function(function), MethodKind::External) = (this, method.kind)
             && method.name == self.words.apply
         {
@@ -180,6 +187,7 @@ impl<'ir> Vm<'ir> {
         result
     }
 
+    /// Checks the arguments' types, evaluates the method's body or calls its native, and checks the result's type.
     fn run_method_body(
         &mut self,
         method: &'ir Method,
@@ -215,6 +223,7 @@ impl<'ir> Vm<'ir> {
                 Err(Raised::new(ErrorCode::InvalidMember, message).locate(method.module, method.span))
             }
         };
+        // `admits` is a quick test by class. The full check runs only if that is not conclusive.
         let checked = match (result, lowered.result) {
             (Ok(value), Some(ty)) if !self.admits(value, code, ty) => self.check(value, code, ty, &frame),
             (result, _) => result,
@@ -222,6 +231,7 @@ impl<'ir> Vm<'ir> {
         checked.map_err(|error| leave(self, error))
     }
 
+    /// The Rust implementation of an `external` method, cached after the first call.
     fn native_method(&mut self, method: &'ir Method, owner: ObjectId) -> Result<crate::native::NativeMethod> {
         if let Memo::Native(native) = self.memo(method.site) {
             return Ok(native);
@@ -229,6 +239,7 @@ impl<'ir> Vm<'ir> {
         self.find_native_method(method, owner)
     }
 
+    /// Looks up an `external` method in the table of natives by its qualified name, and caches it.
     #[cold]
     fn find_native_method(
         &mut self,
@@ -285,7 +296,7 @@ impl<'ir> Vm<'ir> {
         self.apply_in_loop(function, args)
     }
 
-    /// As [`Vm::apply`], made part of the loop that calls it: for the few natives that programs spend their time in.
+    /// Like [`Vm::apply`], but always inlined, for the few natives whose loops dominate run time.
     #[inline(always)]
     pub(crate) fn apply_in_loop(&mut self, function: Value, args: &[Value]) -> Result<Value> {
         let Value::Function(id) = function else {
@@ -298,6 +309,7 @@ impl<'ir> Vm<'ir> {
     /// Applies a function.
     #[inline(always)]
     pub(crate) fn apply_function(&mut self, id: FunctionId, args: &[Value]) -> Result<Value> {
+        // Fast path: an already lowered lambda whose only variables are its untyped parameters.
         if let FunctionKind::Lambda { lambda, this, owner, env, alias } = self.heap.function(id).kind
             && let Some(LambdaCode { code, is_plain: true, .. }) = lambda.code.get()
             && lambda.arity == args.len()
@@ -314,6 +326,7 @@ impl<'ir> Vm<'ir> {
         self.check_and_apply(id, args)
     }
 
+    /// The general path of `apply_function`: checks the number of arguments, then runs any kind of function.
     #[inline(never)]
     fn check_and_apply(&mut self, id: FunctionId, args: &[Value]) -> Result<Value> {
         let function = self.heap.function(id);
@@ -337,6 +350,7 @@ impl<'ir> Vm<'ir> {
         result
     }
 
+    /// Runs a function according to its kind. The caller has checked the number of arguments.
     #[inline(never)]
     fn run_function(&mut self, kind: FunctionKind<'ir>, args: &[Value]) -> Result<Value> {
         match kind {
@@ -347,12 +361,14 @@ impl<'ir> Vm<'ir> {
                 self.run_lambda(lambda, this, owner, env, alias, args)
             }
             FunctionKind::Amended { base: inner, body, this, owner, env, locals, arguments } => {
+                // `(function) { body }`: call the original function, then amend its result with the body.
                 let mut parent = self.check_and_apply(inner, args)?;
                 if mutant!(AmendedFunctionForgets)
                     && let FunctionKind::Amended { base, .. } = self.heap.function(inner).kind
                 {
                     parent = self.check_and_apply(base, args)?;
                 }
+                // If this function was itself such a result, the body's parameters are the first call's arguments.
                 let earlier = arguments.map(|id| Arguments::from_slice(self.heap.env_values(id)));
                 let args = earlier.as_deref().unwrap_or(args);
                 let base = self.stack.len();
@@ -372,6 +388,7 @@ impl<'ir> Vm<'ir> {
                 }
                 let result = match parent {
                     Value::Null(default) => {
+                        // Amending null amends the default that it carries, or else an empty `Dynamic`.
                         let object = match default.map(|id| *self.heap.null_default(id)) {
                             Some(Value::Object(object)) => object,
                             _ => self.empty_dynamic()?,
@@ -383,6 +400,7 @@ impl<'ir> Vm<'ir> {
                         .amend_object(object, body, &frame, if has_params { args } else { &[] })
                         .map(Value::Object),
                     Value::Function(next) if has_params => {
+                        // The result is a function again, so the amendment waits for its call, and keeps the arguments.
                         let arguments = Some(self.heap.add_env(None, args));
                         let kind =
                             FunctionKind::Amended { base: next, body, this, owner, env, locals, arguments };
@@ -400,6 +418,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    /// Evaluates a lambda's body in a new frame, after checking the arguments' types.
     #[inline(always)]
     fn run_lambda(
         &mut self,

@@ -1,4 +1,5 @@
-//! Classes and the names of types.
+//! Creates classes at run time, checks their inheritance rules, and resolves type names to classes and aliases.
+//! A class's prototype is the object that holds its default property definitions; every instance amends it.
 
 use pkl_data::tree::ClassName;
 use pkl_parser::Symbol;
@@ -20,7 +21,7 @@ pub(super) const MAX_ALIASES: usize = 100;
 
 const NOT_OPEN: &str = "By default, classes are closed for extension.\nTo make a class extensible, add an `open` modifier: `open class MyClass { ... }`";
 
-/// What declares a class.
+/// The module that a class belongs to, and how.
 #[derive(Clone, Copy)]
 pub(crate) enum Owner {
     /// It is a module's own class.
@@ -29,7 +30,7 @@ pub(crate) enum Owner {
     Declared(ModuleId),
 }
 
-/// What the name of a type stands for.
+/// The declaration that a type name refers to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Resolved {
     Class(ClassId),
@@ -49,6 +50,7 @@ impl<'ir> Vm<'ir> {
         self.make_class(Owner::Declared(module), ir, superclass, ClassKind::Declared)
     }
 
+    /// Resolves the type after `extends`, and checks that the module may extend that class.
     fn superclass(&mut self, module: ModuleId, ty: TypeId) -> Result<ClassId> {
         let module_ir = self.module(module).ir;
         let node = module_ir.ast[ty];
@@ -56,6 +58,7 @@ impl<'ir> Vm<'ir> {
             |error: Failure| error.locate(module_ir.id, node.span).leave(|| module_ir.name.to_string());
         let superclass = self.extended_class(module, ty).map_err(locate)?;
         let modifiers = self.heap.class(superclass).modifiers;
+        // The standard library may extend closed and external classes.
         let own = &*module_ir.uri;
         let open = modifiers.contains(ModifierKind::Open) || modifiers.contains(ModifierKind::Abstract);
         if !open && !own.starts_with("pkl:") {
@@ -110,6 +113,7 @@ impl<'ir> Vm<'ir> {
         let (Owner::Module(module) | Owner::Declared(module)) = owner;
         let module_ir = self.module(module).ir;
         let members = self.store.class_members(module_ir, ir);
+        // The enclosing object of a declared class is its module.
         let (this, enclosing_owner) = match owner {
             Owner::Module(_) => (Value::NULL, None),
             Owner::Declared(_) => {
@@ -118,6 +122,7 @@ impl<'ir> Vm<'ir> {
             }
         };
         let id = ClassId::at(self.class_count());
+        // Start from the superclass's properties, methods and ancestors (`display`).
         let (shape, slots, parent, mut methods, mut display) = match superclass {
             None => (Self::EMPTY_SHAPE, 0, None, Rc::default(), Vec::new()),
             Some(superclass) => {
@@ -139,6 +144,7 @@ impl<'ir> Vm<'ir> {
         if let Some(superclass) = superclass {
             self.check_overrides(ir, members, superclass)?;
         }
+        // The method table is shared with the superclass until the first insertion copies it.
         for method in &members.methods {
             if method.modifiers.contains(ModifierKind::Local) {
                 continue;
@@ -200,7 +206,7 @@ impl<'ir> Vm<'ir> {
         (shown, full.at(Arc::clone(&module.uri)))
     }
 
-    /// Counts what a class takes: each class of a long chain has all that is above it.
+    /// Counts a class's tables towards the memory limit. They include all that is inherited, so a long chain adds up.
     fn charge_class(&mut self, superclasses: usize, properties: usize, methods: usize) -> Result<()> {
         let bytes = superclasses * size_of::<ClassId>()
             + properties * size_of::<(Symbol, ClassProperty<'_>)>()
@@ -216,6 +222,7 @@ impl<'ir> Vm<'ir> {
 
     /// Adds a class's own properties to its prototype, whose slots are the newest of the arena.
     fn fill_prototype(&mut self, prototype: ObjectId, members: &'ir [crate::ir::Member]) {
+        // External properties have no slot: a native computes them on each read.
         let stored = |member: &&'ir crate::ir::Member| !matches!(member.source, MemberSource::External);
         let keys = members.iter().filter(stored).filter_map(|member| member.key);
         let shape = self.heap.object(prototype).shape;
@@ -234,6 +241,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    /// Checks the modifiers of each property that overrides an inherited one.
     fn check_overrides(&self, class: &ClassIr, members: &ClassMembers, superclass: ClassId) -> Result<()> {
         let inherited = self.heap.properties_of(superclass);
         for (name, member) in members.named_properties() {
@@ -244,7 +252,7 @@ impl<'ir> Vm<'ir> {
         Ok(())
     }
 
-    /// Whether a class may declare a property as it does, given what it inherits.
+    /// Fails unless a property is `fixed` and `const` exactly if the property that it overrides is.
     fn check_override(
         &self,
         class: &ClassIr,
@@ -279,7 +287,7 @@ impl<'ir> Vm<'ir> {
         Ok(())
     }
 
-    /// The class that a name stands for, aliases followed.
+    /// Follows aliases to the class that they stand for; `None` if they end at another kind of type or never end.
     fn class_behind(&mut self, resolved: Resolved) -> Result<Option<ClassId>> {
         let mut resolved = resolved;
         for _ in 0..MAX_ALIASES {
@@ -300,7 +308,7 @@ impl<'ir> Vm<'ir> {
         Ok(None)
     }
 
-    /// What a dotted name of a type stands for in a module.
+    /// Resolves a type name of the form `Name` or `import.Name` in a module.
     pub(crate) fn resolve_path(&mut self, module: ModuleId, path: &[Symbol]) -> Result<Resolved> {
         match *path {
             [name] => match self.find_type(module, name)? {
@@ -329,6 +337,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    /// The error for the first part of `name.Type`, when that is not the import of a single module.
     fn unknown_import(&self, module: ModuleId, name: Symbol) -> Failure {
         let text = self.text_of(name);
         if self.module(module).ir.imports.iter().any(|import| import.name == name) {
@@ -343,6 +352,7 @@ impl<'ir> Vm<'ir> {
             .with_detail(Detail::UnknownImport { name: text })
     }
 
+    /// The error for a name that is not a type in the module.
     fn unknown_type(&self, module: ModuleId, name: Symbol) -> Failure {
         let ir = self.module(module).ir;
         let text = self.text_of(name);
@@ -397,6 +407,7 @@ impl<'ir> Vm<'ir> {
         Ok(position.map(|position| Resolved::Alias(self.alias_at(module, position))))
     }
 
+    /// Loads the module that `module` imports as `name`; `None` if there is no such import, or it is a glob.
     pub(crate) fn find_import(&mut self, module: ModuleId, name: Symbol) -> Result<Option<ModuleId>> {
         let ir = self.module(module).ir;
         let Some(at) = ir.imports.iter().position(|import| import.name == name && !import.glob) else {
@@ -406,14 +417,14 @@ impl<'ir> Vm<'ir> {
             return Ok(Some(known));
         }
         let imported = self.load_import(ir, &ir.imports[at])?;
-        // One that is still being loaded may yet fail.
+        // Cache only a fully loaded module: one that is still being loaded may yet fail.
         self.modules[module.index()].imports[at] = self.module(imported).object.map(|_| imported);
         Ok(Some(imported))
     }
 
-    /// The modules of a directory mostly import the same few, whose URIs are resolved once.
+    /// Loads an import. The result is cached by directory, since neighbouring modules mostly import the same few URIs.
     fn load_import(&mut self, ir: &'ir ModuleIr, import: &'ir ImportIr) -> Result<ModuleId> {
-        // What `...` finds depends on the module's name too.
+        // A triple-dot import (`.../x.pkl`) depends on the module's name too, so its key is the whole URI.
         let directory = if import.uri.starts_with("...") { None } else { ir.uri.rfind('/') };
         let key = (directory.map_or(&*ir.uri, |slash| &ir.uri[..=slash]), &*import.uri);
         if let Some(&known) = self.imported.get(&key) {
@@ -427,7 +438,7 @@ impl<'ir> Vm<'ir> {
         Ok(imported)
     }
 
-    /// What the name of a type in a piece of code stands for.
+    /// Resolves a type name in the module `code`, rejects a cyclic alias, and caches the result for `site`.
     pub(crate) fn resolve_named(&mut self, code: IrId, path: &[Symbol], site: Site) -> Result<Resolved> {
         match self.memo(site) {
             Memo::Class(class) => return Ok(Resolved::Class(class)),
@@ -449,7 +460,7 @@ impl<'ir> Vm<'ir> {
         Ok(resolved)
     }
 
-    /// What a named type in a piece of code stands for, located.
+    /// Resolves a named type, and adds its place to any error; `None` for other kinds of type.
     pub(crate) fn resolve_type(&mut self, code: &'ir Code, ty: TyIx) -> Result<Option<Resolved>> {
         match &code.types[ty as usize] {
             Ty::Named { path, site, .. } => self
@@ -460,7 +471,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
-    /// Why a property can't be set by a body, if it can't.
+    /// Fails unless `class` has the property and an object body may set it. `amends` only selects the message's verb.
     pub(crate) fn check_assignable(&mut self, class: ClassId, name: Symbol, amends: bool) -> Result<()> {
         let verb = if amends { "amend" } else { "assign to" };
         let found = self.heap.properties_of(class).get(&name).map(|property| property.modifiers);

@@ -1,4 +1,5 @@
-//! Where only const members may be used.
+//! Checks and errors for code that may refer only to `const` members: const members themselves, type aliases, and
+//! class and annotation bodies when they refer to their module.
 
 use pkl_parser::ast::ModifierKind;
 
@@ -8,7 +9,7 @@ use crate::ir::{Barrier, NotConst};
 use crate::value::Value;
 
 impl Vm<'_> {
-    /// Fails if a receiver has a member that isn't const; whether it has it at all is seen when it is used.
+    /// Fails if the receiver has `member` and it is not const. A missing member is reported later, when it is used.
     pub(super) fn check_const(&mut self, receiver: Value, member: NotConst) -> Result<()> {
         let class = self.class_of(receiver)?;
         let modifiers = match member {
@@ -26,6 +27,7 @@ impl Vm<'_> {
         }
     }
 
+    /// The error for a reference to something that is not const.
     pub(super) fn not_const(&self, what: NotConst) -> Failure {
         let (verb, kind, name) = match what {
             NotConst::Property(name) => ("reference", "property", self.text_of(name)),

@@ -1,4 +1,4 @@
-//! Members in traces, and hints for names that aren't found.
+//! Names members for stack traces, and builds the errors for unknown names with their "Did you mean" hints.
 
 use pkl_parser::Symbol;
 use std::sync::Arc;
@@ -20,6 +20,7 @@ struct Candidate {
 }
 
 impl Candidate {
+    /// A candidate that is shown as its bare name.
     fn plain(name: Arc<str>) -> Self {
         Self { shown: Arc::clone(&name), name }
     }
@@ -69,6 +70,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    /// The name of a method in stack traces: `module#Class.method` or `module#method`.
     pub(crate) fn method_name(&self, method: &Method) -> String {
         let module = &self.store.module(method.module).name;
         let name = self.text_of(method.name);
@@ -78,10 +80,12 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    /// The name in stack traces of any lambda in a module.
     pub(crate) fn function_name(&self, module: IrId) -> String {
         format!("{}#<function>", self.store.module(module).name)
     }
 
+    /// The sorted names of a class's properties, and of those that `receiver` adds. Locals are left out.
     fn property_names(&self, receiver: Option<ObjectId>, class: ClassId) -> Vec<Arc<str>> {
         let record = self.heap.class(class);
         let mut names: Vec<Arc<str>> =
@@ -102,6 +106,7 @@ impl<'ir> Vm<'ir> {
         self.heap.class(class).methods.values().map(|found| self.method_candidate(found.method)).collect()
     }
 
+    /// A method as a suggestion, shown with its parameter names.
     fn method_candidate(&self, method: &Method) -> Candidate {
         let ast = &self.store.module(method.module).ast;
         let params = ast[ast[method.ast].params].iter();
@@ -112,6 +117,7 @@ impl<'ir> Vm<'ir> {
         Candidate { shown: format!("{name}({})", params.join(", ")).into(), name }
     }
 
+    /// The error for a property that `receiver` lacks. A `pkl:ref` reference is named by its full type.
     pub(crate) fn unknown_property(&mut self, receiver: Value, name: Symbol) -> Result<Failure> {
         let class = self.class_of(receiver)?;
         let object = match receiver {
@@ -137,6 +143,7 @@ impl<'ir> Vm<'ir> {
         self.unknown_property_in(None, class, name)
     }
 
+    /// The error for a property that a class and `object` lack. Its hint lists similar names, or else all properties.
     fn unknown_property_in(&self, object: Option<ObjectId>, class: ClassId, name: Symbol) -> Failure {
         let text = self.text_of(name);
         let class_name = self.class_name(class);
@@ -162,7 +169,7 @@ impl<'ir> Vm<'ir> {
         error.with_hint(format!("Available properties{place}:\n{names}"))
     }
 
-    /// A name that is neither in scope nor a property of `this`.
+    /// The error for a name that is neither in scope nor a property of `this`.
     pub(crate) fn unknown_name(&mut self, code: &'ir Code, name: Symbol, this: Value) -> Failure {
         let text = self.text_of(name);
         let error = Raised::new(ErrorCode::UnknownProperty, format!("Cannot find property `{text}`."));
@@ -171,10 +178,11 @@ impl<'ir> Vm<'ir> {
         with_similar(error, text, None, &candidates)
     }
 
-    /// A method that is neither in scope nor one of `this`.
+    /// The error for a call of a method that is neither in scope nor a method of `this`.
     pub(crate) fn unknown_call(&mut self, code: &'ir Code, name: Symbol, this: Value) -> Failure {
         let text = self.text_of(name);
         let mut candidates = self.visible_candidates(code, this);
+        // A property of the same name may hold a function, which is called with `.apply`.
         for candidate in &mut candidates {
             let class = candidate.name.starts_with(char::is_uppercase);
             if candidate.name == text && !class && !candidate.shown.ends_with(')') {
@@ -191,6 +199,7 @@ impl<'ir> Vm<'ir> {
         let base = self.store.base();
         let names = scope.visible_names().into_iter().chain(base.names.public_properties());
         let mut candidates: Vec<Candidate> = names.map(|name| Candidate::plain(self.text_of(name))).collect();
+        // Methods can come from `pkl:base`, from the code's module, and from the class of `this`.
         let modules = [self.base_module().ok(), Some(self.module_of(code.module))];
         let objects = modules.into_iter().flatten().filter_map(|module| self.module(module).object);
         let mut classes: Vec<ClassId> = objects.map(|object| self.heap.object(object).class).collect();
@@ -205,6 +214,7 @@ impl<'ir> Vm<'ir> {
         candidates
     }
 
+    /// The error for a method that a class lacks. Its hint lists similar names, or else all methods.
     #[cold]
     pub(crate) fn unknown_method(&mut self, class: ClassId, name: Symbol) -> Failure {
         let text = self.text_of(name);

@@ -1,4 +1,4 @@
-//! Equality and hashing.
+//! Structural equality and hashing of Pkl values. Both can fail, because they evaluate the members of objects.
 
 use rustc_hash::FxHasher;
 use std::hash::{Hash, Hasher};
@@ -31,7 +31,7 @@ impl Vm<'_> {
         }
     }
 
-    /// Equality inside of collections and for keys: classes must be the same.
+    /// Strict equality, as used for keys and inside collections: an `Int` never equals a `Float`, and NaN equals NaN.
     pub(crate) fn same(&mut self, left: Value, right: Value) -> Result<bool> {
         Ok(match (left, right) {
             (Value::Null(_), Value::Null(_)) | (Value::False, Value::False) | (Value::True, Value::True) => {
@@ -102,6 +102,7 @@ impl Vm<'_> {
         })
     }
 
+    /// Whether two sequences have strictly equal items in the same order.
     fn same_items(&mut self, a: &[Value], b: &[Value]) -> Result<bool> {
         if a.len() != b.len() {
             return Ok(false);
@@ -123,7 +124,7 @@ impl Vm<'_> {
                 FunctionKind::Lambda { lambda: b, env: env_b, owner: owner_b, .. },
             ) => {
                 let prototype = self.heap.object(owner_a).is_prototype();
-                // Variables of a frame are other surroundings each time, also where they weren't captured.
+                // A lambda that can see variables of a frame differs each time, even if it uses none of them.
                 std::ptr::eq(a, b) && a.visible == 0 && env_a == env_b && owner_a == owner_b && prototype
             }
             (FunctionKind::TypeDefault(a), FunctionKind::TypeDefault(b)) => a == b,
@@ -131,7 +132,7 @@ impl Vm<'_> {
         }
     }
 
-    /// Whether an object is what its class makes of it, nothing having been added.
+    /// Whether an object was made by an empty body directly on its class's prototype.
     fn is_bare(&self, object: ObjectId) -> bool {
         let record = self.heap.object(object);
         record.parent.is_some_and(|parent| matches!(self.heap.object(parent).role, Role::Prototype))
@@ -139,6 +140,7 @@ impl Vm<'_> {
             && !record.is_module()
     }
 
+    /// Whether two objects have the same class and equal visible members, in any order.
     fn same_objects(&mut self, a: ObjectId, b: ObjectId) -> Result<bool> {
         if self.heap.object(a).class != self.heap.object(b).class && !mutant!(EqualityIgnoresClass) {
             return Ok(false);
@@ -154,7 +156,7 @@ impl Vm<'_> {
         if self.is_bare(a) && self.is_bare(b) {
             return Ok(true);
         }
-        // An error of a member counts, whether it would decide or not.
+        // Evaluate both fully first: a failing member is an error even if another member already differs.
         for object in [a, b] {
             self.force_object(object, Undefined::Fails)?;
         }
@@ -203,6 +205,7 @@ impl Vm<'_> {
         Ok(hasher.finish())
     }
 
+    /// Feeds a value to `hasher`. The items of sets and maps are summed, so that their order does not matter.
     fn hash_into(&mut self, value: Value, hasher: &mut FxHasher) -> Result<()> {
         self.tick()?;
         std::mem::discriminant(&value).hash(hasher);
@@ -257,6 +260,7 @@ impl Vm<'_> {
         Ok(())
     }
 
+    /// Feeds an object's class and visible members to `hasher`, independently of the members' order.
     fn hash_object(&mut self, object: ObjectId, hasher: &mut FxHasher) -> Result<()> {
         self.check_stack()?;
         self.heap.object(object).class.hash(hasher);
@@ -275,8 +279,8 @@ impl Vm<'_> {
     }
 }
 
-/// Makes a hash fit to be added to others. Those of numbers are multiples of the numbers, so that without this all
-/// sets of numbers with one sum would have one hash.
+/// Mixes the bits of a hash before it is summed with others. An integer's hash is a multiple of the integer, so without
+/// this all sets of integers with the same sum would collide.
 fn scattered(hash: u64) -> u64 {
     let hash = (hash ^ (hash >> 32)).wrapping_mul(0xd6e8_feb8_6659_fd93);
     let hash = (hash ^ (hash >> 32)).wrapping_mul(0xd6e8_feb8_6659_fd93);

@@ -1,4 +1,5 @@
-//! Expressions.
+//! The interpreter's core: evaluates an IR expression in a frame. `mutant!` marks a deliberate bug for mutation tests,
+//! and is false in normal builds.
 
 use super::native_calls::Call;
 use super::{Frame, Known, Memo, Vm};
@@ -16,6 +17,7 @@ impl<'ir> Vm<'ir> {
     /// Evaluates an expression; an error learns where it happened.
     #[inline(never)]
     pub(crate) fn eval(&mut self, code: &'ir Code, ix: ExprIx, frame: &Frame<'ir>) -> Result<Value> {
+        // Freeing temporary values costs time, so it starts only once the heap is large.
         if self.heap.has_taken(self.frees_from) && code.exprs[ix as usize].may_leave_garbage() {
             return self.eval_in_region(code, ix, frame);
         }
@@ -36,7 +38,7 @@ impl<'ir> Vm<'ir> {
         result.map_err(|error| error.locate(code.module, code.spans[ix as usize]))
     }
 
-    /// As [`Vm::eval`], without a call for the leaves that most operands are.
+    /// Like [`Vm::eval`], but handles variables and integer literals inline, since most operands are one of those.
     #[inline(always)]
     fn operand(&mut self, code: &'ir Code, ix: ExprIx, frame: &Frame<'ir>) -> Result<Value> {
         match code.exprs[ix as usize] {
@@ -46,6 +48,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    /// Evaluates the most frequent kinds of expression, and leaves the others to `eval_rare`.
     #[inline(always)]
     fn eval_inner(&mut self, code: &'ir Code, ix: ExprIx, frame: &Frame<'ir>) -> Result<Value> {
         match &code.exprs[ix as usize] {
@@ -59,7 +62,7 @@ impl<'ir> Vm<'ir> {
             Expr::This => Ok(frame.this),
             Expr::Binary { op, left, right } => self.binary(code, *op, *left, *right, frame),
             Expr::If { condition, then, otherwise } => {
-                // Two calls, so that the processor guesses the way instead of waiting for the condition.
+                // Separate calls compile to a branch, which the processor can predict before the condition is known.
                 if self.eval_condition(code, *condition, frame)? {
                     self.operand(code, *then, frame)
                 } else {
@@ -76,6 +79,7 @@ impl<'ir> Vm<'ir> {
             Expr::CallLocal { level, method, args } => {
                 let (this, owner) = self.at_level(frame, *level);
                 let base = self.push_args(code, args, frame)?;
+                // A local method sees the variables that its object's body captured.
                 let env = self.heap.object(owner).env;
                 self.warn_of_deprecated(method, Some((code, ix)))?;
                 self.run_method(method, this, owner, env, base)
@@ -117,6 +121,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    /// Evaluates the kinds of expression that `eval_inner` does not handle.
     #[inline(never)]
     #[allow(clippy::too_many_lines, reason = "one arm for each kind of expression")]
     fn eval_rare(
@@ -130,6 +135,7 @@ impl<'ir> Vm<'ir> {
             Expr::ThisAt(1) if mutant!(WrongOuter) => Ok(frame.this),
             Expr::ThisAt(level) => Ok(self.at_level(frame, *level).0),
             Expr::Sometimes { lexical, otherwise } => {
+                // A local inside a generator exists only if the generator ran for this very object.
                 let (_, owner) = self.at_level(frame, lexical.level);
                 let found = self.heap.find_property(owner, lexical.key);
                 if found.is_some_and(|index| self.heap.slot(index).definer == owner) {
@@ -211,6 +217,7 @@ impl<'ir> Vm<'ir> {
                 Err(Raised::new(ErrorCode::InvalidDeclaration, message))
             }
             Expr::New { ty, body } => {
+                // `new T { … }` amends the default value of `T`.
                 let parent = self.instance_parent(code, *ty, frame)?;
                 let value = match body {
                     Some(body) => self.amend(parent, body, frame)?,
@@ -277,7 +284,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
-    /// As [`Vm::operand`], for what most arguments of the library's methods are.
+    /// Like [`Vm::operand`], and also inline for string literals and lambdas, the usual arguments of library methods.
     #[inline(always)]
     pub(super) fn eval_argument(&mut self, code: &'ir Code, ix: ExprIx, frame: &Frame<'ir>) -> Result<Value> {
         match &code.exprs[ix as usize] {
@@ -302,6 +309,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    /// Reads the captured variable `index` of the environment that is `depth` levels out from `env`.
     #[inline]
     fn captured(&self, env: Option<EnvId>, depth: u32, index: u32) -> Value {
         let mut id = env.expect("code that uses captured variables has them");
@@ -330,6 +338,7 @@ impl<'ir> Vm<'ir> {
         (this, owner)
     }
 
+    /// Reads a property of a lexically enclosing object.
     fn lexical(&mut self, code: &'ir Code, lexical: Lexical, frame: &Frame<'ir>) -> Result<Value> {
         let (this, owner) = self.at_level(frame, lexical.level);
         if let Value::Object(object) = this
@@ -353,6 +362,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    /// The receiver of an unqualified name: the variable `this` in a constraint or predicate, otherwise the frame's.
     fn implicit_this(&mut self, code: &'ir Code, this: Option<ExprIx>, frame: &Frame<'ir>) -> Result<Value> {
         match this {
             Some(variable) => self.eval(code, variable, frame),
@@ -360,6 +370,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    /// Reads a top-level property of `pkl:base`, and caches it for `site`.
     fn base_property(&mut self, name: pkl_parser::Symbol, site: Site) -> Result<Value> {
         if let Memo::Value(value) = self.memo(site) {
             return Ok(value);
@@ -387,8 +398,10 @@ impl<'ir> Vm<'ir> {
         Ok(base)
     }
 
+    /// Creates a function value for a lambda, capturing the frame's visible variables.
     #[inline(never)]
     fn closure(&mut self, lambda: &'ir Lambda, frame: &Frame<'ir>) -> FunctionId {
+        // Once the lambda has been lowered, it is known whether capturing can be skipped.
         let needs_none = lambda.code.get().is_some_and(|code| !code.captures);
         let env = if lambda.visible == 0 || needs_none {
             frame.env
@@ -401,6 +414,7 @@ impl<'ir> Vm<'ir> {
         self.heap.add_function(Function { arity: lambda.arity, kind })
     }
 
+    /// Evaluates `trace(value)`: reports the source text and the value to the host, and returns the value.
     fn traced(&mut self, code: &'ir Code, value: ExprIx, ix: ExprIx, frame: &Frame<'ir>) -> Result<Value> {
         let result = self.eval(code, value, frame)?;
         let shown = match self.trace_mode {
@@ -419,8 +433,10 @@ impl<'ir> Vm<'ir> {
         Ok(result)
     }
 
+    /// The value that `member { … }` amends: the parent's definition of the member, or else its default.
     fn inherited(&mut self, frame: &Frame<'ir>) -> Result<Value> {
         let member = frame.member.expect("only a member's own code refers to what it inherits");
+        // Only a property has a key. An element or entry is identified by `frame.key`.
         if let Some(key) = member.key {
             return match self.super_property(frame.owner, key, frame.this)? {
                 Some(value) => Ok(value),
@@ -433,7 +449,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
-    /// What `default` of the receiver gives for the key or index being defined.
+    /// Applies the receiver's `default` function to the key or index that is being defined.
     fn default_item(&mut self, frame: &Frame<'ir>) -> Result<Value> {
         match self.find_property(frame.this, self.words.default)? {
             Some(Value::Function(_)) if mutant!(DefaultIgnored) => Ok(Value::Object(self.empty_dynamic()?)),
@@ -441,6 +457,7 @@ impl<'ir> Vm<'ir> {
                 self.apply(function, &[Value::Int(0)])
             }
             Some(function @ Value::Function(_)) => self.apply(function, &[frame.key]).map_err(|mut error| {
+                // Attribute a missing value to `default`, so that the renderer can add the path as a hint.
                 if let (ErrorCode::UndefinedValue, None, Value::Object(object)) =
                     (error.code, error.undefined, frame.this)
                 {
@@ -453,6 +470,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    /// The value that a `new { … }` without a type amends.
     fn inferred_parent(&mut self, code: &'ir Code, inferred: Inferred, frame: &Frame<'ir>) -> Result<Value> {
         match (inferred, frame.member) {
             (Inferred::Type(ty), _) => match self.default_of_type(code, ty, frame)? {
@@ -466,6 +484,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    /// Evaluates a binary operator. `&&`, `||` and `??` evaluate their right operand only when it is needed.
     fn binary(
         &mut self,
         code: &'ir Code,
@@ -480,6 +499,7 @@ impl<'ir> Vm<'ir> {
                 let (Value::False | Value::True) = left else {
                     return Err(self.invalid_left_operand(op.as_str(), left)?);
                 };
+                // Short circuit: `true || …` or `false && …`.
                 if left.is_true() == (op == BinaryOp::Or) {
                     if mutant!(LogicIsEager) {
                         self.eval(code, right, frame)?;
@@ -516,6 +536,7 @@ impl<'ir> Vm<'ir> {
     }
 }
 
+/// The error for a `new { … }` whose parent cannot be inferred.
 pub(super) fn unknown_parent() -> crate::error::Failure {
     Raised::new(ErrorCode::UnknownParent, "Cannot tell which parent to amend.").with_hint(
         "Please specify a parent explicitly, for example `new Person { ... }` instead of `new { ... }`.",

@@ -7,7 +7,7 @@ use crate::store::EXPRESSION_URI;
 use crate::value::{ModuleId, ObjectId, Value};
 
 impl<'ir> Vm<'ir> {
-    /// An expression in the scope of a module, whose object is `this`.
+    /// Parses and evaluates `text` in the scope of a module, with `object` as `this`.
     pub(crate) fn evaluate_expression(
         &mut self,
         module: ModuleId,
@@ -16,6 +16,7 @@ impl<'ir> Vm<'ir> {
     ) -> Result<Value> {
         self.readers.check_module(EXPRESSION_URI)?;
         let ir = self.store.add_expression(text, self.module(module).ir)?;
+        // The expression is stored as a module of its own, but resolves names and imports as part of `module`.
         self.adopt(ir.id, module);
         let code = ir.expression.get().expect("a module made of an expression has its code");
         self.eval_in_module(code, module, object).map_err(|error| error.leave(String::new))

@@ -4,7 +4,7 @@ use super::Vm;
 use crate::error::Result;
 use crate::value::Value;
 
-/// A list is copied out of its garbage once that is this many times its size, which keeps the copying linear.
+/// A list is copied out of its region once the garbage is this many times its size, which keeps the copying linear.
 const GARBAGE_PER_BYTE: usize = 4;
 
 impl Vm<'_> {
@@ -16,6 +16,7 @@ impl Vm<'_> {
         items: impl IntoIterator<Item = T>,
         mut round: impl FnMut(&mut Self, Value, T) -> Result<Value>,
     ) -> Result<Value> {
+        // A region can free all that was allocated since it began. That is tried once it holds more than `due` bytes.
         let mut region = self.heap.begin_region();
         let mut types = self.checks.mark();
         let mut due = self.frees_from;
@@ -27,7 +28,7 @@ impl Vm<'_> {
                 return Ok(result);
             }
             let Some(copy) = self.heap.keep_only(&region, list) else {
-                // All that exists stays, and a later round may find that its list needs nothing newer.
+                // The region cannot be freed. Keep its contents, and try again later with a new region.
                 self.heap.end_region(&region, None);
                 region = self.heap.begin_region();
                 types = self.checks.mark();

@@ -1,4 +1,5 @@
-//! Evaluating members ahead of their use: all of an object's, or those of everything in a value.
+//! Forces (evaluates) lazy members ahead of their use: all members of an object, or everything nested in a value.
+//! They are forced in the order of definition, which decides which error comes first.
 
 use pkl_parser::Span;
 use smallvec::SmallVec;
@@ -10,7 +11,7 @@ use crate::heap::Cache;
 use crate::ir::Body;
 use crate::value::{ObjectId, Value};
 
-/// What is done about members without a value.
+/// The treatment of a property that has no value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Undefined {
     /// They are errors.
@@ -27,14 +28,14 @@ impl Vm<'_> {
         if self.are_waiting(&members) { self.in_definition_order(object, members) } else { members }
     }
 
-    /// Whether several members aren't evaluated yet, so that it can be seen in which order they are.
+    /// Whether at least two members are not evaluated yet, so that the order of evaluation is observable.
     pub(crate) fn are_waiting(&self, members: &[(MemberKey, MemberRef)]) -> bool {
         let waiting = |place: MemberRef| !matches!(self.slot_at(place).cache, Cache::Ready(_));
         members.iter().filter(|(_, place)| waiting(*place)).nth(1).is_some()
     }
 
-    /// Evaluates members of an object where the order of their definition isn't that in which they are listed: it
-    /// decides which error is the first.
+    /// Evaluates the members in the order of their definition, if that differs from the given order. Otherwise it does
+    /// nothing, and leaves the evaluation to the caller's own loop.
     pub(crate) fn force_in_order(
         &mut self,
         object: ObjectId,
@@ -74,9 +75,8 @@ impl Vm<'_> {
         Some(positions.into_iter().map(|position| members[position]).collect())
     }
 
-    /// For each member how far its definer is, and where in it the member is defined.
-    ///
-    /// Without generators a body has its properties first, its elements last.
+    /// A sort key for each member: the distance to the object that defines it, the rank of its kind, and its offset in
+    /// the source.
     fn definition_order(
         &self,
         object: ObjectId,
@@ -94,7 +94,7 @@ impl Vm<'_> {
                     distance
                 }
             };
-            // What is given has no place of its own: it comes after what is before it.
+            // A member without source code takes the offset of the previous one, and so stays behind it.
             if slot.member.span != Span::default() {
                 last = slot.member.span.start;
             }
@@ -102,7 +102,8 @@ impl Vm<'_> {
         })
     }
 
-    /// Where the body of an object has members of this kind: an element that it overrides is an entry there.
+    /// Orders the kinds of member in one body: properties, then entries and overridden elements, then new elements.
+    /// In a body with generators all kinds rank alike.
     fn rank(&self, definer: ObjectId, place: MemberRef) -> u8 {
         let definer = self.heap.object(definer);
         if matches!(place, MemberRef::Property(_)) || definer.body.is_none_or(Body::generates) {
@@ -146,6 +147,7 @@ impl Vm<'_> {
             return Ok(());
         }
         self.check_stack()?;
+        // Mark the object first, so that a cyclic value ends the recursion. A failure removes the mark.
         self.heap.object_mut(object).forced = true;
         for (_, place) in self.members_to_force(object) {
             let forced = match self.force_again(object, place) {
@@ -163,8 +165,8 @@ impl Vm<'_> {
         Ok(())
     }
 
-    /// As [`Vm::force`], but a member that is being evaluated is evaluated a second time: the object's mark keeps
-    /// that from going on.
+    /// Like [`Vm::force`], but evaluates a member again if its evaluation is already under way, instead of failing.
+    /// The object's `forced` mark stops that from repeating.
     fn force_again(&mut self, object: ObjectId, place: MemberRef) -> Result<Value> {
         match self.slot_at(place).cache {
             Cache::Busy => {

@@ -1,4 +1,5 @@
-//! The members of an object body that are computed when the object is made.
+//! Runs the operations of an object body while the object is built (`Building`): evaluates keys, `for`, `when`, spreads
+//! and predicates, and adds the resulting members. The members' values stay lazy.
 
 use super::amend::{Building, ObjectKind, duplicate, narrow, slot};
 use super::subscript::out_of_range;
@@ -14,6 +15,7 @@ const NO_ELEMENT: &str = "Only objects of type `Listing` and `Dynamic` can have 
 const NO_ENTRY: &str = "Only objects of type `Mapping` and `Dynamic` can have entries. If you did not mean to add an entry, you probably got the syntax wrong. For example, `obj { [\"name\"] = \"Pigeon\" }` adds an entry, whereas `obj { name = \"Pigeon\" }` sets a property.";
 
 impl<'ir> Vm<'ir> {
+    /// Runs operations in order. `env` holds the variables that the added members capture.
     pub(super) fn run_ops(
         &mut self,
         building: &mut Building<'ir>,
@@ -26,6 +28,7 @@ impl<'ir> Vm<'ir> {
         Ok(())
     }
 
+    /// Runs one operation, which adds or overrides any number of members.
     fn run_op(&mut self, building: &mut Building<'ir>, op: &'ir Op, env: Option<EnvId>) -> Result<()> {
         let body = building.body;
         match op {
@@ -69,6 +72,7 @@ impl<'ir> Vm<'ir> {
                 if *nullable && value.is_null() {
                     return Ok(());
                 }
+                // Spreading null fails. The hint suggests the nullable spread, with the original source text.
                 self.spread(building, member, value).map_err(|error| {
                     let error = error.locate(body.module, span);
                     if !value.is_null() {
@@ -98,6 +102,7 @@ impl<'ir> Vm<'ir> {
                 for (item_key, item) in pairs {
                     let item_key = if mutant!(ForKeyIsValue) { item } else { item_key };
                     self.tick()?;
+                    // Check the loop variables' types, and store them in the frame for keys and conditions.
                     if let Some(variable) = key {
                         let item_key = match variable.ty {
                             Some(ty) => self.check(item_key, &body.code, ty, &frame)?,
@@ -110,6 +115,7 @@ impl<'ir> Vm<'ir> {
                         None => item,
                     };
                     self.stack[base + value.slot as usize] = item;
+                    // Members are evaluated later, so each iteration captures the variables of all enclosing loops.
                     let first = base + body.first_slot as usize;
                     let outer =
                         if body.captures { self.outer_env(env, building) } else { building.frame.env };
@@ -122,7 +128,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
-    /// The environment of the body itself, of which `env` is that or an iteration's inside of it.
+    /// Finds the body's own environment, starting from `env`, which is that one or the environment of an iteration.
     fn outer_env(&self, env: Option<EnvId>, building: &Building<'ir>) -> Option<EnvId> {
         let mut current = env;
         while let Some(id) = current {
@@ -138,6 +144,7 @@ impl<'ir> Vm<'ir> {
         self.run_ops(building, ops, Some(env))
     }
 
+    /// Adds a property, and fails if the body has already defined it.
     fn add_property(
         &mut self,
         building: &mut Building<'ir>,
@@ -155,6 +162,7 @@ impl<'ir> Vm<'ir> {
         Ok(())
     }
 
+    /// Adds a property without checking for duplicates. An overriding property keeps its inherited place in the order.
     pub(super) fn push_property(&self, building: &mut Building<'ir>, key: PropertyKey, slot: Slot<'ir>) {
         if self.heap.find_property(building.parent, key).is_none() {
             building.order.push(Order::Property(key));
@@ -163,6 +171,7 @@ impl<'ir> Vm<'ir> {
         building.properties.push((key, slot));
     }
 
+    /// The error for an element or entry in an object whose class allows none.
     fn cannot_have(&self, class: ClassId, kind: MemberKind) -> Failure {
         let (what, hint) =
             if kind == MemberKind::Entry { ("an entry", NO_ENTRY) } else { ("an element", NO_ELEMENT) };
@@ -173,11 +182,13 @@ impl<'ir> Vm<'ir> {
             .with_detail(Detail::MisplacedMember { class, kind })
     }
 
+    /// Appends an element to a `Listing` or `Dynamic`.
     pub(super) fn add_element(&mut self, building: &mut Building<'ir>, slot: Slot<'ir>) -> Result<()> {
         if !matches!(building.kind, ObjectKind::Dynamic | ObjectKind::Listing) {
             return Err(self.cannot_have(building.class, MemberKind::Element));
         }
         let index = narrow(building.items.elements.len());
+        // In a body with generators, the new index must not equal the key of an entry that this body has defined.
         if building.generated && !building.items.entries.is_empty() {
             let hash = self.hash(Value::Int(index.into()))?;
             let taken = building.items.candidates(hash).any(|(position, key)| {
@@ -194,10 +205,12 @@ impl<'ir> Vm<'ir> {
         self.tick()
     }
 
+    /// Handles `[key] = value`. In a `Listing` or `Dynamic`, an integer key that is an index overrides that element.
     fn add_entry(&mut self, building: &mut Building<'ir>, key: Value, slot: Slot<'ir>) -> Result<()> {
         match (building.kind, key) {
             (ObjectKind::Typed, _) => Err(self.cannot_have(building.class, MemberKind::Entry)),
             (ObjectKind::Listing | ObjectKind::Dynamic, Value::Int(index)) => {
+                // The number of elements that the key may refer to. Only inherited ones can be overridden.
                 let count = match building.kind {
                     ObjectKind::Dynamic if building.generated => building.items.elements.len(),
                     _ => building.inherited_elements,
@@ -222,6 +235,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    /// Adds an entry, or overrides an inherited one. Fails if the body has already defined the key.
     pub(super) fn put_entry(
         &mut self,
         building: &mut Building<'ir>,
@@ -242,6 +256,7 @@ impl<'ir> Vm<'ir> {
                     return Err(duplicate(&shown));
                 }
                 building.items.entries[position] = slot;
+                // The parent's value type does not apply to the new definition.
                 if let Some(check) = building.items.entry_checks.get_mut(position) {
                     *check = None;
                 }
@@ -254,6 +269,7 @@ impl<'ir> Vm<'ir> {
         self.tick()
     }
 
+    /// Handles `[[condition]] = value`: overrides each inherited element or entry for which the condition holds.
     fn run_predicate(
         &mut self,
         building: &mut Building<'ir>,
@@ -269,6 +285,7 @@ impl<'ir> Vm<'ir> {
                 continue;
             }
             let value = self.seen_by_predicate(building.parent, place)?;
+            // The condition sees the member's value as `this`.
             self.stack[frame.base + variable as usize] = value;
             if !self.eval_condition(&building.body.code, condition, &frame)? {
                 continue;
@@ -290,9 +307,10 @@ impl<'ir> Vm<'ir> {
         Ok(())
     }
 
-    /// What a predicate over `parent` takes an element or entry for. Pkl asks the object that defines the member
-    /// first: a value that is known there counts, even if the member has another one in `parent`. And what a
-    /// predicate has computed counts as known there for later predicates.
+    /// The value of an element or entry of `parent` that a predicate tests.
+    ///
+    /// Pkl asks the object that defines the member first. A value that is cached there is used, even if the member
+    /// would have another value in `parent`. A value that a predicate computes counts as cached for later predicates.
     fn seen_by_predicate(&mut self, parent: ObjectId, place: MemberRef) -> Result<Value> {
         let definer = self.slot_at(place).definer;
         if definer == parent {
@@ -328,6 +346,7 @@ fn override_element<'ir>(building: &mut Building<'ir>, index: usize, slot: Slot<
         return Ok(());
     }
     building.items.elements[index] = slot;
+    // The parent's element type does not apply to the new definition.
     if let Some(check) = building.items.element_checks.get_mut(index) {
         *check = None;
     }

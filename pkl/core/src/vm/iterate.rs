@@ -1,4 +1,4 @@
-//! Going through the members of a value.
+//! Lists the visible members of objects, and iterates over values for `for` and for spreads (`...`).
 
 use pkl_parser::Symbol;
 use pkl_parser::ast::ModifierKind;
@@ -15,7 +15,7 @@ use crate::value::{ObjectId, Value};
 
 const TYPED: &str = "`Typed` values are not iterable. If you mean to spread its members, convert it to `Dynamic` using `toDynamic()`.";
 
-/// What names a member of an object.
+/// The name, key or index of a member of an object.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum MemberKey {
     Property(Symbol),
@@ -26,6 +26,7 @@ pub(crate) enum MemberKey {
 impl Vm<'_> {
     /// The visible members of an object in order: neither local nor hidden ones.
     pub(crate) fn members_of(&mut self, object: ObjectId) -> Vec<(MemberKey, MemberRef)> {
+        // A `pkl:reflect` mirror gets its slots only when they are needed.
         if self.heap.object(object).is_hollow() {
             crate::native::reflect::fill(self, object);
         }
@@ -46,6 +47,7 @@ impl Vm<'_> {
         let element = |position: u32| (MemberKey::Element(position), MemberRef::Element(id, position));
         let entry =
             |position: u32| (MemberKey::Entry(items.keys[position as usize]), MemberRef::Entry(id, position));
+        // Only a `Dynamic` records an order. A listing has just elements, and a mapping just entries.
         if items.order.is_empty() {
             let elements = (0..).take(items.elements.len()).map(element);
             return elements.chain((0..).take(items.entries.len()).map(entry)).collect();
@@ -61,7 +63,7 @@ impl Vm<'_> {
         items.order.iter().filter_map(member).collect()
     }
 
-    /// Whether an object is another one, or a view of it.
+    /// Whether `object` is `original`, or a view of it (a wrapper that checks its members against a type).
     pub(crate) fn shows(&self, object: ObjectId, original: ObjectId) -> bool {
         let mut views = std::iter::successors(Some(object), |object| {
             let record = self.heap.object(*object);
@@ -75,6 +77,7 @@ impl Vm<'_> {
         self.is_visible_in(self.heap.properties_of(self.heap.object(object).class), name, index)
     }
 
+    /// Like `is_visible`, given the class's properties. Classes, aliases, imports and hidden properties are invisible.
     fn is_visible_in(&self, declared: &Properties<'_>, name: Symbol, index: u32) -> bool {
         let member = self.heap.slot(index).member;
         if matches!(member.source, MemberSource::Class(_) | MemberSource::Alias(_) | MemberSource::Import(_))
@@ -128,12 +131,12 @@ impl Vm<'_> {
         })
     }
 
-    /// Whether so many values can be made at all.
+    /// Fails if `count` more values would exceed the memory limit.
     pub(crate) fn check_count(&self, count: usize) -> Result<()> {
         self.check_room(count.saturating_mul(size_of::<Value>()))
     }
 
-    /// Whether there is room for so many bytes.
+    /// Fails if `bytes` more would exceed the memory limit.
     #[inline]
     pub(crate) fn check_room(&self, bytes: usize) -> Result<()> {
         if self.heap.bytes().saturating_add(bytes) > self.limits().memory {
@@ -142,6 +145,7 @@ impl Vm<'_> {
         Ok(())
     }
 
+    /// The error for an exceeded memory limit.
     #[cold]
     fn out_of_room(&self) -> Failure {
         let message = format!(
@@ -151,6 +155,7 @@ impl Vm<'_> {
         Raised::new(ErrorCode::LimitExceeded, message).with_detail(Detail::MemoryLimit)
     }
 
+    /// The error for a value that cannot be iterated over.
     pub(crate) fn not_iterable(&mut self, value: Value) -> Result<Failure> {
         let class = self.class_of(value)?;
         let name = self.class_name(class);

@@ -1,4 +1,5 @@
-//! Classes and names of the base module that the machine itself knows.
+//! The classes of `pkl:base` and the member names that the evaluator refers to directly. Each class is created on first
+//! use.
 
 use pkl_parser::{Interner, Symbol};
 
@@ -37,7 +38,7 @@ impl Known {
             [arity.min(5)]
     }
 
-    /// Apart from the rest, so that it is a table and no jump.
+    /// The class for a value's variant. It is a function of its own so that it compiles to a lookup table.
     fn of_kind(value: Value) -> Self {
         match value {
             Value::Null(_) => Self::Null,
@@ -93,6 +94,7 @@ impl Vm<'_> {
         }
     }
 
+    /// Creates a class of `pkl:base` on its first use.
     #[cold]
     fn make_known(&mut self, class: Known) -> Result<ClassId> {
         let base = self.base_module()?;
@@ -131,7 +133,7 @@ impl Vm<'_> {
         }
     }
 
-    /// The class of a value, unless it has yet to be made.
+    /// The class of a value; `None` if that class of `pkl:base` has not been created yet.
     #[inline(always)]
     pub(crate) fn made_class_of(&self, value: Value) -> Option<ClassId> {
         match value {
@@ -149,6 +151,7 @@ impl Vm<'_> {
         }
     }
 
+    /// Whether `class` is `of` or one of its subclasses.
     pub(crate) fn is_subclass(&self, class: ClassId, of: ClassId) -> bool {
         let depth = self.heap.class(of).display.len() - 1;
         self.heap.class(class).is_subclass_of(of, depth)

@@ -1,4 +1,4 @@
-//! Strings and collections as programs write them.
+//! Evaluates string literals, interpolations, and the constructors `List`, `Set`, `Map` and `Bytes`.
 
 use std::sync::Arc;
 
@@ -15,6 +15,7 @@ const SCRATCH_BUFFERS: usize = 8;
 const MAX_SCRATCH: usize = 1 << 16;
 
 impl<'ir> Vm<'ir> {
+    /// The string of a literal, allocated once for each `site`.
     #[inline]
     pub(super) fn literal(&mut self, text: &Arc<str>, site: Site) -> StringId {
         match self.memo(site) {
@@ -23,6 +24,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    /// Allocates the string of a literal, and caches it for `site`.
     #[inline(never)]
     fn first_literal(&mut self, text: &Arc<str>, site: Site) -> StringId {
         let id = self.heap.add_shared_string(Arc::clone(text));
@@ -30,6 +32,7 @@ impl<'ir> Vm<'ir> {
         id
     }
 
+    /// Evaluates a string with `\(…)` interpolations.
     #[inline(never)]
     pub(super) fn interpolate(
         &mut self,
@@ -40,7 +43,7 @@ impl<'ir> Vm<'ir> {
         self.build_string(|vm, text| vm.interpolate_into(text, code, parts, frame))
     }
 
-    /// A string that is put together in a buffer which serves again.
+    /// Makes a string from the text that `write` appends to a reusable buffer.
     #[inline]
     pub(crate) fn build_string(
         &mut self,
@@ -55,6 +58,7 @@ impl<'ir> Vm<'ir> {
         value
     }
 
+    /// Evaluates the parts of an interpolated string, and appends their texts.
     fn interpolate_into(
         &mut self,
         text: &mut String,
@@ -81,6 +85,7 @@ impl<'ir> Vm<'ir> {
         Ok(())
     }
 
+    /// Evaluates a call of `List`, `Set`, `Map` or `Bytes`.
     #[inline(never)]
     pub(super) fn collect(
         &mut self,
@@ -154,6 +159,7 @@ impl<'ir> Vm<'ir> {
         Ok(Value::Map(self.heap.add_map_buffer(buffer)))
     }
 
+    /// The position of `key` in a buffer, if it is there.
     fn find_in(&mut self, buffer: &MapBuffer, hash: u64, key: Value) -> Result<Option<usize>> {
         for (position, candidate) in buffer.candidates(hash) {
             if self.same(candidate, key)? {

@@ -1,4 +1,5 @@
-//! Objects made of values that are there already.
+//! Builds objects from Rust, out of values that are already evaluated. A "given" member is one that has such a value in
+//! place of code.
 
 use pkl_parser::ast::ModifierKind;
 
@@ -10,12 +11,12 @@ use crate::ir::Member;
 use crate::value::{ClassId, ItemsId, ObjectId, Value};
 
 impl<'ir> Vm<'ir> {
-    /// A member that has this value, whatever the receiver. It isn't read yet.
+    /// A slot for `object` whose member evaluates to `value` for any receiver.
     pub(crate) fn given(&mut self, object: ObjectId, value: Value) -> Slot<'ir> {
         self.given_by(self.store.given(), object, value)
     }
 
-    /// The same, defined by a spread.
+    /// Like `given`, with `member` as the definition, such as a spread with its place in the source.
     pub(super) fn given_by(&mut self, member: &'ir Member, object: ObjectId, value: Value) -> Slot<'ir> {
         let env = self.heap.add_env(None, &[value]);
         super::amend::slot(member, object, Some(env))
@@ -38,6 +39,7 @@ impl<'ir> Vm<'ir> {
         Ok(Value::Object(object))
     }
 
+    /// Sets an object's items to these entries, whose keys must be distinct. `order` is empty except for a `Dynamic`.
     fn give_entries(
         &mut self,
         object: ObjectId,
@@ -101,8 +103,8 @@ impl<'ir> Vm<'ir> {
         }
     }
 
-    /// Gives a new instance of a class the values that its visible properties have by default: those that aren't
-    /// `given` follow no other property of the object, whoever amends it.
+    /// Fixes the computed defaults of a new instance: each visible property that is not in `given` takes its value from
+    /// a plain instance of the class, and so does not depend on this object's other properties.
     pub(crate) fn settle_defaults(&mut self, object: ObjectId, given: &[pkl_parser::Symbol]) {
         let class = self.heap.object(object).class;
         let properties = self.heap.properties_of(class).iter();
@@ -110,6 +112,7 @@ impl<'ir> Vm<'ir> {
             property.member.source_is_code() && !property.modifiers.contains(ModifierKind::Hidden)
         });
         let names: Vec<_> = computed.map(|(name, _)| *name).filter(|name| !given.contains(name)).collect();
+        // A default that is the same for every receiver needs no forwarding.
         let follows = |name: &pkl_parser::Symbol| {
             let found = self.heap.find_property(object, PropertyKey::Named(*name));
             found.is_some_and(|index| !self.is_same_for_all(object, index))
@@ -121,7 +124,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
-    /// An object that is as another one was before any of its members was evaluated.
+    /// Copies an object without its cached values. The copy has the original as its parent.
     pub(crate) fn unevaluated_copy(&mut self, object: ObjectId) -> ObjectId {
         let original = self.heap.object(object);
         let class = original.class;
@@ -165,6 +168,7 @@ impl<'ir> Vm<'ir> {
         Value::Object(object)
     }
 
+    /// Sets properties of an object to these values, and adds those that it lacks.
     pub(crate) fn give_properties(&mut self, object: ObjectId, properties: &[(pkl_parser::Symbol, Value)]) {
         let shape = self.heap.object(object).shape;
         let keys = properties.iter().map(|(name, _)| PropertyKey::Named(*name));
@@ -176,7 +180,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
-    /// An object that is as another one is, of which no member was read.
+    /// Copies an object that has only properties, without its cached values. The copy has the original's parent.
     pub(crate) fn twin(&mut self, object: ObjectId) -> ObjectId {
         let original = self.heap.object(object);
         let class = original.class;
@@ -213,7 +217,7 @@ impl<'ir> Vm<'ir> {
         self.instantiate_prototype(class, prototype, false)
     }
 
-    /// A value that follows from the elements or entries of an object, made once.
+    /// Returns a value computed from an object's items, such as its key set. `place` selects the field that caches it.
     pub(crate) fn derived(
         &mut self,
         object: ObjectId,
@@ -230,7 +234,7 @@ impl<'ir> Vm<'ir> {
         Ok(value)
     }
 
-    /// Whether a class can be instantiated.
+    /// Fails if a class is abstract or external.
     pub(crate) fn check_instantiable(&self, class: ClassId) -> Result<()> {
         let modifiers = self.heap.class(class).modifiers;
         if modifiers.contains(ModifierKind::Abstract) {

@@ -1,4 +1,6 @@
-//! Reading members: evaluated once for each receiver, checked to the declared type.
+//! Reads the members of objects. A member is evaluated ("forced") once for each receiver, checked against its declared
+//! type, and cached in its slot. An item is an element or entry; a view wraps a listing or mapping, and checks its items
+//! against a type. `mutant!` marks a deliberate bug for mutation tests, and is false in normal builds.
 
 use pkl_parser::Symbol;
 use smallvec::SmallVec;
@@ -41,7 +43,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
-    /// Keeps the value of an object's member.
+    /// Caches the value of an object's member.
     #[inline(always)]
     pub(super) fn keep(&mut self, object: ObjectId, place: MemberRef, value: Value) {
         self.heap.note_write(object);
@@ -52,8 +54,8 @@ impl<'ir> Vm<'ir> {
         self.slot_at_mut(place).cache = cache;
     }
 
-    /// The value of a member if it was read. One that a view shows, or an object that adds nothing to another, is that
-    /// of the other.
+    /// The value of a member if it has been read, without evaluating it. For an item of a view, or of an object that
+    /// adds nothing to its parent, a read through the parent counts too.
     pub(super) fn known_value(&self, mut object: ObjectId, mut place: MemberRef) -> Option<Value> {
         loop {
             let value = self.slot_at(place).read_value();
@@ -80,11 +82,13 @@ impl<'ir> Vm<'ir> {
                 }
                 Ok(value)
             }
+            // The member depends on itself.
             Cache::Busy => Err(stack_overflow()),
             Cache::Empty => self.force_empty(object, place),
         }
     }
 
+    /// Evaluates a member for the first time and caches its value. A failure is not cached.
     fn force_empty(&mut self, object: ObjectId, place: MemberRef) -> Result<Value> {
         self.set_cache(place, Cache::Busy);
         self.enter().inspect_err(|_| self.set_cache(place, Cache::Empty))?;
@@ -93,6 +97,7 @@ impl<'ir> Vm<'ir> {
         match result {
             Ok(value) => {
                 self.keep(object, place, value);
+                // A value that cannot depend on the receiver is also cached in the objects that this one amends.
                 if let MemberRef::Property(index) = place
                     && self.is_same_for_all(object, index)
                 {
@@ -107,10 +112,11 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    /// Evaluates a member for `object` and checks its type, without using or filling its cache.
     pub(super) fn evaluate_slot(&mut self, object: ObjectId, place: MemberRef) -> Result<Value> {
         let slot = *self.slot_at(place);
         let key = match place {
-            // Natives give what they are declared to.
+            // Natives are trusted to return their declared type.
             MemberRef::Property(_) if matches!(slot.member.source, MemberSource::External) => {
                 return self.native_property(slot.member, slot.definer, Value::Object(object));
             }
@@ -136,6 +142,7 @@ impl<'ir> Vm<'ir> {
         self.check_item(object, place, &slot, value)
     }
 
+    /// Evaluates an element or entry without this object's type check. A view reads it from the original.
     fn unchecked_item(
         &mut self,
         object: ObjectId,
@@ -149,6 +156,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    /// Checks an item against the type of the collection that defined it, and then against this object's.
     fn check_item(
         &mut self,
         object: ObjectId,
@@ -162,9 +170,10 @@ impl<'ir> Vm<'ir> {
         checked.map_err(|error| self.place_of_value(error, slot))
     }
 
-    /// The value of an element or entry as a predicate sees it: if it isn't of its type, that is an error only where
-    /// it is used.
+    /// Evaluates an element or entry for a predicate. A value of the wrong type is returned but not cached, so that the
+    /// error arises only where the member is really used.
     pub(super) fn force_unchecked(&mut self, object: ObjectId, place: MemberRef) -> Result<Value> {
+        // If the view's type rejects the value, take it from the original.
         if let Some((original, inner)) = self.viewed(object, place) {
             return match self.attempt(|vm| vm.force(object, place)) {
                 Err(error) if is_negative(&error) => self.force_unchecked(original, inner),
@@ -196,7 +205,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
-    /// The error of a value that isn't of its type, with the place of the value.
+    /// Adds the place of a member's value to the trace of a type error, if the member has code.
     fn place_of_value(&self, error: Failure, slot: &Slot<'ir>) -> Failure {
         if !slot.member.source_is_code() {
             return error;
@@ -295,11 +304,13 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    /// Checks a property's value against its declared type. Returns the value, or a view that checks its items.
     fn check_property_value(&mut self, object: ObjectId, slot: &Slot<'ir>, value: Value) -> Result<Value> {
         if mutant!(PropertyUnchecked) {
             return Ok(value);
         }
         let class = self.heap.object(object).class;
+        // A local has only its own type. Any other property has the nearest type in the receiver's class.
         let (member, owner, env) = match slot.member.key {
             Some(PropertyKey::Local(_)) if slot.member.ty.is_some() => (slot.member, slot.definer, slot.env),
             Some(PropertyKey::Local(_)) => return Ok(value),
@@ -313,9 +324,11 @@ impl<'ir> Vm<'ir> {
         };
         let Some(code) = self.store.member_type(member) else { return Ok(value) };
         let ty = code.ty.expect("the code of a type has a type");
+        // Fast path: the value's class is enough to accept it.
         if self.admits(value, code, ty) {
             return Ok(value);
         }
+        // A new object can take the item type itself, and needs no view.
         let fresh = self.makes_object(slot.member);
         let base = self.push_frame(code.frame_size);
         let frame = Frame {
@@ -351,7 +364,7 @@ impl<'ir> Vm<'ir> {
         self.heap.class(class).prototype
     }
 
-    /// The name of a property, given its slot; a given member doesn't know its own.
+    /// The name of the property in a slot. A member without code has none, and is found by its environment.
     fn slot_name(&self, object: ObjectId, slot: &Slot<'ir>) -> Option<Symbol> {
         match slot.member.key {
             Some(PropertyKey::Named(name)) => Some(name),
@@ -403,6 +416,7 @@ impl<'ir> Vm<'ir> {
         self.find_unstored(receiver, name)
     }
 
+    /// Reads a property that has no slot, including one of a `pkl:reflect` mirror that has no slots yet.
     #[inline(always)]
     fn find_unstored(&mut self, receiver: Value, name: Symbol) -> Result<Option<Value>> {
         match receiver {
@@ -413,7 +427,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
-    /// A property that is kept in no slot.
+    /// Evaluates a class's property without caching it, as for external properties and receivers that are not objects.
     #[inline(never)]
     fn find_computed(&mut self, receiver: Value, name: Symbol) -> Result<Option<Value>> {
         let class = self.class_of(receiver)?;
@@ -451,6 +465,7 @@ impl<'ir> Vm<'ir> {
                 result.map(Some)
             }
             None => {
+                // The parent has no slot, but its class may still declare the property.
                 let PropertyKey::Named(name) = key else { return Ok(None) };
                 let class = self.heap.object(parent).class;
                 let Some(property) = self.heap.properties_of(class).get(&name).copied() else {
@@ -507,6 +522,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    /// The error for reading a property that has neither a value nor a default.
     pub(crate) fn undefined(&self, member: &'ir Member, this: Value) -> Failure {
         let name = member.name.map(|name| self.text_of(name)).unwrap_or_default();
         let message = format!("Tried to read property `{name}` but its value is undefined.");

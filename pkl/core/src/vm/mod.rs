@@ -1,4 +1,5 @@
-//! One evaluation: the machine that runs lowered code over a heap.
+//! The virtual machine: the state of one evaluation, which interprets lowered code (IR) over a heap. This file holds
+//! that state, the value stack, and the checks of the depth, time and memory limits.
 
 pub(crate) mod amend;
 mod annotations;
@@ -58,7 +59,7 @@ use crate::reader::Readers;
 use crate::store::Store;
 use crate::value::{ClassId, EnvId, ModuleId, ObjectId, StringId, TypeAliasId, Value};
 
-/// What code runs in: the receiver, the object whose body holds the code, and the variables.
+/// The context in which code runs: the receiver, the object whose body holds the code, and the variables.
 #[derive(Clone, Copy)]
 pub(crate) struct Frame<'ir> {
     /// `this`
@@ -77,7 +78,7 @@ pub(crate) struct Frame<'ir> {
     pub(crate) alias: Option<types::AppliedId>,
 }
 
-/// What an evaluation remembers about a place in a program.
+/// The result that an evaluation has cached for one place in a program.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Memo {
     Nothing,
@@ -123,7 +124,7 @@ pub(crate) struct Vm<'ir> {
     pub(crate) references: references::References,
     pub(crate) conversions: crate::convert::Conversions,
     pub(crate) watch: watch::Watch,
-    /// While a probe runs, how often it may still look at the limits.
+    /// During a probe (a host's bounded evaluation of an unused member), how many limit checks it has left.
     probe_checks: Option<u32>,
     limits: Limits,
     deadline: Option<Instant>,
@@ -134,6 +135,7 @@ pub(crate) struct Vm<'ir> {
     pub(crate) in_constraint: bool,
     /// The host's check of calls on strings.
     pub(crate) guard: Option<Box<crate::guard::Guard>>,
+    /// The lowest address of the native stack that evaluation may reach.
     stack_floor: usize,
     /// From so many bytes on, expressions free what they leave behind.
     pub(crate) frees_from: usize,
@@ -163,6 +165,7 @@ impl<'ir> Vm<'ir> {
         // Positions in strings and arenas are 32 bits.
         limits.memory = limits.memory.min(MAX_MEMORY);
         let here = 0_u8;
+        // The address of a local tells where the native stack is. It grows downwards from there.
         let top = std::ptr::from_ref(&here).addr();
         Self {
             store,
@@ -206,12 +209,15 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    /// The result that is cached for a place in the code.
     #[inline]
     pub(crate) fn memo(&self, site: Site) -> Memo {
         self.memos.get(site.0 as usize).copied().unwrap_or(Memo::Nothing)
     }
 
+    /// Caches a result for a place in the code.
     pub(crate) fn remember(&mut self, site: Site, memo: Memo) {
+        // The cache outlives every region, so the value must not be freed.
         if let Memo::Value(_) = memo {
             self.heap.pin();
         }
@@ -237,13 +243,14 @@ impl<'ir> Vm<'ir> {
         self.depth -= 1;
     }
 
-    /// Looks at the limits of time and memory from time to time.
+    /// Counts a step, and checks the limits at every 256th.
     #[inline]
     pub(crate) fn tick(&mut self) -> Result<()> {
         self.ticks = self.ticks.wrapping_add(1);
         if self.ticks.is_multiple_of(256) { self.check_limits() } else { Ok(()) }
     }
 
+    /// Fails if the memory, a probe's budget or the time is used up, or the evaluation was cancelled.
     #[cold]
     pub(crate) fn check_limits(&mut self) -> Result<()> {
         self.check_room(0)?;
@@ -272,13 +279,13 @@ impl<'ir> Vm<'ir> {
         &self.limits
     }
 
-    /// Whether so little stack is left that a value of any depth should not be walked further.
+    /// Fails if the native stack is nearly used up. Code that recurses over a value calls it at each level.
     pub(crate) fn check_stack(&self) -> Result<()> {
         let here = 0_u8;
         if std::ptr::from_ref(&here).addr() < self.stack_floor { Err(stack_overflow()) } else { Ok(()) }
     }
 
-    /// Runs `work` and, if it fails, restores what it left behind.
+    /// Runs `work`, then restores the call depth and the value stack, which a failure may leave unbalanced.
     pub(crate) fn attempt<T>(&mut self, work: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
         let depth = self.depth;
         let top = self.stack.len();
@@ -316,6 +323,7 @@ impl<'ir> Vm<'ir> {
         *self.names[name.index()].get_or_insert_with(make)
     }
 
+    /// The text of an interned name.
     pub(crate) fn text_of(&self, symbol: pkl_parser::Symbol) -> Arc<str> {
         self.store.interner.text(symbol)
     }

@@ -39,7 +39,7 @@ impl<'ir> Vm<'ir> {
         &self.modules[id.index()]
     }
 
-    /// The object that a loaded module is.
+    /// The object of a module. It fails while the module is being loaded, which means that it amends or extends itself.
     pub(crate) fn module_object(&self, id: ModuleId) -> Result<ObjectId> {
         self.module(id).object.ok_or_else(|| {
             let ir = self.module(id).ir;
@@ -49,6 +49,7 @@ impl<'ir> Vm<'ir> {
         })
     }
 
+    /// Loads `pkl:base`, unless it is loaded already.
     pub(crate) fn base_module(&mut self) -> Result<ModuleId> {
         self.load_ir(self.store.base())
     }
@@ -68,7 +69,7 @@ impl<'ir> Vm<'ir> {
         self.module_of_object.get(&object).copied()
     }
 
-    /// Lets code be part of a module that was loaded already.
+    /// Treats separately stored code, such as a host's expression, as part of a loaded module.
     pub(super) fn adopt(&mut self, code: crate::ir::IrId, module: ModuleId) {
         self.module_of_ir.insert(code, module);
     }
@@ -78,7 +79,7 @@ impl<'ir> Vm<'ir> {
         if let Some(&known) = self.module_of_uri.get(uri) {
             return Ok(known);
         }
-        // A module may load the next without evaluating anything.
+        // Loading counts towards the depth limit, since a chain of modules recurses without evaluating anything.
         self.enter()?;
         let loaded = self.read_and_load(uri);
         self.leave();
@@ -87,12 +88,15 @@ impl<'ir> Vm<'ir> {
         Ok(id)
     }
 
+    /// Checks that a module is allowed, then reads and instantiates it.
     fn read_and_load(&mut self, uri: &str) -> Result<ModuleId> {
         self.check_limits()?;
         self.readers.check_module(uri)?;
+        // A probe, the host's bounded evaluation of an unused member, must not download anything.
         if ["http:", "https:", "package:"].iter().any(|scheme| uri.starts_with(scheme)) {
             self.refuse_in_probe()?;
         }
+        // A module with two URIs, such as one of a local dependency, is loaded only once.
         let other = self.readers.other_uri(uri);
         if let Some(&known) = other.as_deref().and_then(|other| self.module_of_uri.get(other)) {
             return Ok(known);
@@ -105,6 +109,7 @@ impl<'ir> Vm<'ir> {
         Ok(id)
     }
 
+    /// Takes a module's IR from the prefetcher, or reads and parses it. The source counts towards the memory limit.
     fn read_ir(&mut self, uri: &str) -> Result<&'ir ModuleIr> {
         let ready = self.ahead.take(uri).map(|id| self.store.module(id));
         let source = match ready {
@@ -132,6 +137,7 @@ impl<'ir> Vm<'ir> {
             aliases: vec![None; ir.aliases.len()],
             annotations: FxHashMap::default(),
         });
+        // Register the module before instantiating it, so that a cycle finds it. A failure undoes that.
         self.module_of_ir.insert(ir.id, id);
         self.module_of_uri.insert(Arc::clone(&ir.uri), id);
         let made = self.make_module(id, ir);
@@ -144,6 +150,7 @@ impl<'ir> Vm<'ir> {
         Ok(id)
     }
 
+    /// Validates a module's header, loads its parent, and creates its object.
     fn make_module(&mut self, id: ModuleId, ir: &'ir ModuleIr) -> Result<()> {
         if let Some(error) = crate::store::too_new(ir) {
             return Err(error.leave(|| ir.name.to_string()));
@@ -168,6 +175,7 @@ impl<'ir> Vm<'ir> {
             }
         };
         match base {
+            // The flag is false for `amends`, and true for `extends`.
             Some((base, false, _)) => {
                 self.modules[id.index()].base = Some(base);
                 self.amend_module(id, ir, base)
@@ -180,6 +188,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    /// Creates the class and the object of a module that extends `base`, or that has no parent.
     fn extend_module(
         &mut self,
         id: ModuleId,
@@ -231,6 +240,7 @@ impl<'ir> Vm<'ir> {
         record.methods = methods;
         let prototype = record.prototype;
         self.heap.object_mut(prototype).parent = Some(parent);
+        // The prototype and the object exist already, so copy in the slots that they would have inherited.
         let keys = self.heap.shapes.get(self.heap.object(parent).shape).keys().to_vec();
         for target in [prototype, object] {
             for &key in &keys {
@@ -248,6 +258,7 @@ impl<'ir> Vm<'ir> {
         Ok(())
     }
 
+    /// Creates the object of a module that amends `base`. It keeps the parent's class, and only overrides properties.
     fn amend_module(&mut self, id: ModuleId, ir: &'ir ModuleIr, base: ModuleId) -> Result<()> {
         let parent = self.module_object(base)?;
         let parent_object = self.heap.object(parent);
@@ -280,6 +291,7 @@ impl<'ir> Vm<'ir> {
             let span = ir.link.as_ref().map(|link| link.span).unwrap_or_default();
             error.locate(ir.id, span).leave(|| ir.name.to_string())
         })?;
+        // Install the module's properties over the inherited ones.
         let mut seen = rustc_hash::FxHashSet::default();
         for member in &members.properties {
             let Some(key) = member.key else { continue };
@@ -319,6 +331,7 @@ impl<'ir> Vm<'ir> {
         }
         let ir = &self.module(module).ir.classes[position];
         let id = self.module(module).ir.id;
+        // A class that is needed during its own declaration is among its own superclasses.
         if self.declaring.contains(&(module, position)) {
             let name = self.text_of(ir.name);
             let message = if self.declaring.last() == Some(&(module, position)) {
@@ -385,12 +398,12 @@ impl<'ir> Vm<'ir> {
         })
     }
 
-    /// The empty object that stands for nothing else: the owner of code that has no object around it.
+    /// The name of a class as messages show it.
     pub(crate) fn class_name(&self, class: ClassId) -> Arc<str> {
         Arc::clone(&self.heap.class(class).display_name)
     }
 
-    /// The symbol tables of a class for hints.
+    /// The heap's record of a class.
     pub(crate) fn class(&self, class: ClassId) -> &Class<'ir> {
         self.heap.class(class)
     }
@@ -398,7 +411,8 @@ impl<'ir> Vm<'ir> {
     pub(crate) const EMPTY_SHAPE: crate::value::ShapeId = Shapes::EMPTY;
 }
 
-/// Whether an amending module declares only what it may.
+/// Fails if an amending module declares a class, alias, method or typed property that is not `local`, or defines a
+/// local property with a body.
 fn check_amending(ir: &ModuleIr) -> Result<()> {
     let local = |modifiers| ir.ast.modifier_set(modifiers).contains(ModifierKind::Local);
     for member in &ir.ast[ir.ast.root().members] {

@@ -1,4 +1,5 @@
-//! Natives that were called before, by class and name: the next call needs neither the class's tables nor a frame.
+//! A cache of natives (library methods written in Rust), by class and name. A call that hits it needs neither the
+//! class's method table nor a frame.
 
 use pkl_parser::Symbol;
 
@@ -8,9 +9,9 @@ use crate::ir::{Code, ExprIx, Method, MethodCode};
 use crate::native::NativeMethod;
 use crate::value::{ClassId, Value};
 
-/// How many are remembered. One takes the place of another.
+/// The size of the cache. It is direct-mapped: an entry replaces any other at its position.
 const REMEMBERED: usize = 256;
-/// The most parameters of one.
+/// The most parameters that a cached method may have.
 const MOST_PARAMETERS: usize = 2;
 
 #[derive(Clone, Copy)]
@@ -30,6 +31,7 @@ impl Default for NativeCalls<'_> {
     }
 }
 
+/// The cache position of a class's method.
 fn position(class: ClassId, name: Symbol) -> usize {
     name.index().wrapping_add(class.index().wrapping_mul(31)) % REMEMBERED
 }
@@ -62,6 +64,7 @@ impl<'ir> Vm<'ir> {
             *value = self.eval_argument(call.code, arg, frame)?;
             admitted &= param.ty.is_none_or(|ty| self.admits(*value, &declared.code, ty));
         }
+        // The quick test by class was not enough for some argument, so take the path with full type checks.
         if !admitted {
             return self.call_method(receiver, call.name, args);
         }
@@ -71,6 +74,7 @@ impl<'ir> Vm<'ir> {
         result
     }
 
+    /// Handles a cache miss: looks the method up, caches it if possible, and calls it in the general way.
     #[inline(never)]
     fn find_and_call(
         &mut self,
@@ -85,7 +89,8 @@ impl<'ir> Vm<'ir> {
         self.call_found(found, receiver, base, Some((call.code, call.ix)))
     }
 
-    /// One with annotations may be deprecated, which is told for each place that calls it.
+    /// Caches a method whose native is already resolved. An annotated method is left out, because it may be deprecated
+    /// and then needs a warning for each call site.
     fn remember_native(&mut self, class: ClassId, method: &'ir Method) {
         if let Memo::Native(native) = self.memo(method.site)
             && !method.annotated

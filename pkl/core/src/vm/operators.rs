@@ -1,4 +1,4 @@
-//! Operators.
+//! Applies unary and binary operators to evaluated operands, and looks up and adds the keys of sets and maps.
 
 use pkl_data::number::Number;
 use std::cmp::Ordering;
@@ -45,6 +45,7 @@ fn int_power(base: i64, exponent: i64) -> Result<Value> {
     }
     let exact = match u32::try_from(exponent) {
         Ok(exponent) => base.checked_pow(exponent),
+        // With an exponent this large, only the powers of 0, 1 and -1 fit.
         Err(_) => match base {
             0 | 1 => Some(base),
             -1 => Some(if exponent % 2 == 0 { 1 } else { -1 }),
@@ -54,7 +55,8 @@ fn int_power(base: i64, exponent: i64) -> Result<Value> {
     exact.map(Value::Int).ok_or_else(overflow)
 }
 
-fn floor_to_int(value: f64) -> Result<Value> {
+/// Rounds towards zero, and fails if the result is not an `Int`.
+fn truncate_to_int(value: f64) -> Result<Value> {
     match pkl_data::number::checked_i64(value.trunc()) {
         Some(whole) => Ok(Value::Int(whole)),
         None => {
@@ -132,6 +134,7 @@ impl Vm<'_> {
         })
     }
 
+    /// Applies an operator to strings, durations, data sizes or collections; `None` if it is not defined for them.
     fn operate_others(&mut self, op: BinaryOp, left: Value, right: Value) -> Result<Option<Value>> {
         Ok(match (left, right) {
             (Value::String(a), Value::String(b)) => match op {
@@ -148,7 +151,7 @@ impl Vm<'_> {
                     BinaryOp::Add => Some(Value::Duration(self.heap.add_duration(a.plus(b)))),
                     BinaryOp::Subtract => Some(Value::Duration(self.heap.add_duration(a.minus(b)))),
                     BinaryOp::Divide => Some(Value::Float(a.ratio(b))),
-                    BinaryOp::IntDivide => Some(floor_to_int(a.ratio(b))?),
+                    BinaryOp::IntDivide => Some(truncate_to_int(a.ratio(b))?),
                     _ => comparison(op, Some(a.compare(b))),
                 }
             }
@@ -159,7 +162,7 @@ impl Vm<'_> {
                     BinaryOp::Add => Some(Value::DataSize(self.heap.add_data_size(a.plus(b)))),
                     BinaryOp::Subtract => Some(Value::DataSize(self.heap.add_data_size(a.minus(b)))),
                     BinaryOp::Divide => Some(Value::Float(a.ratio(b))),
-                    BinaryOp::IntDivide => Some(floor_to_int(a.ratio(b))?),
+                    BinaryOp::IntDivide => Some(truncate_to_int(a.ratio(b))?),
                     _ => comparison(op, Some(a.compare(b))),
                 }
             }
@@ -204,6 +207,7 @@ impl Vm<'_> {
         })
     }
 
+    /// `left + right` of lists, sets, maps or bytes. The result has the kind of `left`; `None` if the kinds do not fit.
     fn add_collections(&mut self, left: Value, right: Value) -> Result<Option<Value>> {
         Ok(match (left, right) {
             (Value::List(a), Value::List(_) | Value::Set(_)) => {
@@ -310,6 +314,7 @@ impl Vm<'_> {
         }
     }
 
+    /// The error for a unary operator that is not defined for its operand.
     pub(crate) fn invalid_operand(&mut self, op: &str, value: Value) -> Result<Failure> {
         let class = self.class_of(value)?;
         let name = self.class_name(class);
@@ -318,6 +323,7 @@ impl Vm<'_> {
         Ok(wrong_operands(message, op, vec![name]))
     }
 
+    /// The error for an operator that rejects its left operand before the right one is evaluated.
     pub(crate) fn invalid_left_operand(&mut self, op: &str, value: Value) -> Result<Failure> {
         let class = self.class_of(value)?;
         let name = self.class_name(class);
@@ -327,6 +333,7 @@ impl Vm<'_> {
         Ok(wrong_operands(message, op, vec![name]))
     }
 
+    /// The error for a binary operator that is not defined for its operands.
     pub(crate) fn invalid_operands(&mut self, op: &str, left: Value, right: Value) -> Result<Failure> {
         let left_name = self.type_name(left)?;
         let right_name = self.type_name(right)?;
@@ -344,10 +351,12 @@ fn wrong_operands(message: String, operator: &str, operands: Vec<Arc<str>>) -> F
         .with_detail(Detail::WrongOperands { operator: operator.into(), operands })
 }
 
+/// Drops the fraction of a duration or data size, keeping its unit.
 fn whole<U: pkl_data::units::Unit>(amount: pkl_data::units::Amount<U>) -> pkl_data::units::Amount<U> {
     pkl_data::units::Amount { value: amount.value.trunc(), unit: amount.unit }
 }
 
+/// The result of `<`, `>`, `<=` or `>=` for an ordering; `None` for any other operator.
 fn comparison(op: BinaryOp, ordering: Option<Ordering>) -> Option<Value> {
     let holds = |wanted: fn(Ordering) -> bool| Some(Value::boolean(ordering.is_some_and(wanted)));
     match op {

@@ -1,4 +1,5 @@
-//! Evaluates what a program never asked for, so that the evaluation costs little and has no effect outside.
+//! Probes: a host evaluates members that the program never used, to explain mistakes. A probe has a small budget of
+//! steps and memory, and no effect outside the evaluation.
 
 use super::Vm;
 use crate::error::{ErrorCode, Raised, Result};
@@ -23,7 +24,7 @@ impl Vm<'_> {
         result
     }
 
-    /// Counts a look at the limits against a running probe.
+    /// Takes one limit check from a running probe's budget, and fails once that is used up.
     pub(super) fn charge_probe(&mut self) -> Result<()> {
         match &mut self.probe_checks {
             Some(0) => Err(Raised::new(ErrorCode::LimitExceeded, "The probe takes too many steps.")),

@@ -1,4 +1,4 @@
-//! Imports and reads.
+//! Evaluates `import`, `import*`, `read`, `read?` and `read*`, and caches their results for the evaluation.
 
 use std::sync::Arc;
 
@@ -26,6 +26,7 @@ impl<'ir> Vm<'ir> {
         self.module_object(id).map(Value::Object)
     }
 
+    /// Expands `import*` to a `Mapping` of modules, each of which is loaded when it is first read.
     fn import_glob(&mut self, module: &'ir ModuleIr, pattern: &str) -> Result<Value> {
         let key = format!("import {} {pattern}", module.uri);
         if let Some(&known) = self.globs.get(&key) {
@@ -33,6 +34,7 @@ impl<'ir> Vm<'ir> {
         }
         self.refuse_in_probe()?;
         let found = self.readers.glob_modules(&module.uri, pattern, self.deadline())?;
+        // Tell the prefetcher, which may parse these modules on another thread.
         self.ahead.found(&found);
         let member = self.store.module_at();
         let value = self.lazy_mapping(found, member)?;
@@ -41,7 +43,7 @@ impl<'ir> Vm<'ir> {
         Ok(value)
     }
 
-    /// A mapping whose values are read when they are needed.
+    /// A `Mapping` of a glob's (key, URI) matches. `member` is the definition that loads a URI on first use.
     fn lazy_mapping(&mut self, found: Vec<(String, String)>, member: &'ir Member) -> Result<Value> {
         let class = self.known(Known::Mapping)?;
         let object = self.new_instance(class);
@@ -57,7 +59,7 @@ impl<'ir> Vm<'ir> {
         Ok(Value::Object(object))
     }
 
-    /// The value of a member that a pattern found.
+    /// Loads the module or reads the resource that is the value of one match of a glob.
     pub(crate) fn found_member(&mut self, source: MemberSource, uri: Value) -> Result<Value> {
         let Value::String(id) = uri else { return Ok(uri) };
         let uri = self.heap.shared_text(id);
@@ -82,7 +84,7 @@ impl<'ir> Vm<'ir> {
         let absolute = self.readers.resolve_resource(&module.uri, &text)?;
         match absolute.as_deref().map(|uri| self.read_absolute(uri)).transpose()?.flatten() {
             Some(value) => Ok(value),
-            // A `...` that leads nowhere is an error also for `read?`.
+            // A triple-dot URI (`.../name`) without a match has no absolute form, and is an error even for `read?`.
             None if kind == ReadKind::Nullable && absolute.is_some() => Ok(Value::NULL),
             None => {
                 let message = format!("Cannot find resource `{text}`.");
@@ -92,7 +94,10 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    /// Reads the resource at an absolute URI; `None` if there is none. The result is cached unless its scheme is
+    /// volatile.
     fn read_absolute(&mut self, uri: &str) -> Result<Option<Value>> {
+        // Null in the cache stands for a missing resource.
         if let Some(&known) = self.resources.get(uri) {
             return Ok((!matches!(known, Value::Null(_))).then_some(known));
         }
@@ -110,7 +115,7 @@ impl<'ir> Vm<'ir> {
         Ok(value)
     }
 
-    /// A `Resource`.
+    /// Makes a `Resource` object with a URI, these bytes, and their text as lossy UTF-8.
     pub(crate) fn resource(&mut self, uri: &str, bytes: Arc<[u8]>) -> Result<Value> {
         let class = self.known(Known::Resource)?;
         let uri = self.heap.string(uri);
@@ -121,6 +126,7 @@ impl<'ir> Vm<'ir> {
         Ok(self.make_typed(class, &properties))
     }
 
+    /// Expands `read*` to a `Mapping` of resources, each of which is read on first use.
     fn read_glob(&mut self, module: &'ir ModuleIr, pattern: &str) -> Result<Value> {
         let key = format!("read {} {pattern}", module.uri);
         if let Some(&known) = self.globs.get(&key) {

@@ -1,7 +1,7 @@
 //! `pkl:ref`: values that stand for others, of which only the type is known.
 //!
 //! A reference is an object whose parts are properties with names that no program can write, so that it is compared,
-//! hashed and freed like any other. Its type is a number in a table.
+//! hashed and freed like any other. The type that it refers to (its `Referent`) is stored as an index into a table.
 
 use pkl_parser::Symbol;
 use pkl_parser::ast::ModifierKind;
@@ -33,7 +33,7 @@ pub(crate) static METHODS: Table = &[
     ("pkl.ref#Reference.getPath", |vm, this, _| vm.part(args::object(this), PATH)),
 ];
 
-/// What an evaluation knows of references.
+/// The class of references, and the interned types that they refer to.
 #[derive(Default)]
 pub(crate) struct References {
     /// Their class, once there is one.
@@ -59,6 +59,7 @@ impl<'ir> Vm<'ir> {
         Ok(class.unwrap_or_else(|| panic!("`{module}` declares {name}")))
     }
 
+    /// Creates a reference to a value of type `referent`. `parts` are its domain, data and path.
     fn make_reference(&mut self, parts: [Value; 3], referent: Referent) -> Result<Value> {
         let class = self.library_class(MODULE, "Reference")?;
         let References { class: known, types, numbers } = &mut self.references;
@@ -72,16 +73,19 @@ impl<'ir> Vm<'ir> {
         Ok(self.make_typed(class, &properties))
     }
 
+    /// Reads one of a reference's internal properties: `DOMAIN`, `DATA`, `PATH` or `TYPE`.
     fn part(&mut self, reference: ObjectId, part: usize) -> Result<Value> {
         self.read_property(Value::Object(reference), self.store.symbol(PARTS[part]))
     }
 
+    /// The type of the value that a reference stands for.
     fn referent_of(&mut self, reference: ObjectId) -> Result<Referent> {
         let number = args::positive_count(self.part(reference, TYPE)?)?;
         Ok(self.references.types[number].clone())
     }
 
-    /// The reference that is one step further, if each type that this one may have allows the step.
+    /// Extends a reference's path by `step`, a property or a key. `next` gives the step's type for one class. Returns
+    /// `None` unless every member of the referent's union allows the step.
     fn follow(
         &mut self,
         reference: ObjectId,
@@ -92,6 +96,7 @@ impl<'ir> Vm<'ir> {
         for member in self.referent_of(reference)?.members() {
             let found = match member {
                 Referent::Unknown => Some(Referent::Unknown),
+                // Null passes through a step, so the result of a nullable type is nullable.
                 _ if self.is_class(member, Known::Null) => Some(member.clone()),
                 Referent::Class(class, args) => next(self, *class, args)?,
                 _ => None,
@@ -100,7 +105,7 @@ impl<'ir> Vm<'ir> {
             reached.push(found);
         }
         let class = self.library_class(MODULE, "Access")?;
-        // What a step does not have is null.
+        // An `Access` has either a property or a key. The other field is null.
         let fields = ["property", "key"]
             .map(|name| (self.store.symbol(name), if name == step.0 { step.1 } else { Value::NULL }));
         let access = self.make_typed(class, &fields);
@@ -117,6 +122,7 @@ impl<'ir> Vm<'ir> {
             if vm.is_known(class, Known::Dynamic) {
                 return Ok((name != vm.words.default).then_some(Referent::Unknown));
             }
+            // A module's `output`, the properties of listings and mappings, and external ones cannot be referred to.
             let is_output = name == vm.words.output && vm.is_kind(class, Known::Module)?;
             let is_collection = vm.is_known(class, Known::Listing) || vm.is_known(class, Known::Mapping);
             let property = vm.heap.properties_of(class).get(&name);
@@ -152,7 +158,7 @@ impl<'ir> Vm<'ir> {
         })
     }
 
-    /// Checks a reference to the arguments of `Reference<…>`.
+    /// Checks a reference against `Reference<Domain, Type>`: its domain by value, and its referent as a subtype.
     pub(super) fn check_reference(
         &mut self,
         reference: ObjectId,
@@ -177,6 +183,7 @@ impl<'ir> Vm<'ir> {
 
     /// Fails if a declared type has a reference to a type with constraints.
     pub(super) fn verify_referents(&mut self, code: &'ir Code, ty: TyIx) -> Result<()> {
+        // Converting the type reports such constraints. It is skipped unless `pkl:ref` is loaded.
         if self.module_of_uri.contains_key(MODULE) {
             self.declared_referent(code, ty, None)?;
         }
@@ -219,7 +226,7 @@ impl<'ir> Vm<'ir> {
         Ok(text)
     }
 
-    /// No format has a text for a reference.
+    /// The error for rendering a reference, which no format can represent.
     pub(crate) fn unrendered_reference(
         &mut self,
         reference: ObjectId,

@@ -48,7 +48,7 @@ impl Referent {
 }
 
 impl<'ir> Vm<'ir> {
-    /// A type as it is written. `constrained` is set if constraints were left out.
+    /// Converts a type in code to a `Referent`, keeping its aliases. Sets `constrained` if it drops a constraint.
     pub(super) fn referent(
         &mut self,
         code: &'ir Code,
@@ -119,7 +119,7 @@ impl<'ir> Vm<'ir> {
         types.iter().map(|&ty| self.referent(code, ty, frame, constrained)).collect()
     }
 
-    /// The arguments of `Reference<…>`. There is no value to which a constraint of the second could be applied.
+    /// Converts the arguments of `Reference<…>`. The last must have no constraints, as there is no value to test.
     pub(super) fn reference_arguments(
         &mut self,
         code: &'ir Code,
@@ -140,12 +140,12 @@ impl<'ir> Vm<'ir> {
         Ok(all)
     }
 
-    /// A class without type arguments.
+    /// A class as a type, with `unknown` for each of its type parameters.
     pub(super) fn bare_referent(&self, class: ClassId) -> Referent {
         Referent::Class(class, vec![Referent::Unknown; self.class(class).ir.type_parameters.len()])
     }
 
-    /// A type that is declared directly in a module or class.
+    /// Converts a type that is written directly in `class`, or in its module if that is `None`.
     pub(super) fn declared_referent(
         &mut self,
         code: &'ir Code,
@@ -179,7 +179,7 @@ impl<'ir> Vm<'ir> {
         Ok(self.normal(&written))
     }
 
-    /// The same type without aliases, its unions flat and in order.
+    /// Normalises a type: expands aliases, and flattens, sorts and deduplicates unions.
     pub(super) fn normal(&self, referent: &Referent) -> Referent {
         let each = |all: &[Referent]| all.iter().map(|one| self.normal(one)).collect::<Vec<_>>();
         match referent {
@@ -191,6 +191,7 @@ impl<'ir> Vm<'ir> {
                     each(members).iter().flat_map(Referent::members).cloned().collect();
                 flat.sort_by_cached_key(|member| self.referent_text(member));
                 flat.dedup();
+                // `unknown`, and failing that `Any`, absorbs the other members.
                 let any = flat.iter().find(|member| self.is_class(member, Known::Any));
                 match (&flat[..], any) {
                     _ if flat.contains(&Referent::Unknown) => Referent::Unknown,
@@ -207,7 +208,7 @@ impl<'ir> Vm<'ir> {
         matches!(referent, Referent::Class(class, _) if self.is_known(*class, known))
     }
 
-    /// Whether all values of one normal type are of another.
+    /// Whether `below` is a subtype of `above`. Both must be normalised; `unknown` is compatible in either direction.
     pub(super) fn is_subtype(&self, below: &Referent, above: &Referent) -> bool {
         use Referent as R;
         let is = |known| self.is_class(above, known);

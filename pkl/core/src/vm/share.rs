@@ -35,8 +35,8 @@ impl Vm<'_> {
         }
     }
 
-    /// Lets the objects that an object amends, up to the definer, have the value of a property too, so that those
-    /// made from them later begin with it.
+    /// Caches a receiver-independent value in the objects that `object` amends, up to the one that defines the
+    /// property, so that objects made from them later inherit it.
     pub(super) fn share(&mut self, object: ObjectId, index: u32, value: Value) {
         let first = *self.heap.slot(index);
         let record = self.heap.object(object);
@@ -52,6 +52,7 @@ impl Vm<'_> {
                 return;
             }
             let slot = self.heap.slot_mut(slots + position);
+            // Stop at an ancestor that has another definition, or that already shares the value.
             let same = ptr::eq(slot.member, first.member) && slot.definer == first.definer;
             if !same || slot.sharing != Sharing::Own {
                 return;
@@ -75,8 +76,8 @@ fn is_literal(code: &Code) -> bool {
     )
 }
 
-/// Whether a `const` definition uses nothing but other constants. What makes objects and functions is left out:
-/// they know where they were made.
+/// Whether a `const` definition uses only other constants. Expressions that create objects or functions do not count,
+/// since those capture the receiver.
 fn is_made_of_constants(member: &Member, code: &Code) -> bool {
     let is_constant = |expr: &Expr| {
         matches!(

@@ -18,6 +18,7 @@ enum Layout {
     Lines,
 }
 
+/// Writes a value in Pkl syntax without evaluating anything. A member that has not been read is shown as `?`.
 struct Writer {
     out: String,
     layout: Layout,
@@ -67,6 +68,7 @@ impl Vm<'_> {
         Ok(pkl_data::display::truncated(shown))
     }
 
+    /// Formats a value as far as it has been evaluated.
     fn write(&mut self, value: Value, layout: Layout) -> Result<String> {
         let mut writer = Writer { out: String::new(), layout, depth: 0, limit: self.limits().output };
         writer.value(self, value)?;
@@ -74,7 +76,7 @@ impl Vm<'_> {
     }
 }
 
-/// What an expression is equal to: on the same line, or on lines of their own where they take several.
+/// Formats `source = value` for `trace`. A side with several lines is indented on lines of its own.
 pub(super) fn equation(source: &str, value: &str) -> String {
     let indented = |text: &str| format!("\n  {}\n", text.replace('\n', "\n  "));
     let left = if source.contains('\n') { indented(source) } else { format!("{source} ") };
@@ -83,6 +85,7 @@ pub(super) fn equation(source: &str, value: &str) -> String {
 }
 
 impl Writer {
+    /// Appends a value, and fails once the text exceeds the output limit.
     fn value(&mut self, vm: &mut Vm<'_>, value: Value) -> Result<()> {
         if self.out.len() > self.limit {
             return Err(Raised::new(ErrorCode::LimitExceeded, "The text of a value is too long."));
@@ -155,6 +158,7 @@ impl Writer {
         Ok(())
     }
 
+    /// Appends a constructor call, such as `List(1, 2)`.
     fn call(&mut self, vm: &mut Vm<'_>, name: &str, items: &[Value]) -> Result<()> {
         vm.check_stack()?;
         self.out.push_str(name);
@@ -209,6 +213,7 @@ impl Writer {
         Ok(())
     }
 
+    /// Appends the text after a member's name: ` { … }` for an object, ` = value` otherwise, or ` = ?` if unread.
     fn assigned(&mut self, vm: &mut Vm<'_>, value: Option<Value>) -> Result<()> {
         match value {
             Some(Value::Object(object)) if !vm.is_reference(object) => {

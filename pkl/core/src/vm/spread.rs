@@ -19,6 +19,7 @@ pub(crate) enum Spread {
 }
 
 impl<'ir> Vm<'ir> {
+    /// Adds the members of `value` to the object that is being built. `member` is the spread's own definition.
     pub(super) fn spread(
         &mut self,
         building: &mut Building<'ir>,
@@ -37,6 +38,7 @@ impl<'ir> Vm<'ir> {
         let entries = has(|member| matches!(member, Spread::Entry(..)));
         let properties = has(|member| matches!(member, Spread::Property(..)));
         if !allowed(elements, entries, properties) {
+            // The message names the first kind of member that is not allowed.
             let refused = [
                 (!allowed(false, false, properties), "properties"),
                 (!allowed(false, entries, false), "entries"),
@@ -44,6 +46,7 @@ impl<'ir> Vm<'ir> {
             let kind = refused.into_iter().find_map(|(is_refused, kind)| is_refused.then_some(kind));
             return Err(self.cannot_spread(building.class, value, kind.unwrap_or("elements"))?);
         }
+        // This lets a host tell that an empty `Dynamic` was meant as a list.
         if members.is_empty() {
             building.spreads_empty_list |= match value {
                 Value::Object(object) => {
@@ -87,6 +90,7 @@ impl<'ir> Vm<'ir> {
         Ok(())
     }
 
+    /// The error for spreading members of a `kind` that objects of `class` cannot have.
     fn cannot_spread(&mut self, class: ClassId, value: Value, kind: &str) -> Result<Failure> {
         let from = self.class_of(value)?;
         let from = self.class_name(from);
@@ -112,7 +116,7 @@ impl<'ir> Vm<'ir> {
     }
 }
 
-/// A duplicate that a spread makes.
+/// Rewords the error for a duplicate member to say that a spread caused it. Other errors pass unchanged.
 fn spread_over(mut error: Failure, what: &str) -> Failure {
     if let Some(Detail::DuplicateMember { name }) = &error.detail {
         error.message = format!(

@@ -1,4 +1,4 @@
-//! `receiver[key]`
+//! Evaluates the subscript operator, `receiver[key]`.
 
 use super::Vm;
 use super::amend::ObjectKind;
@@ -7,6 +7,7 @@ use crate::native::args::grouped;
 use crate::value::{ObjectId, Value};
 
 impl Vm<'_> {
+    /// Indexes a list, string or bytes, or looks up a key in a map or object. A missing item is an error.
     pub(crate) fn subscript(&mut self, receiver: Value, key: Value) -> Result<Value> {
         match (receiver, key) {
             (Value::List(id), Value::Int(index)) => {
@@ -37,6 +38,7 @@ impl Vm<'_> {
                 match found {
                     Some(character) => {
                         let result = self.heap.string(character);
+                        // The host may forbid taking this string apart.
                         self.check_subscript(receiver, result).map(|()| result)
                     }
                     None => {
@@ -65,6 +67,7 @@ impl Vm<'_> {
         }
     }
 
+    /// Reads an element or entry of an object. Of typed objects, only a `pkl:ref` reference supports this.
     fn subscript_object(&mut self, object: ObjectId, key: Value) -> Result<Value> {
         let class = self.heap.object(object).class;
         match (self.object_kind(class)?, key) {
@@ -99,11 +102,13 @@ impl Vm<'_> {
         self.heap.object(object).items.map_or(0, |items| self.heap.items(items).elements.len())
     }
 
+    /// The error for a missing key.
     pub(crate) fn unknown_key(&mut self, key: Value) -> Result<Failure> {
         let shown = self.show(key)?;
         Ok(Raised::new(ErrorCode::UnknownKey, format!("Cannot find key `{shown}`.")))
     }
 
+    /// The error for a missing key, with a hint that lists the similar ones among `keys`.
     fn unknown_key_of(&mut self, keys: &[Value], key: Value) -> Result<Failure> {
         let error = self.unknown_key(key)?;
         Ok(match self.similar_keys(key, keys) {
@@ -120,7 +125,7 @@ fn nth_char(text: &str, index: usize) -> Option<String> {
     text.chars().nth(index).map(String::from)
 }
 
-/// An index that nothing is at.
+/// The error for an index outside `0..len`. `what` is the noun that starts the message.
 pub(crate) fn out_of_range(what: &str, index: i64, len: usize) -> Failure {
     let last = i64::try_from(len).unwrap_or(i64::MAX) - 1;
     let index = grouped(index);

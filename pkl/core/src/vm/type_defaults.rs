@@ -30,6 +30,7 @@ impl<'ir> Vm<'ir> {
             Ty::Nothing | Ty::Function { .. } | Ty::Module(_) => None,
             Ty::StringLiteral(text) => Some(self.heap.string(std::sync::Arc::clone(text))),
             Ty::Nullable(inner) => {
+                // The default is null, but it carries the inner type's default, which amending that null will use.
                 let default = match &code.types[*inner as usize] {
                     Ty::Unknown => None,
                     _ => self.default_of_type(code, *inner, frame)?,
@@ -53,6 +54,7 @@ impl<'ir> Vm<'ir> {
             Ty::Named { args, .. } => match self.resolve_type(code, ty)? {
                 Some(Resolved::Class(class)) => self.default_of_class(class, code, args, frame)?,
                 Some(Resolved::Alias(alias)) if self.heap.alias(alias).name == self.words.mixin => {
+                    // The default of `Mixin<T>` is the identity function, which checks its argument against `T`.
                     let check = args.first().map(|&ty| self.type_ref(code, ty, frame));
                     let identity = Function { arity: 1, kind: FunctionKind::Identity(check) };
                     Some(Value::Function(self.heap.add_function(identity)))
@@ -81,6 +83,8 @@ impl<'ir> Vm<'ir> {
         self.class_of(self.at_level(frame, level).0)
     }
 
+    /// The default value of a class with type arguments `args`: an empty collection, or an instance that sets nothing.
+    /// `None` if the class cannot be instantiated.
     fn default_of_class(
         &mut self,
         class: ClassId,
@@ -133,7 +137,7 @@ impl<'ir> Vm<'ir> {
         Value::Object(object)
     }
 
-    /// What the `default` of a typed collection gives.
+    /// The default value of a listing's or mapping's item type, which its `default` function returns.
     pub(crate) fn default_of_check(&mut self, check: CheckId) -> Result<Value> {
         let (kept, frame) = self.enter_type_ref(check);
         let result = self.default_of_type(kept.code, kept.ty, &frame);
@@ -151,7 +155,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
-    /// The instance of a class that defines nothing itself; one for all.
+    /// The instance of a class that sets nothing. It is created once and shared.
     pub(crate) fn default_instance(&mut self, class: ClassId) -> ObjectId {
         if let Some(&known) = self.checks.instances.get(&class) {
             return known;
@@ -162,7 +166,7 @@ impl<'ir> Vm<'ir> {
         instance
     }
 
-    /// What `new T { … }` amends.
+    /// The value that `new T { … }` amends: the default of `T`. Fails if `T` cannot be instantiated.
     pub(crate) fn instance_parent(&mut self, code: &'ir Code, ty: TyIx, frame: &Frame<'ir>) -> Result<Value> {
         if let Ty::Module(level) = code.types[ty as usize] {
             let class = self.module_class(frame, level)?;
@@ -190,7 +194,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
-    /// Checks what `new T<…> { … }` made; a class or alias alone says nothing more.
+    /// Checks the result of `new T { … }` against `T`. A plain name without type arguments needs no check.
     pub(crate) fn check_made(
         &mut self,
         value: Value,
@@ -200,6 +204,7 @@ impl<'ir> Vm<'ir> {
     ) -> Result<Value> {
         match &code.types[ty as usize] {
             Ty::Named { args, .. } if args.is_empty() => Ok(value),
+            // `true`: the object is new, so it can take the item type itself.
             _ => self.check_value(value, code, ty, frame, true),
         }
     }
@@ -212,6 +217,7 @@ impl<'ir> Vm<'ir> {
             let message = format!("Cannot invoke abstract property `{name}`.");
             return Err(Raised::new(ErrorCode::UndefinedValue, message).locate(member.module, member.span));
         }
+        // A local has only its own type. Any other property has the nearest type in the receiver's class.
         let declared = match (member.key, frame.this) {
             (Some(PropertyKey::Local(_)), _) => member.ty.map(|_| (member, frame.owner, frame.env)),
             (_, this) => {
@@ -232,6 +238,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    /// The default value of the declared type of `typed`, evaluated for the receiver `this`.
     fn default_for(
         &mut self,
         typed: &'ir Member,
@@ -271,9 +278,10 @@ impl<'ir> Vm<'ir> {
         }
     }
 
-    /// What `new { … }` amends as the value of a property.
+    /// The value that `new { … }` amends when it is the value of a property.
     pub(crate) fn property_default(&mut self, frame: &Frame<'ir>) -> Result<Value> {
         let member = frame.member.expect("only a member's own code refers to its default");
+        // A local inherits nothing, so only its declared type can provide a parent.
         let Some(PropertyKey::Named(name)) = member.key else {
             return match self.declared_default(frame) {
                 Err(error) if error.code == ErrorCode::UndefinedValue => Err(super::eval::unknown_parent()),
@@ -281,6 +289,8 @@ impl<'ir> Vm<'ir> {
             };
         };
         let owner = self.heap.object(frame.owner);
+        // In a class body the parent comes from the property's type, or else from the superclass. In an object body it
+        // comes from the receiver's class.
         let class = if owner.is_prototype() {
             if member.ty.is_some() {
                 return match self.declared_default(frame) {

@@ -11,7 +11,7 @@ use crate::mutants::mutant;
 use crate::value::{CheckId, ObjectId, Value};
 
 impl<'ir> Vm<'ir> {
-    /// An object that shows another one's members, checked.
+    /// Wraps a listing or mapping in a view, which reads the original's items and checks each against `check`.
     pub(super) fn view(&mut self, object: ObjectId, check: CheckId) -> ObjectId {
         let view = self.unevaluated_copy(object);
         let record = self.heap.object_mut(view);
@@ -20,9 +20,10 @@ impl<'ir> Vm<'ir> {
         view
     }
 
-    /// A type kept for later, with what it needs.
+    /// Stores a type with the frame's variables, so that values can be checked against it after the frame has ended.
     pub(super) fn type_ref(&mut self, code: &'ir Code, ty: TyIx, frame: &Frame<'ir>) -> CheckId {
         let key = (from_ref(code).addr(), ty);
+        // A type that does not depend on the frame is stored once and reused.
         let free = stands_alone(code, ty);
         if free && let Some(&known) = self.checks.interned.get(&key) {
             return known;
@@ -51,7 +52,7 @@ impl<'ir> Vm<'ir> {
         id
     }
 
-    /// The kept type with a frame for it on the stack.
+    /// Rebuilds a stored type's frame on the stack. The caller truncates the stack to the frame's `base` afterwards.
     pub(super) fn enter_type_ref(&mut self, id: CheckId) -> (TypeRef<'ir>, Frame<'ir>) {
         let kept = self.checks.refs[id.index()];
         let base = self.stack.len();

@@ -1,4 +1,5 @@
-//! Checking values to types.
+//! Checks values against types. The items of listings and mappings are checked lazily, when they are read, so a check
+//! may return a view: a wrapper of the object that carries the item type.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::sync::Arc;
@@ -30,6 +31,7 @@ pub(crate) struct TypeRef<'ir> {
     pub(super) alias: Option<AppliedId>,
 }
 
+/// The type arguments to which an alias was applied, with the frame that they are written in.
 #[derive(Clone, Copy)]
 struct Applied<'ir> {
     code: &'ir Code,
@@ -63,7 +65,7 @@ pub(crate) struct Checks<'ir> {
 }
 
 impl Checks<'_> {
-    /// How many types are kept.
+    /// The sizes of the tables of stored types, to which `release` rolls back.
     pub(super) fn mark(&self) -> (usize, usize) {
         (self.refs.len(), self.applied.len())
     }
@@ -99,6 +101,7 @@ impl<'ir> Vm<'ir> {
         self.check_value(value, code, ty, frame, false)
     }
 
+    /// Like `check`. `fresh` says that nothing else has seen the object, so that it needs no view.
     pub(crate) fn check_value(
         &mut self,
         value: Value,
@@ -116,6 +119,7 @@ impl<'ir> Vm<'ir> {
         if self.admits(value, code, ty) {
             return Ok(true);
         }
+        // `admits` and `refutes` are quick tests. The full check runs only if neither decides.
         if self.refutes(value, code, ty) {
             return Ok(false);
         }
@@ -123,6 +127,7 @@ impl<'ir> Vm<'ir> {
         decide(result)
     }
 
+    /// Checks a value in the given mode, trying the quick test first, and adds the type's place to any error.
     pub(super) fn check_in(
         &mut self,
         value: Value,
@@ -138,6 +143,7 @@ impl<'ir> Vm<'ir> {
         result.map_err(|error| error.locate(code.module, code.type_spans[ty as usize]))
     }
 
+    /// The full check, according to the kind of type.
     fn check_type(
         &mut self,
         value: Value,
@@ -165,6 +171,7 @@ impl<'ir> Vm<'ir> {
             Ty::Constrained { base, slot, constraints } => {
                 let value = self.check_in(value, code, *base, frame, mode)?;
                 self.stack[frame.base + *slot as usize] = value;
+                // Each constraint sees the value as `this`, through the variable in `slot`.
                 for &constraint in constraints {
                     self.stack[frame.base + *slot as usize] = value;
                     let outer = std::mem::replace(&mut self.in_constraint, true);
@@ -177,7 +184,7 @@ impl<'ir> Vm<'ir> {
             Ty::Union { members, literals, .. } => match (literals, value) {
                 (Some(literals), Value::String(id)) if literals.contains(self.heap.text(id)) => Ok(value),
                 (Some(_), _) => {
-                    // It is looked up among the literals by its hash, which is that of everything in it.
+                    // A lookup among the literals hashes the value, which evaluates all of it and can fail.
                     self.force_deep(value, Undefined::Fails).map_err(fatal)?;
                     Err(self.union_mismatch(value, code, ty)?)
                 }
@@ -232,6 +239,7 @@ impl<'ir> Vm<'ir> {
         result.map(Some)
     }
 
+    /// Fails unless the value is an instance of `class` or of a subclass.
     pub(crate) fn check_class(&mut self, value: Value, class: ClassId) -> Result<()> {
         let actual = self.class_of(value)?;
         let refused = mutant!(SubclassRefused) && matches!(value, Value::Object(_));
@@ -242,6 +250,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    /// Evaluates one constraint, which yields a Boolean or a function to apply to the value, and fails unless it holds.
     fn check_constraint(
         &mut self,
         value: Value,
@@ -279,6 +288,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    /// Checks a value against the type that an alias, applied to `args`, stands for.
     fn check_alias(
         &mut self,
         value: Value,
@@ -288,7 +298,7 @@ impl<'ir> Vm<'ir> {
         frame: &Frame<'ir>,
         mode: Mode,
     ) -> Result<Value> {
-        // An alias of itself ends like a call of itself.
+        // Each alias counts towards the depth limit, so that a cyclic alias ends in a stack overflow error.
         self.enter()?;
         let (target, inner) = self.enter_alias(alias, code, args, frame)?;
         let ty = target.ty.expect("the code of a type has a type");
@@ -336,6 +346,8 @@ impl<'ir> Vm<'ir> {
         Ok((target, inner))
     }
 
+    /// Checks the contents of a collection, pair or reference against its class's type arguments. A list, map or pair
+    /// is copied if the check replaces one of its items with a view.
     fn check_args(
         &mut self,
         value: Value,
@@ -350,7 +362,7 @@ impl<'ir> Vm<'ir> {
                     return Ok(value);
                 }
                 let items = self.collection_items(value).unwrap_or_default();
-                // What has a hash is evaluated whole anyway.
+                // Hashing has already evaluated a set's items, so a lazy check would gain nothing.
                 let mode = if matches!(value, Value::Set(_)) { Mode::Eager } else { mode };
                 match self.check_all(&items, code, args[0], frame, mode)? {
                     None => Ok(value),
@@ -395,6 +407,7 @@ impl<'ir> Vm<'ir> {
                 match kind {
                     ObjectKind::Listing => self.check_object(object, code, args[0], frame, mode),
                     ObjectKind::Mapping => {
+                        // Keys are checked at once. Values may wait until they are read.
                         if !self.is_trivial(code, args[0]) {
                             let keys = self
                                 .heap
@@ -442,7 +455,7 @@ impl<'ir> Vm<'ir> {
         Ok(changed)
     }
 
-    /// Whether every value has a type, as far as can be seen without resolving more than a name.
+    /// Whether a type accepts every value: `unknown`, a type variable or `Any`. Aliases are not followed.
     fn is_trivial(&mut self, code: &'ir Code, ty: TyIx) -> bool {
         match &code.types[ty as usize] {
             Ty::Unknown | Ty::Variable(_) => true,
@@ -481,6 +494,7 @@ impl<'ir> Vm<'ir> {
         if record.check == Some(check) {
             return Ok(Value::Object(object));
         }
+        // Only a new object without an item type can be changed in place. Any other gets a view.
         if fresh && record.check.is_none() {
             self.heap.object_mut(object).check = Some(check);
             return Ok(Value::Object(object));
@@ -488,7 +502,7 @@ impl<'ir> Vm<'ir> {
         Ok(Value::Object(self.view(object, check)))
     }
 
-    /// A value of a class was expected.
+    /// The error for a value that is not an instance of `expected`.
     #[cold]
     pub(crate) fn mismatch(&mut self, expected: ClassId, value: Value) -> Result<Failure> {
         let name = self.class_name(expected);
@@ -496,6 +510,7 @@ impl<'ir> Vm<'ir> {
         if name != self.class_name(actual) {
             return self.mismatch_text(&name, value);
         }
+        // Two different classes have the same name, so the message names their modules.
         let place = |class: ClassId| {
             let record = self.heap.class(class);
             let word = if record.kind == ClassKind::Module { "by" } else { "in" };
@@ -508,6 +523,7 @@ impl<'ir> Vm<'ir> {
         Ok(Raised::new(ErrorCode::TypeMismatch, message))
     }
 
+    /// The error for a value that does not have the type that is written as `expected`.
     pub(crate) fn mismatch_text(&mut self, expected: &str, value: Value) -> Result<Failure> {
         if value.is_null() {
             let message = format!("Expected value of type `{expected}`, but got `null`.");
@@ -538,7 +554,7 @@ pub(crate) fn not_a_byte(shown: &dyn std::fmt::Display) -> Failure {
     violated(format!("Type constraint `{source}` violated.\nValue: {shown}"), source)
 }
 
-/// An error that isn't about the type, whatever it says.
+/// Marks an error as one that `is` and union checks must propagate, instead of taking it as a mismatch.
 fn fatal(mut error: Failure) -> Failure {
     error.fatal = true;
     error
@@ -549,6 +565,7 @@ pub(super) fn is_negative(error: &Failure) -> bool {
     !error.fatal && matches!(error.code, ErrorCode::TypeMismatch | ErrorCode::ConstraintViolated)
 }
 
+/// Turns the result of a check into that of `is`: a mismatch is `false`, and any other error is propagated.
 fn decide(result: Result<Value>) -> Result<bool> {
     match result {
         Ok(_) => Ok(true),

@@ -1,4 +1,4 @@
-//! Unions: which of its types a value has, and what is said if it has none of them.
+//! Checks a value against a union type, and words the error if it matches none of the alternatives.
 
 use super::types::{Mode, is_negative, wrong_type};
 use super::{Frame, Resolved, Vm};
@@ -8,7 +8,7 @@ use crate::mutants::mutant;
 use crate::value::{ClassId, Value};
 
 impl<'ir> Vm<'ir> {
-    /// The value as the first type of a union that it has.
+    /// Checks a value against each alternative in turn, and returns it as checked by the first that matches.
     pub(super) fn check_union(
         &mut self,
         value: Value,
@@ -18,6 +18,7 @@ impl<'ir> Vm<'ir> {
         frame: &Frame<'ir>,
         mode: Mode,
     ) -> Result<Value> {
+        // To choose between `Listing<A>` and `Listing<B>`, say, the items must be checked at once.
         let decided_by_members = matches!(value, Value::Object(_) | Value::List(_) | Value::Map(_))
             && matches!(mode, Mode::Lazy { .. })
             && self.is_ambiguous(code, members, &mut Vec::new())?;
@@ -25,8 +26,10 @@ impl<'ir> Vm<'ir> {
         let class = self.class_of(value)?;
         let mut reasons = Vec::new();
         for &member in if mutant!(UnionFirstOnly) { &members[..1] } else { members } {
-            // The error that a check would word, with the value in it, is of use to nobody.
-            if matches!(code.types[member as usize], Ty::Named { .. }) && self.is_plain(code, member, class) {
+            // Skip a class that cannot match, which saves formatting an error that would be dropped.
+            if matches!(code.types[member as usize], Ty::Named { .. })
+                && self.is_obvious_mismatch(code, member, class)
+            {
                 continue;
             }
             let depth = self.depth;
@@ -35,6 +38,7 @@ impl<'ir> Vm<'ir> {
                 Ok(_) if decided_by_members => return self.check_in(value, code, member, frame, mode),
                 Ok(checked) => return Ok(checked),
                 Err(error) if is_negative(&error) => {
+                    // Undo what the failed check left behind, and keep its error for the hint.
                     self.depth = depth;
                     self.stack.truncate(top);
                     reasons.push((member, error));
@@ -42,7 +46,7 @@ impl<'ir> Vm<'ir> {
                 Err(error) => return Err(error),
             }
         }
-        reasons.retain(|(member, _)| !self.is_plain(code, *member, class));
+        reasons.retain(|(member, _)| !self.is_obvious_mismatch(code, *member, class));
         if !reasons.is_empty() {
             return self.union_reasons(value, code, ty, &reasons);
         }
@@ -78,7 +82,7 @@ impl<'ir> Vm<'ir> {
         Ok(false)
     }
 
-    /// None of a union's types, where the value's class alone doesn't say why.
+    /// Always fails, with an error whose hint says why each of the plausible alternatives in `reasons` did not match.
     fn union_reasons(
         &mut self,
         value: Value,
@@ -104,7 +108,7 @@ impl<'ir> Vm<'ir> {
         Err(wrong_type(message, text, name).with_hint(told.join("\n\n")))
     }
 
-    /// A value of a union or of a string literal's type was expected.
+    /// The error for a value that matches neither a union nor a string literal type, without reasons.
     pub(super) fn union_mismatch(&mut self, value: Value, code: &'ir Code, ty: TyIx) -> Result<Failure> {
         if let Some(text) = literal_union_text(code, ty) {
             if !matches!(value, Value::String(_)) {
@@ -127,8 +131,8 @@ impl<'ir> Vm<'ir> {
         Ok(wrong_type(message, &text, name))
     }
 
-    /// Whether a value isn't of a type because of its class, or of which string it is: no reason to tell.
-    fn is_plain(&mut self, code: &'ir Code, ty: TyIx, class: ClassId) -> bool {
+    /// Whether a failed check against `ty` needs no explanation, because the value's `class` or the literal differs.
+    fn is_obvious_mismatch(&mut self, code: &'ir Code, ty: TyIx, class: ClassId) -> bool {
         match &code.types[ty as usize] {
             Ty::StringLiteral(_)
             | Ty::Union { literals: Some(_), .. }

@@ -1,4 +1,4 @@
-//! What is looked at before a module is rendered, used or not: the types and annotations it declares.
+//! Verifies the types and annotations that a module declares before it is rendered, whether or not they are used.
 
 use pkl_parser::ast;
 use std::sync::Arc;
@@ -14,6 +14,7 @@ impl<'ir> Vm<'ir> {
         let mut current = self.module_with_object(object);
         while let Some(module) = current {
             let ir = self.module(module).ir;
+            // The standard library is trusted, and each module is verified once.
             if ir.uri.starts_with("pkl:") || !self.checks.verified.insert(module) {
                 break;
             }
@@ -24,6 +25,7 @@ impl<'ir> Vm<'ir> {
         Ok(())
     }
 
+    /// Verifies one module's annotations, aliases, own members and classes.
     fn verify_declarations(&mut self, module: ModuleId, object: ObjectId) -> Result<()> {
         let ir = self.module(module).ir;
         if let Some(decl) = ir.ast.root().decl {
@@ -36,6 +38,7 @@ impl<'ir> Vm<'ir> {
             self.verify_annotations(module, &ir.scope, declared.annotations)?;
         }
         let class = self.heap.object(object).class;
+        // An amending module has its parent's class, so its own members are taken from its IR.
         if self.module(module).base.is_none() || self.heap.class(class).module == module {
             self.verify_class(module, class)?;
         } else {
@@ -90,6 +93,7 @@ impl<'ir> Vm<'ir> {
         self.verify_members(module, ir)
     }
 
+    /// Verifies the declared types and the annotations of a class's properties and methods.
     fn verify_members(&mut self, module: ModuleId, class: &'ir crate::ir::ClassIr) -> Result<()> {
         let ir = self.module(module).ir;
         let members = self.store.class_members(ir, class);
@@ -111,6 +115,7 @@ impl<'ir> Vm<'ir> {
         Ok(())
     }
 
+    /// Verifies the type that `code` was lowered from, including its `Reference<…>` arguments.
     fn verify_types(&mut self, code: &'ir Code) -> Result<()> {
         match code.ty {
             Some(ty) => {
@@ -121,7 +126,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
-    /// Whether all names of a type stand for types, applied to as many as they take.
+    /// Fails unless each name in a type resolves, and has either no type arguments or the right number.
     fn verify_type(&mut self, code: &'ir Code, ty: TyIx) -> Result<()> {
         let all = |vm: &mut Self, types: &[TyIx]| types.iter().try_for_each(|&ty| vm.verify_type(code, ty));
         match &code.types[ty as usize] {
@@ -154,10 +159,12 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    /// Verifies an alias's type, and fails if the alias is cyclic.
     fn verify_alias(&mut self, alias: TypeAliasId) -> Result<()> {
         self.check_acyclic(alias, &mut Vec::new())?;
         let code = self.store.alias_type(self.heap.alias(alias).ir);
         self.verify_types(code)?;
+        // `check_acyclic` stays within one module. Follow direct aliases of aliases across modules too.
         let mut seen = vec![alias];
         loop {
             let current = seen[seen.len() - 1];
@@ -173,6 +180,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    /// Creates the annotations' objects, only to report their errors.
     fn verify_annotations(
         &mut self,
         module: ModuleId,

@@ -88,6 +88,7 @@ impl<'ir> Vm<'ir> {
     /// Notes a `Dynamic` that is written as a list and has come out empty, and returns whether this is one.
     pub(super) fn note_empty_list(&mut self, building: &Building<'ir>) -> bool {
         let body = building.body;
+        // The body can only add elements, has added none, and inherits no members.
         let is_empty_list = !self.watch.names.is_empty()
             && building.kind == ObjectKind::Dynamic
             && building.items.elements.is_empty()

@@ -19,9 +19,11 @@ pub fn to_fixed(value: Number, decimals: usize) -> String {
     }
 }
 
+/// Formats a finite, non-negative number with this many decimals.
 fn magnitude_to_fixed(magnitude: f64, decimals: usize) -> String {
     let (digits, exponent) = inner_digits(magnitude);
     let digits_after_point = i64::try_from(digits.len()).unwrap_or(i64::MAX) - 1 - i64::from(exponent);
+    // Round the exact value if digits must be dropped. Otherwise pad the shortest digits with zeros.
     if digits_after_point > i64::try_from(decimals).unwrap_or(i64::MAX) {
         return format!("{magnitude:.decimals$}");
     }
@@ -42,6 +44,7 @@ fn inner_digits(magnitude: f64) -> (String, i32) {
     if !is_on_the_edge(magnitude, &shortest) {
         return shortest;
     }
+    // Add digits until the decimal reads back as the same number and is not a tie.
     for precision in shortest.0.len()..17 {
         let candidate = scientific(&format!("{magnitude:.precision$e}"));
         let same = as_text(&candidate.0, candidate.1)
@@ -54,12 +57,14 @@ fn inner_digits(magnitude: f64) -> (String, i32) {
     scientific(&format!("{magnitude:.16e}"))
 }
 
+/// Joins digits and an exponent as `d.ddde±n`.
 fn as_text(digits: &str, exponent: i32) -> String {
     let (first, rest) = digits.split_at(1);
     format!("{first}.{rest}e{exponent}")
 }
 
-/// Whether a decimal is exactly halfway to a neighbour: only possible where both are whole.
+/// Whether a decimal lies exactly halfway between `magnitude` and a neighbouring float. Only whole numbers from 2^53 on
+/// can, and for those a change of 0.5 reads as the neighbour.
 fn is_on_the_edge(magnitude: f64, decimal: &(String, i32)) -> bool {
     const TWO_TO_53: f64 = 9_007_199_254_740_992.0;
     if magnitude < TWO_TO_53 {

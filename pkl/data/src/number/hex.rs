@@ -14,6 +14,7 @@ pub(super) fn parse(text: &str) -> Option<f64> {
     let mut scale = 0_i64;
     for (index, byte) in whole.bytes().chain(fraction.bytes()).enumerate() {
         let digit = char::from(byte).to_digit(16)?;
+        // Keep as many digits as fit. The rest only affect the scale and the rounding.
         if significand >> 120 == 0 {
             significand = significand << 4 | u128::from(digit);
         } else {
@@ -29,6 +30,7 @@ pub(super) fn parse(text: &str) -> Option<f64> {
     Some(scaled(significand, scale.saturating_add(exponent)))
 }
 
+/// Parses a signed decimal exponent, and clamps it to ±2^40.
 fn parse_exponent(text: &str) -> Option<i64> {
     let digits = text.strip_prefix(['+', '-']).unwrap_or(text);
     if digits.is_empty() || !digits.bytes().all(|b| b.is_ascii_digit()) {
@@ -51,8 +53,10 @@ fn scaled(significand: u128, exponent: i64) -> f64 {
     // The exponent of the value's lowest kept bit: 53 bits, fewer among the subnormal numbers.
     let lowest = (bits + exponent - 53).max(-1074);
     let mantissa = shifted_right(significand, lowest - exponent);
+    // Rounding up may have carried into a 54th bit.
     let (mantissa, lowest) =
         if mantissa >> 53 == 0 { (mantissa, lowest) } else { (mantissa >> 1, lowest + 1) };
+    // Without the implicit leading bit, the number is subnormal.
     if mantissa >> 52 == 0 {
         return f64::from_bits(mantissa as u64);
     }

@@ -22,6 +22,7 @@ pub fn float_to_string(value: f64) -> String {
         return format!("{sign}{text}");
     }
     let (digits, exponent) = shortest_digits(magnitude);
+    // Java uses an exponent below 10^-3 and from 10^7 on.
     let text = if (-3..7).contains(&exponent) {
         positional(&digits, exponent)
     } else {
@@ -32,7 +33,7 @@ pub fn float_to_string(value: f64) -> String {
     format!("{sign}{text}")
 }
 
-/// The text of a number that has no exponent and few digits: then Rust's own is the same.
+/// The fast path for a number without exponent and with few digits, for which Rust's text equals Java's.
 fn short_decimal(magnitude: f64) -> Option<String> {
     if !(1e-3..1e7).contains(&magnitude) {
         return None;
@@ -63,7 +64,7 @@ fn shortest_digits(magnitude: f64) -> (String, i32) {
     (digits, exponent)
 }
 
-/// Splits `d.ddde-5`; trailing zeros go, but one digit stays.
+/// Splits `d.ddde-5` into its digits and its exponent. Trailing zeros are dropped, but one digit stays.
 pub(super) fn scientific(text: &str) -> (String, i32) {
     let (mantissa, exponent) = text.split_once('e').unwrap_or((text, "0"));
     let mut digits: String = mantissa.chars().filter(char::is_ascii_digit).collect();
@@ -124,6 +125,7 @@ pub fn parse_int(text: &str) -> Option<i64> {
     for character in rest {
         let digit = i64::from(decimal_digit(character)?);
         value = value.checked_mul(10)?;
+        // A negative number is accumulated downwards, so that `i64::MIN` can be parsed.
         value = if negative { value.checked_sub(digit)? } else { value.checked_add(digit)? };
     }
     Some(value)
@@ -161,6 +163,7 @@ pub fn parse_float(text: &str) -> Option<f64> {
     parse_java_double(plain.trim_matches(|c: char| c <= ' '))
 }
 
+/// Parses Java's syntax: a sign, then `NaN`, `Infinity`, or a decimal or hexadecimal number with an optional suffix.
 fn parse_java_double(text: &str) -> Option<f64> {
     let (negative, unsigned) = match text.strip_prefix(['-', '+']) {
         Some(rest) => (text.starts_with('-'), rest),
@@ -180,6 +183,7 @@ fn parse_java_double(text: &str) -> Option<f64> {
     Some(if negative { -magnitude } else { magnitude })
 }
 
+/// Parses an unsigned decimal. Its form is checked first, because Rust's parser also accepts words such as `inf`.
 fn parse_decimal(text: &str) -> Option<f64> {
     let (mantissa, exponent) = match text.find(['e', 'E']) {
         Some(at) => (&text[..at], Some(&text[at + 1..])),

@@ -48,10 +48,11 @@ struct Members {
     places: HashMap<Arc<str>, usize>,
 }
 
-/// So many names are compared one by one.
+/// Up to this many names are searched linearly, without an index.
 const FEW: usize = 16;
 
 impl Members {
+    /// Adds a member. A repeated name replaces the earlier value, and keeps its position.
     fn insert(&mut self, name: Arc<str>, value: Tree) {
         let known = if self.list.len() <= FEW {
             self.list.iter().position(|(known, _)| *known == name)
@@ -63,6 +64,7 @@ impl Members {
             return;
         }
         self.list.push((name, value));
+        // Build the index when the list outgrows `FEW`, and keep it up to date from then on.
         match self.list.len() {
             length if length == FEW + 1 => {
                 self.places =
@@ -85,6 +87,7 @@ impl Members {
     }
 }
 
+/// A recursive descent parser. `at` is the byte offset of the next character.
 struct Reader<'t> {
     text: &'t str,
     at: usize,
@@ -94,6 +97,7 @@ struct Reader<'t> {
 type Result<T, E = JsonError> = std::result::Result<T, E>;
 
 impl Reader<'_> {
+    /// An error at the current position.
     fn error(&self, description: &str) -> JsonError {
         let before = &self.text[..self.at];
         let line_start = before.rfind('\n').map_or(0, |at| at + 1);
@@ -104,7 +108,7 @@ impl Reader<'_> {
         }
     }
 
-    /// That something else was expected here, or that the text ends.
+    /// The error that `what` was expected at the current position, or that the text has ended.
     fn expected(&self, what: &str) -> JsonError {
         if self.at == self.text.len() {
             self.error("Unexpected end of input")
@@ -117,6 +121,7 @@ impl Reader<'_> {
         self.text.as_bytes().get(self.at).copied()
     }
 
+    /// Consumes the next byte if it is `byte`, and returns whether it was.
     fn eat(&mut self, byte: u8) -> bool {
         let found = self.peek() == Some(byte);
         self.at += usize::from(found);
@@ -148,6 +153,7 @@ impl Reader<'_> {
         }
     }
 
+    /// Consumes the keyword `word`, and returns `value` for it.
     fn word(&mut self, word: &str, value: Tree) -> Result<Tree> {
         for letter in word.chars() {
             if self.text[self.at..].starts_with(letter) {
@@ -159,6 +165,7 @@ impl Reader<'_> {
         Ok(value)
     }
 
+    /// Parses an array, starting at its `[`.
     fn elements(&mut self, depth: usize) -> Result<Tree> {
         self.at += 1;
         self.skip_space();
@@ -179,6 +186,7 @@ impl Reader<'_> {
         }
     }
 
+    /// Parses an object, starting at its `{`.
     fn members(&mut self, depth: usize) -> Result<Tree> {
         self.at += 1;
         self.skip_space();
@@ -208,7 +216,7 @@ impl Reader<'_> {
         }
     }
 
-    /// A string; its opening quote is behind us.
+    /// Parses a string whose opening quote has been consumed.
     fn string(&mut self) -> Result<String> {
         let mut string = String::new();
         loop {
@@ -233,6 +241,7 @@ impl Reader<'_> {
     }
 
     fn escape(&mut self) -> Result<char> {
+        // The backslash has been consumed.
         let character = match self.peek() {
             Some(byte @ (b'"' | b'\\' | b'/')) => char::from(byte),
             Some(b'b') => '\u{8}',
@@ -267,6 +276,7 @@ impl Reader<'_> {
         Ok(char::from_u32(unit).unwrap_or('?'))
     }
 
+    /// Parses the four hexadecimal digits of a UTF-16 code unit.
     fn unit(&mut self) -> Result<u32> {
         let mut unit = 0;
         for _ in 0..4 {
@@ -305,6 +315,7 @@ impl Reader<'_> {
         }
     }
 
+    /// Consumes one or more decimal digits.
     fn digits(&mut self) -> Result<()> {
         let digits = self.text.as_bytes()[self.at..].iter().take_while(|byte| byte.is_ascii_digit()).count();
         if digits == 0 {

@@ -76,7 +76,7 @@ pub fn parse(text: &str, options: &Options) -> Result<Tree> {
     only(parse_all(text, options)?)
 }
 
-/// The only one of some documents; `null` if there is none.
+/// Returns the single document of a stream, or `null` if it has none.
 ///
 /// # Errors
 /// If there are several.
@@ -122,6 +122,7 @@ pub fn parse_with_aliases(text: &str, options: &Options) -> Result<(Vec<Tree>, A
         match composer.next()? {
             (Event::StreamEnd, _) => return Ok((documents, composer.aliases)),
             (Event::DocumentStart(_), _) => {
+                // Anchors and the limit on aliases apply to one document at a time.
                 composer.anchors.clear();
                 composer.collection_aliases = 0;
                 let event = composer.next()?;
@@ -137,10 +138,12 @@ fn error(description: impl Into<String>, place: Option<Marker>) -> YamlError {
     YamlError { description: description.into(), place, is_limit: false, quoted: None }
 }
 
+/// The error for an exceeded limit.
 fn limit(description: String) -> YamlError {
     YamlError { description, place: None, is_limit: true, quoted: None }
 }
 
+/// Builds trees from the parser's events, resolving aliases and enforcing the limits.
 struct Composer<'t> {
     text: &'t str,
     events: Parser<'t, StrInput<'t>>,
@@ -167,6 +170,7 @@ impl<'t> Composer<'t> {
         }
     }
 
+    /// Adds to the number of values read, and fails beyond `max_values`.
     fn count(&mut self, values: usize) -> Result<()> {
         self.values = self.values.saturating_add(values);
         if self.values > self.options.max_values {
@@ -175,31 +179,33 @@ impl<'t> Composer<'t> {
         Ok(())
     }
 
-    /// The value that begins with an event. Open collections are on a stack of our own.
+    /// Builds the node that starts with `first`. It uses a stack of open collections instead of recursion.
     fn node(&mut self, first: Item<'t>) -> Result<Tree> {
         let mut open: Vec<Open> = Vec::new();
         let mut item = first;
         loop {
             let (event, span) = item;
             let wants_key = open.last().is_some_and(Open::wants_key);
+            // The parser accepts a `:` without a key, which is an error here.
             if wants_key && is_omitted(&event) && self.is_bare_colon(span.start) {
                 return Err(error("expected <block end>, but found ':'", Some(span.start)));
             }
             self.number(&event, &open);
             let done = match event {
                 Event::SequenceEnd | Event::MappingEnd => match open.pop() {
-                    Some(collection) => self.closed(collection),
+                    Some(collection) => self.close_collection(collection),
                     None => Tree::Null,
                 },
-                event => match self.begun(event, span, open.len())? {
-                    Begun::Value(value) => value,
-                    Begun::Collection(collection) => {
+                event => match self.start_node(event, span, open.len())? {
+                    NodeStart::Value(value) => value,
+                    NodeStart::Collection(collection) => {
                         open.push(collection);
                         item = self.next()?;
                         continue;
                     }
                 },
             };
+            // A finished node goes into the innermost open collection, or is the result.
             match open.last_mut() {
                 Some(collection) => collection.add(done, span.start)?,
                 None => return Ok(done),
@@ -208,7 +214,7 @@ impl<'t> Composer<'t> {
         }
     }
 
-    /// Numbers the node that an event begins, if it begins one that is kept.
+    /// Gives the node that an event starts its number for `Aliases`. The values of a set are dropped, and get none.
     fn number(&mut self, event: &Event<'t>, open: &[Open]) {
         let is_dropped =
             |open: &Open| matches!(&open.contents, Contents::Mapping(set) if set.is_set && set.key.is_some());
@@ -239,15 +245,15 @@ impl<'t> Composer<'t> {
         self.text[before.len()..].starts_with(':') && !before.trim_end().ends_with('?')
     }
 
-    /// What an event begins: a value that is all there, or a collection.
-    fn begun(&mut self, event: Event<'t>, span: Span, depth: usize) -> Result<Begun> {
+    /// Handles the first event of a node: returns a complete scalar or alias, or opens a collection.
+    fn start_node(&mut self, event: Event<'t>, span: Span, depth: usize) -> Result<NodeStart> {
         if depth > MAX_DEPTH {
             return Err(error("nested too deeply", Some(span.start)));
         }
         let before = self.values;
         self.count(1)?;
         Ok(match event {
-            Event::Alias(id) => Begun::Value(self.alias(id, span)?),
+            Event::Alias(id) => NodeStart::Value(self.alias(id, span)?),
             Event::Scalar(text, style, anchor, tag) => {
                 let text = match text.strip_suffix('\n') {
                     Some(stripped) if self.is_cut_off(style, span) => stripped,
@@ -255,24 +261,29 @@ impl<'t> Composer<'t> {
                 };
                 let value = scalar(text, style, tag.as_deref(), self.options.mode, span)?;
                 self.keep(anchor, &value, before);
-                Begun::Value(value)
+                NodeStart::Value(value)
             }
             Event::SequenceStart(anchor, tag) => {
                 check_tag(tag.as_deref(), "seq", span)?;
-                Begun::Collection(Open { anchor, before, contents: Contents::Sequence(Vec::new()) })
+                NodeStart::Collection(Open { anchor, before, contents: Contents::Sequence(Vec::new()) })
             }
             Event::MappingStart(anchor, tag) => {
                 let is_set = tag.as_deref().is_some_and(|tag| core_name(tag) == Some("set"));
                 if !is_set {
                     check_tag(tag.as_deref(), "map", span)?;
                 }
-                Begun::Collection(Open { anchor, before, contents: Contents::Mapping(Mapping::new(is_set)) })
+                NodeStart::Collection(Open {
+                    anchor,
+                    before,
+                    contents: Contents::Mapping(Mapping::new(is_set)),
+                })
             }
-            _ => Begun::Value(Tree::Null),
+            _ => NodeStart::Value(Tree::Null),
         })
     }
 
-    fn closed(&mut self, collection: Open) -> Tree {
+    /// Turns a finished collection into a tree, and records it under its anchor.
+    fn close_collection(&mut self, collection: Open) -> Tree {
         let value = match collection.contents {
             Contents::Sequence(elements) => Tree::Listing(elements),
             Contents::Mapping(mapping) => mapping.into_tree(self.options.use_mapping),
@@ -281,13 +292,14 @@ impl<'t> Composer<'t> {
         value
     }
 
-    /// Keeps a value for references to it.
+    /// Records a value and its size under its anchor; anchor 0 means none. `before` is the count of values at its start.
     fn keep(&mut self, anchor: usize, value: &Tree, before: usize) {
         if anchor > 0 {
             self.anchors.insert(anchor, (value.clone(), self.values - before));
         }
     }
 
+    /// Copies an anchored value. A copied collection counts towards both limits, which stops exponential expansion.
     fn alias(&mut self, id: usize, span: Span) -> Result<Tree> {
         let Some((value, values)) = self.anchors.get(&id).cloned() else {
             return Err(error("found a reference to a collection inside of itself", Some(span.start)));
@@ -307,12 +319,13 @@ impl<'t> Composer<'t> {
     }
 }
 
-/// Whether nothing at all stands for a value.
+/// Whether an event is an empty or `~` plain scalar without anchor or tag, as the parser reports a missing node.
 fn is_omitted(event: &Event<'_>) -> bool {
     matches!(event, Event::Scalar(text, ScalarStyle::Plain, 0, None) if text.is_empty() || text == "~")
 }
 
-enum Begun {
+/// The result of a node's first event.
+enum NodeStart {
     Value(Tree),
     Collection(Open),
 }
@@ -331,6 +344,7 @@ enum Contents {
 }
 
 impl Open {
+    /// Whether this is a mapping whose next node is a key.
     fn wants_key(&self) -> bool {
         matches!(&self.contents, Contents::Mapping(mapping) if mapping.key.is_none())
     }
@@ -362,6 +376,7 @@ impl Mapping {
     }
 
     fn add(&mut self, value: Tree, place: Marker) -> Result<()> {
+        // Nodes alternate between keys and values.
         if let Some(key) = self.key.take() {
             self.entries.push((key, value));
             return Ok(());
@@ -411,11 +426,12 @@ fn check_printable(text: &str) -> Result<()> {
     }
 }
 
-/// The name of a tag of YAML's own.
+/// The name of a standard tag, such as `int` for `!!int`; `None` for any other tag.
 fn core_name(tag: &Tag) -> Option<&str> {
     (tag.handle == "tag:yaml.org,2002:" || tag.handle == "!!").then_some(tag.suffix.as_str())
 }
 
+/// Whether a tag is the lone `!`.
 fn is_non_specific(tag: &Tag) -> bool {
     tag.handle.is_empty() && tag.suffix == "!" || tag.handle == "!" && tag.suffix.is_empty()
 }
@@ -425,6 +441,7 @@ fn unknown_tag(tag: &Tag, span: Span) -> YamlError {
     YamlError { quoted: Some(Quoted::Tag), ..error(description, Some(span.start)) }
 }
 
+/// Fails unless a collection has no tag, the lone `!`, or the standard tag `expected`.
 fn check_tag(tag: Option<&Tag>, expected: &str, span: Span) -> Result<()> {
     match tag {
         Some(tag) if core_name(tag) != Some(expected) && !is_non_specific(tag) => Err(unknown_tag(tag, span)),
@@ -432,7 +449,7 @@ fn check_tag(tag: Option<&Tag>, expected: &str, span: Span) -> Result<()> {
     }
 }
 
-/// A scalar by its tag, or if it has none and is plain by its text.
+/// Interprets a scalar by its tag. Without one, a plain scalar is interpreted by its text, and any other is a string.
 fn scalar(text: &str, style: ScalarStyle, tag: Option<&Tag>, mode: Mode, span: Span) -> Result<Tree> {
     let quoting = |description: String| YamlError {
         quoted: Some(Quoted::Scalar),

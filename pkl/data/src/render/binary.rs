@@ -8,7 +8,7 @@ use crate::error::{RenderError, RenderErrorCode};
 use crate::tree::{ClassName, Member, Tree};
 use crate::units::Unit;
 
-/// What an array stands for.
+/// The type code that is the first item of each array.
 #[derive(Clone, Copy)]
 #[repr(u8)]
 enum Code {
@@ -116,6 +116,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
+    /// Writes an object's class name and module URI, and the header of its array of members.
     fn object(&mut self, class: &ClassName, members: usize) {
         self.begin(Code::Object, 4);
         self.string(&class.to_string());
@@ -146,9 +147,10 @@ impl<'a> Writer<'a> {
     fn property(&mut self, name: &'a str, value: &'a Tree) -> Result<(), RenderError> {
         self.begin(Code::Property, 3);
         self.string(name);
-        self.below(Step::Property(name), value)
+        self.write_member(Step::Property(name), value)
     }
 
+    /// Writes a class or type alias as its name and its module's URI.
     fn name(&mut self, code: Code, name: &ClassName) {
         self.begin(code, 3);
         self.string(&name.to_string());
@@ -162,7 +164,7 @@ impl<'a> Writer<'a> {
     }
 
     fn item(&mut self, index: usize, item: &'a Tree) -> Result<(), RenderError> {
-        self.below(Step::Element(index), item)
+        self.write_member(Step::Element(index), item)
     }
 
     fn entries(&mut self, code: Code, entries: &'a [(Tree, Tree)]) -> Result<(), RenderError> {
@@ -175,11 +177,12 @@ impl<'a> Writer<'a> {
     }
 
     fn entry(&mut self, key: &'a Tree, value: &'a Tree) -> Result<(), RenderError> {
-        self.below(Step::Entry(key), key)?;
-        self.below(Step::Entry(key), value)
+        self.write_member(Step::Entry(key), key)?;
+        self.write_member(Step::Entry(key), value)
     }
 
-    fn below(&mut self, step: Step<'a>, value: &'a Tree) -> Result<(), RenderError> {
+    /// Writes a nested value, with `step` on the path and after checking the limits of depth and length.
+    fn write_member(&mut self, step: Step<'a>, value: &'a Tree) -> Result<(), RenderError> {
         self.walk.enter(step, self.out.len())?;
         self.value(value)?;
         self.walk.leave();
@@ -192,6 +195,7 @@ impl<'a> Writer<'a> {
         self.out.push(code as u8);
     }
 
+    /// Writes the header of a MessagePack array.
     fn array(&mut self, items: usize) {
         match u8::try_from(items) {
             Ok(len @ 0..16) => self.out.push(0x90 | len),
@@ -234,11 +238,12 @@ impl<'a> Writer<'a> {
         self.out.extend_from_slice(&value.to_be_bytes());
     }
 
+    /// Writes a length in the shortest of `forms` that holds it.
     fn length<const N: usize>(&mut self, length: usize, forms: [(u8, Width); N]) {
         self.number(length as u64, forms);
     }
 
-    /// The shortest of the forms, which are in order, that holds a number.
+    /// Writes a number in the first of `forms` that holds it. Each form is a marker byte and a width.
     fn number<const N: usize>(&mut self, number: u64, forms: [(u8, Width); N]) {
         let fits = |(_, width): &&(u8, Width)| number <= u64::MAX >> (64 - 8 * *width as u32);
         let (form, width) = forms.iter().find(fits).copied().unwrap_or(forms[N - 1]);
@@ -246,6 +251,7 @@ impl<'a> Writer<'a> {
         self.low_bytes(number, width);
     }
 
+    /// Writes the lowest `width` bytes of a number, big-endian.
     fn low_bytes(&mut self, number: u64, width: Width) {
         self.out.extend_from_slice(&number.to_be_bytes()[8 - width as usize..]);
     }

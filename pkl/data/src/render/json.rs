@@ -1,4 +1,4 @@
-//! `JsonRenderer`.
+//! Renders values as JSON, for Pkl's `JsonRenderer`. A directive is a `RenderDirective`, whose text is written verbatim.
 
 use std::fmt::Write as _;
 
@@ -170,6 +170,7 @@ impl<'o> Writer<'o> {
         self.value(&mut self.walk(), value)
     }
 
+    /// A new tracker of the path and the limits, for one tree.
     fn walk<'a>(&self) -> Walk<'a> {
         Walk::new("JSON", self.options.max_bytes)
     }
@@ -216,6 +217,7 @@ impl<'o> Writer<'o> {
         Ok(())
     }
 
+    /// Writes the members of `owner` as a JSON object, and fails on a key that is not a string.
     fn members<'a>(
         &mut self,
         walk: &mut Walk<'a>,
@@ -244,6 +246,7 @@ impl<'o> Writer<'o> {
     }
 }
 
+/// The error for a key that is not a string.
 fn key_error(walk: &Walk<'_>, owner: &Tree, key: Key<'_>) -> RenderError {
     match key {
         Key::Entry(key) => walk.unsupported_key(owner, key, KeyKind::NonString),
@@ -279,6 +282,7 @@ pub(super) fn push_string(out: &mut String, text: &str) {
 fn push_escaped(out: &mut String, text: &str) {
     let mut written = 0;
     for (at, character) in text.char_indices() {
+        // The character's short escape, or empty if it needs `\uXXXX`.
         let short = match character {
             '"' => "\\\"",
             '\\' => "\\\\",

@@ -133,6 +133,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
+    /// Writes the members of `owner` as an object. Keys are quoted unless they are identifiers.
     fn members(&mut self, owner: &'a Tree, members: &[(Key<'a>, &'a Tree)]) -> Result<(), RenderError> {
         let omit = self.options.omit_null_properties;
         let mut shown = members.iter().filter(|(_, value)| !(omit && matches!(value, Tree::Null))).peekable();
@@ -171,11 +172,13 @@ impl<'a> Writer<'a> {
         !self.options.indent.is_empty()
     }
 
+    /// Writes an opening bracket, and indents one level.
     fn open(&mut self, bracket: char) {
         self.out.push(bracket);
         self.indent.push_str(&self.options.indent);
     }
 
+    /// Ends the indentation, with a trailing comma and a new line if the output is indented. The caller adds the bracket.
     fn close(&mut self) {
         self.indent.truncate(self.indent.len() - self.options.indent.len());
         if self.is_indented() {
@@ -184,6 +187,7 @@ impl<'a> Writer<'a> {
         }
     }
 
+    /// Starts an indented line, or writes a space if everything is on one line.
     fn start_line(&mut self) {
         if self.is_indented() {
             self.out.push('\n');
@@ -201,7 +205,7 @@ impl<'a> Writer<'a> {
         }
     }
 
-    /// A text block; its lines end with `\n`, `\r` or both in the value.
+    /// Writes a `|||` text block, turning each kind of line ending into `\n`.
     fn block(&mut self, text: &str) {
         self.out.push_str("|||");
         let text = text.replace("\r\n", "\n").replace('\r', "\n");
@@ -220,7 +224,7 @@ pub fn is_directive(class: &ClassName) -> bool {
     class.is("pkl.jsonnet", "ImportStr") || class.is("pkl.jsonnet", "ExtVar")
 }
 
-/// The expression that `ImportStr` and `ExtVar` stand for, in three parts.
+/// For an `ImportStr` or `ExtVar`: the text before its string argument, the argument, and the text after it.
 fn call(typed: &Typed) -> Option<(&'static str, &str, &'static str)> {
     let (property, before, after) = if typed.class.is("pkl.jsonnet", "ImportStr") {
         ("path", "importstr ", "")

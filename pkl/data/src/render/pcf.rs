@@ -1,4 +1,5 @@
-//! `PcfRenderer`: Pkl's own static format.
+//! Renders values as Pcf, the static subset of Pkl, for `PcfRenderer`. A `RenderDirective` is written verbatim; a
+//! `PcfRenderDirective` puts verbatim text before and after a value.
 
 use super::walk::{Step, Walk};
 use crate::display::format_regex;
@@ -74,6 +75,7 @@ enum Object<'a> {
 }
 
 impl<'a> Object<'a> {
+    /// Views a value as an object; `None` for other values and for directives.
     fn of(value: &'a Tree) -> Option<Self> {
         match value {
             Tree::Listing(items) => Some(Self::Elements(items)),
@@ -173,6 +175,7 @@ impl<'a> Writer<'a> {
         Ok(!first)
     }
 
+    /// Writes the text after a member's name: ` { … }` for an object, a directive's text, or ` = value`.
     fn member_value(&mut self, step: Step<'a>, value: &'a Tree) -> Result<(), RenderError> {
         self.walk.enter(step, self.out.len())?;
         if let Some(object) = Object::of(value) {
@@ -233,7 +236,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    /// A value, an object without `new`; what a directive says around its value.
+    /// Writes a value, omitting `new` before an object, and adding a `PcfRenderDirective`'s text around it.
     fn bare(&mut self, value: &'a Tree) -> Result<(), RenderError> {
         if let Some(object) = Object::of(value) {
             return self.braces(object);
@@ -249,6 +252,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
+    /// Writes a constructor call, such as `List(1, 2)`.
     fn call(&mut self, name: &str, items: impl Iterator<Item = &'a Tree>) -> Result<(), RenderError> {
         self.out.push_str(name);
         self.out.push('(');
@@ -264,6 +268,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
+    /// The literal for a string: multi-line and indented one more level if it has line breaks.
     fn string(&self, text: &str) -> String {
         let custom = self.options.use_custom_string_delimiters;
         if text.contains('\n') {

@@ -119,7 +119,7 @@ impl<'a> Writer<'a> {
             Tree::Bytes(bytes) => {
                 let _ = write!(self.out, "<data>{}</data>", to_base64(bytes));
             }
-            // The official evaluator gives its advice for the others only.
+            // The official evaluator gives no hint for these types.
             Tree::Duration(_) | Tree::DataSize(_) | Tree::IntSeq(_) | Tree::Regex(_) => {
                 return Err(RenderError { hint: None, ..self.walk.unsupported(value) });
             }
@@ -146,6 +146,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
+    /// Writes the members of `owner` as a `<dict>`, leaving out nulls.
     fn members(&mut self, owner: &'a Tree, members: &[(Key<'a>, &'a Tree)]) -> Result<(), RenderError> {
         let mut shown = members.iter().filter(|(_, value)| !matches!(value, Tree::Null)).peekable();
         if members.is_empty() || (shown.peek().is_none() && !matches!(owner, Tree::Map(_))) {
@@ -180,6 +181,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
+    /// Writes a value one level further indented.
     fn nested(&mut self, value: &'a Tree) -> Result<(), RenderError> {
         self.indent.push_str(&self.options.indent);
         self.value(value)?;
@@ -187,7 +189,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    /// The official evaluator indents an empty collection twice.
+    /// Writes the tag of an empty collection after a second indentation, as the official evaluator does.
     fn empty(&mut self, tag: &str) {
         self.out.push_str(&self.indent);
         self.out.push_str(tag);

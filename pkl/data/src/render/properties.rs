@@ -66,7 +66,7 @@ pub fn document(value: &Tree, options: &Options) -> Result<String, RenderError> 
     Ok(writer.out)
 }
 
-/// What a value has for this format.
+/// The members of a value: all with keys, some without (`Mixed`), or none because it is not an object or map.
 enum Members<'a> {
     Keyed(Vec<(Key<'a>, &'a Tree)>),
     Mixed,
@@ -122,6 +122,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
+    /// Writes the line for a scalar under the current key prefix, or the lines for a nested object.
     fn member(&mut self, value: &'a Tree) -> Result<(), RenderError> {
         let directive = value.render_directive();
         match keyed_members(value) {
@@ -143,6 +144,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
+    /// Appends a key to the prefix, escaped unless it is a `RenderDirective`.
     fn push_key(&mut self, key: Key<'_>) {
         match key.text() {
             Some(KeyText::Directive(text)) => self.prefix.push_str(text),
@@ -173,7 +175,7 @@ impl<'a> Writer<'a> {
     }
 }
 
-/// In a key every space is escaped, in a value one at the front.
+/// Appends text with the format's escapes. In a key every space is escaped, in a value only a leading one.
 fn push_escaped(out: &mut String, text: &str, is_key: bool, restrict_charset: bool) {
     for (at, character) in text.char_indices() {
         match character {

@@ -1,4 +1,4 @@
-//! What formats without Pkl's distinctions see of a value: a sequence, members with keys, or a scalar.
+//! Reduces Pkl's many kinds of value to the three of formats such as JSON: a sequence, members with keys, or a scalar.
 
 use super::walk::{Step, Walk};
 use crate::error::RenderError;
@@ -73,6 +73,7 @@ pub(super) fn of<'a>(walk: &Walk<'a>, value: &'a Tree) -> Result<Shape<'a>, Rend
     })
 }
 
+/// A `Dynamic` is a sequence if it has only elements, and keyed members if it has none. A mixture is an error.
 fn dynamic<'a>(walk: &Walk<'a>, value: &'a Tree, members: &'a [Member]) -> Result<Shape<'a>, RenderError> {
     let elements = members.iter().filter(|member| matches!(member, Member::Element(_))).count();
     if elements == 0 {

@@ -13,7 +13,7 @@ use crate::units::{Duration, DurationUnit};
 /// How the messages about keys begin.
 const REFUSED_KEY: &str = "Cannot render map with a non-scalar, floating point or byte array key";
 
-/// What the renderer needs to know of a property's declared type.
+/// The facts about a property's declared type that affect its rendering.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FieldType {
     /// Whether it is a union, of more than string literals: its value is wrapped in a message.
@@ -100,6 +100,7 @@ impl<'a> Writer<'a> {
         }
     }
 
+    /// Writes the root object's fields without braces, or the text of a `RenderDirective`.
     fn top_level(&mut self, value: &'a Tree, typed: &'a Typed) -> Result<(), RenderError> {
         match value.render_directive() {
             Some(text) => self.out.push_str(text),
@@ -108,6 +109,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
+    /// Writes the non-null properties of an object as fields.
     fn fields(&mut self, typed: &'a Typed) -> Result<(), RenderError> {
         let fields = typed.properties.iter().filter(|(_, value)| !matches!(value, Tree::Null));
         for (name, value) in fields {
@@ -120,7 +122,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    /// Whether the declared type of a field has a counterpart in protocol buffers.
+    /// Fails if the field's type has unsupported keys, or its value is of a subclass of the declared class.
     fn check_field(&self, value: &Tree, field_type: &FieldType) -> Result<(), RenderError> {
         if field_type.has_refused_keys {
             let message = format!("{REFUSED_KEY} type.");
@@ -148,7 +150,7 @@ impl<'a> Writer<'a> {
     /// A field; one with several values is repeated.
     fn field(&mut self, name: &str, value: &'a Tree, field_type: &FieldType) -> Result<(), RenderError> {
         match value {
-            // Not the field is repeated then, but that of the type in it.
+            // A union's value is wrapped once. If it is a collection, the field inside the wrapper is repeated.
             single if field_type.is_union => {
                 self.start_line(name);
                 self.wrapped(single, Some(field_type))?;
@@ -177,6 +179,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
+    /// Writes the `key` and `value` fields of a map entry.
     fn entry(&mut self, key: &'a Tree, value: &'a Tree) -> Result<(), RenderError> {
         if !matches!(key, Tree::String(_) | Tree::Int(_) | Tree::Bool(_)) && key.render_directive().is_none()
         {
@@ -189,7 +192,7 @@ impl<'a> Writer<'a> {
         self.wrapped(value, None)
     }
 
-    /// A value after its name; that of a union in a message whose field says which type it has.
+    /// Writes a field's value. A value of a `union` is wrapped in a message with one field, `it_` and its class's name.
     fn wrapped(&mut self, value: &'a Tree, union: Option<&FieldType>) -> Result<(), RenderError> {
         if let Some(union) = union {
             let actual = value.class_name();
@@ -205,12 +208,14 @@ impl<'a> Writer<'a> {
             Tree::Typed(_) if value.render_directive().is_some() => self.scalar(value),
             Tree::Typed(typed) => self.message(|writer| writer.fields(typed)),
             Tree::List(_) | Tree::Set(_) | Tree::Listing(_) | Tree::Map(_) | Tree::Mapping(_) => {
+                // A collection directly inside another needs a message of its own.
                 self.message(|writer| writer.field("it", value, &FieldType::default()))
             }
             scalar => self.scalar(scalar),
         }
     }
 
+    /// Writes `{ … }` around the fields that `fields` writes.
     fn message(
         &mut self,
         fields: impl FnOnce(&mut Self) -> Result<(), RenderError>,
@@ -228,6 +233,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
+    /// Starts a field on a new line, with its name and colon.
     fn start_line(&mut self, name: &str) {
         if !self.out.is_empty() {
             self.end_line();
@@ -261,7 +267,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    /// Whole seconds, rounded down, and what is left of a second, with the sign of the whole.
+    /// Writes a duration as a message of `seconds`, rounded down, and `nanos`, which have the duration's sign.
     #[expect(clippy::cast_possible_truncation, reason = "saturates, as the official evaluator does")]
     fn duration(&mut self, duration: Duration) -> Result<(), RenderError> {
         let seconds = duration.value_in(DurationUnit::Seconds).floor() as i64;

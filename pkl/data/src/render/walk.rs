@@ -1,4 +1,4 @@
-//! The way through a value: where we are, how deep, how much is written, and the errors that say so.
+//! Tracks a renderer's path through a value, enforces the limits of depth and length, and builds errors with that path.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ pub(super) enum Step<'a> {
     Element(usize),
 }
 
-/// What all renderers keep while they walk.
+/// The format's name, its output limit, and the path to the value that is being rendered.
 pub(super) struct Walk<'a> {
     format: &'static str,
     max_bytes: usize,
@@ -48,6 +48,7 @@ impl<'a> Walk<'a> {
         }
     }
 
+    /// The error for the limit that `enter` found exceeded.
     #[cold]
     fn beyond_bounds(&self) -> RenderError {
         if self.path.len() > MAX_DEPTH {
@@ -69,6 +70,7 @@ impl<'a> Walk<'a> {
         self.path.pop();
     }
 
+    /// An error at the current path.
     pub(super) fn error(&self, code: RenderErrorCode, message: String) -> RenderError {
         let path = self.path.iter().map(|step| match *step {
             Step::Property(name) => PathStep::Property(Arc::from(name)),
@@ -78,7 +80,7 @@ impl<'a> Walk<'a> {
         RenderError { code, message, hint: None, path: path.collect() }
     }
 
-    /// The format has nothing for values of this class.
+    /// The error for a value that the format cannot represent. An error node gives its own message.
     pub(super) fn unsupported(&self, value: &Tree) -> RenderError {
         if let Tree::Error(error) = value {
             return self.error(RenderErrorCode::FailedMember, error.message.to_string());
@@ -86,12 +88,13 @@ impl<'a> Walk<'a> {
         self.unsupported_as(&value.class_name(), &excerpt(value))
     }
 
+    /// Like `unsupported`, given the class name and the value's text.
     pub(super) fn unsupported_as(&self, class: &str, excerpt: &str) -> RenderError {
         let message = format!("Cannot render value of type `{class}` as {}.\nValue: {excerpt}", self.format);
         RenderError { hint: Some(CONVERTER_HINT), ..self.error(RenderErrorCode::UnsupportedValue, message) }
     }
 
-    /// The format has no documents of this class; `document` and `expected` are parts of the sentence.
+    /// The error for a top-level value of the wrong type. `document` and `expected` are parts of the message.
     pub(super) fn unsupported_document(&self, document: &str, expected: &str, value: &Tree) -> RenderError {
         let message = format!(
             "The top-level value of {document} must have type {expected}, but got type `{}`.\nValue: {}",
@@ -101,7 +104,7 @@ impl<'a> Walk<'a> {
         self.error(RenderErrorCode::UnsupportedDocument, message)
     }
 
-    /// The format can't hold this key of a map or object.
+    /// The error for a key of `owner` that the format cannot represent.
     pub(super) fn unsupported_key(&self, owner: &Tree, key: &Tree, kind: KeyKind) -> RenderError {
         let kind = match kind {
             KeyKind::NonString => "non-string",
@@ -122,7 +125,7 @@ impl<'a> Walk<'a> {
         self.error(RenderErrorCode::UnsupportedKey, message)
     }
 
-    /// The object has both elements and properties or entries.
+    /// The error for an object with both elements and properties or entries.
     pub(super) fn mixed(&self, value: &Tree) -> RenderError {
         let message = format!(
             "Cannot render object with both elements and properties/entries as {}.\nObject: {}",
@@ -132,7 +135,7 @@ impl<'a> Walk<'a> {
         self.error(RenderErrorCode::MixedMembers, message)
     }
 
-    /// The format has no such number.
+    /// The error for NaN or an infinity.
     pub(super) fn not_finite(&self, value: f64) -> RenderError {
         let text = float_to_string(value).replace("Infinity", "∞");
         self.error(

@@ -87,11 +87,11 @@ pub fn document(value: &Tree, options: &Options) -> Result<String, RenderError> 
     Ok(writer.out)
 }
 
-/// What stands between `<` and `>`.
+/// The opening tag of an element.
 #[derive(Clone, Copy)]
 struct Element<'a> {
     name: &'a str,
-    /// Or what stands in their place, and has no entries.
+    /// The attributes, or as `Err` the value that was given for them and is not a map.
     attributes: Result<&'a [(Tree, Tree)], &'a Tree>,
     /// Whether it begins a line.
     is_block: bool,
@@ -137,6 +137,7 @@ pub fn is_directive(class: &ClassName) -> bool {
     ["Comment", "CData", "Inline"].iter().any(|name| class.is("pkl.xml", name))
 }
 
+/// Recognises an `xml.Comment`, `xml.CData` or `xml.Inline`.
 fn special(typed: &Typed) -> Option<Special<'_>> {
     let text = || match typed.property("text") {
         Some(Tree::String(text)) => Some(&**text),
@@ -174,6 +175,7 @@ impl<'a> Writer<'a> {
         }
     }
 
+    /// Writes the value that is being rendered, which must not be an `xml.Inline`.
     fn top_level(&mut self, value: &'a Tree) -> Result<(), RenderError> {
         if let Some(element) = element(value) {
             return self.element(element, |writer| writer.elements_of(value));
@@ -192,7 +194,7 @@ impl<'a> Writer<'a> {
         self.content(value)
     }
 
-    /// The content of a value without an element around it.
+    /// Writes the value of an `xml.Inline` without an element around it. It must not be an element or another `Inline`.
     fn inline(&mut self, value: &'a Tree) -> Result<(), RenderError> {
         let what = match value {
             Tree::Typed(typed) if typed.class.is("pkl.xml", "Inline") => "Inline",
@@ -203,7 +205,7 @@ impl<'a> Writer<'a> {
         Err(self.walk.error(RenderErrorCode::UnsupportedValue, message))
     }
 
-    /// What stands inside of the element that holds a value.
+    /// Writes a value's text or child elements, without tags of its own.
     fn content(&mut self, value: &'a Tree) -> Result<(), RenderError> {
         match shape::of(&self.walk, value)? {
             Shape::Directive(text) => self.out.push_str(text),
@@ -237,6 +239,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
+    /// Writes one item of a sequence: a scalar as text, and an object or collection as an element named after its class.
     fn item(&mut self, value: &'a Tree) -> Result<(), RenderError> {
         if let Some(element) = element(value) {
             return self.element(element, |writer| writer.elements_of(value));
@@ -287,7 +290,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    /// An element named after the key. Elements of the module's own bring their own name or none.
+    /// Writes a member as an element named after its key. An `xml.Element` uses its own name, and an `Inline` none.
     fn member(&mut self, owner: &Tree, key: Key<'a>, value: &'a Tree) -> Result<(), RenderError> {
         if let Some(element) = element(value) {
             return self.element(element, |writer| writer.elements_of(value));
@@ -303,15 +306,20 @@ impl<'a> Writer<'a> {
         if let Some(Special::Inline(inner)) = special {
             return self.inline(inner);
         }
+        // A key that is a `RenderDirective` is written verbatim, even if it is not a valid name.
         if !matches!(key.text(), Some(KeyText::Directive(_))) {
             self.check_name("element", name)?;
         }
-        self.named_anyhow(Element { name, attributes: Ok(&[]), is_block: true }, |writer| match special {
-            Some(special) => writer.special(&special),
-            None => writer.content(value),
-        })
+        self.element_unchecked(
+            Element { name, attributes: Ok(&[]), is_block: true },
+            |writer| match special {
+                Some(special) => writer.special(&special),
+                None => writer.content(value),
+            },
+        )
     }
 
+    /// Writes a comment, a CDATA section, or the value of an `Inline`.
     fn special(&mut self, special: &Special<'a>) -> Result<(), RenderError> {
         match special {
             Special::Comment { text, is_block } => {
@@ -322,6 +330,7 @@ impl<'a> Writer<'a> {
                 let _ = write!(self.out, "<!--{text}-->");
             }
             Special::CData(text) => {
+                // `]]>` would end the section, so it is split across two.
                 let _ = write!(self.out, "<![CDATA[{}]]>", text.replace("]]>", "]]]]><![CDATA[>"));
             }
             Special::Inline(inner) => self.inline(inner)?,
@@ -335,11 +344,11 @@ impl<'a> Writer<'a> {
         content: impl FnOnce(&mut Self) -> Result<(), RenderError>,
     ) -> Result<(), RenderError> {
         self.check_name("element", element.name)?;
-        self.named_anyhow(element, content)
+        self.element_unchecked(element, content)
     }
 
-    /// An element whose name is written as it is.
-    fn named_anyhow(
+    /// Writes an element's tags around `content`, without validating its name.
+    fn element_unchecked(
         &mut self,
         element: Element<'_>,
         content: impl FnOnce(&mut Self) -> Result<(), RenderError>,
@@ -351,6 +360,7 @@ impl<'a> Writer<'a> {
         self.attributes(element)?;
         self.out.push('>');
         self.indent.push_str(&self.options.indent);
+        // The closing tag gets its own line only if a child did, so the flag starts afresh for the children.
         let siblings = std::mem::take(&mut self.ends_on_new_line);
         content(self)?;
         self.indent.truncate(self.indent.len() - self.options.indent.len());
@@ -387,7 +397,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    /// The official evaluator shows the element's name for the value.
+    /// The error for an attribute of the wrong type. Like the official evaluator, it shows the element's name as the value.
     fn wrong_attribute(&self, expected: &str, element: &str) -> RenderError {
         let message = format!(
             "Expected value of type {expected}, but got type `String`.\nValue: {}",

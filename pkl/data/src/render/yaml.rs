@@ -1,4 +1,5 @@
-//! `YamlRenderer`.
+//! Renders values as block-style YAML, for Pkl's `YamlRenderer`. A directive is a `RenderDirective`, whose text is written
+//! verbatim.
 
 use super::shape::{self, Key, KeyText, Shape};
 use super::walk::{KeyKind, Step, Walk};
@@ -101,6 +102,7 @@ impl<'a> Writer<'a> {
         Self { options, out: String::new(), walk: Walk::new("YAML", options.max_bytes) }
     }
 
+    /// Writes each element of a collection as a document, separated by `---`.
     fn stream(&mut self, value: &'a Tree) -> Result<(), RenderError> {
         let (Tree::Listing(items) | Tree::List(items) | Tree::Set(items)) = value else {
             let expected = "`Listing`, `List`, or `Set`";
@@ -136,8 +138,8 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    /// A value after a key's colon or a document's start: on the same line if it is a scalar or
-    /// empty, else on lines of its own.
+    /// Writes a value after a key's colon or `---`: on the same line if it is a scalar or empty, otherwise on new lines.
+    /// A sequence is indented by `indent`, and a mapping by `map_indent`.
     fn after_indicator(
         &mut self,
         value: &'a Tree,
@@ -250,6 +252,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
+    /// Writes a key that is null, a Boolean or a number, and fails for any other.
     fn scalar_key(&mut self, owner: &Tree, key: &Tree) -> Result<(), RenderError> {
         match key {
             Tree::Null | Tree::Bool(_) | Tree::Int(_) => self.out.push_str(&one_line(key)),
@@ -307,6 +310,7 @@ impl<'a> Writer<'a> {
     }
 }
 
+/// A float in YAML's spelling, with `.NaN` and `.Inf`.
 fn float(value: f64) -> String {
     if value.is_nan() {
         ".NaN".to_owned()

@@ -34,8 +34,8 @@ pub fn is_blank(text: &str) -> bool {
     text.chars().all(char::is_whitespace)
 }
 
-/// `trim`: without white space at either end. Not the same as for the other two: no-break spaces stay,
-/// separators of the control characters go.
+/// `trim`: removes white space, as Java defines it, at both ends. Unlike `trimStart` and `trimEnd`, it keeps no-break
+/// spaces, and removes the separators U+001C to U+001F.
 pub fn trim(text: &str) -> &str {
     text.trim_matches(is_java_space)
 }
@@ -50,6 +50,7 @@ pub fn trim_end(text: &str) -> &str {
     text.trim_end()
 }
 
+/// Java's `Character.isWhitespace`.
 fn is_java_space(character: char) -> bool {
     match character {
         '\u{1c}'..='\u{1f}' => true,

@@ -4,7 +4,7 @@ use std::fmt;
 
 use pkl_regex::{Budget, LimitError, Match, Regex, ReplacementError};
 
-/// What is looked for.
+/// The pattern of a search.
 #[derive(Clone, Copy, Debug)]
 pub enum Pattern<'p> {
     /// A text.
@@ -31,6 +31,7 @@ impl Found {
         self.whole().1
     }
 
+    /// The start and end of the whole match.
     fn whole(&self) -> (usize, usize) {
         self.groups.first().copied().flatten().unwrap_or_default()
     }
@@ -219,6 +220,7 @@ fn replace_literal(which: Which, text: &str, literal: &str, replacement: &str) -
     }
 }
 
+/// The replacement for one match, with its references to groups filled in.
 fn expand(regex: &Regex, replacement: &str, text: &str, found: &Found) -> Result<String, PatternError> {
     let mut out = String::new();
     regex.expand(&mut out, replacement, text, &found.groups).map_err(|error| PatternError::Replacement {

@@ -58,6 +58,7 @@ fn seconds_of(unit: DurationUnit) -> f64 {
     }
 }
 
+/// Truncates to an integer, saturating at the bounds.
 #[expect(clippy::cast_possible_truncation, reason = "saturates")]
 fn whole(value: f64) -> i64 {
     value as i64

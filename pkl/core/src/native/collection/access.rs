@@ -1,4 +1,6 @@
-//! Single items, and what a collection has at its ends.
+//! The members of `List` and `Set` that read single items, split, and convert to other collections.
+//! A function listed in a table implements that Pkl member, given the receiver `this` and type-checked arguments.
+//! `tick` enforces the time and memory limits in loops.
 
 use smallvec::SmallVec;
 
@@ -129,6 +131,7 @@ fn ends_with(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     }
 }
 
+/// Whether the items at the same positions are equal.
 fn all_same(vm: &mut Vm<'_>, left: &[Value], right: &[Value]) -> Result<Value> {
     for (&left, &right) in left.iter().zip(right) {
         vm.tick()?;
@@ -153,6 +156,7 @@ fn split_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> 
     }
 }
 
+/// A `Pair` of the items before `at` and the rest, each a collection of the receiver's kind.
 fn split_at(vm: &mut Vm<'_>, this: Value, at: usize) -> Result<Value> {
     let len = items(vm, this).len();
     let pair = (part(vm, this, 0, at)?, part(vm, this, at, len - at)?);

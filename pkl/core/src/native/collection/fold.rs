@@ -1,4 +1,5 @@
-//! Combining the items of a collection into one value.
+//! The members of `List` and `Set` that combine the items into one value.
+//! A function listed in a table implements that Pkl member, given the receiver `this` and type-checked arguments.
 
 use super::super::{Table, args};
 use super::{empty, items, shared};
@@ -18,6 +19,7 @@ fn fold(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     fold_from(vm, this, args[0], 0, args[1])
 }
 
+/// Folds the items from index `start` on into `initial` with `operator`.
 fn fold_from(vm: &mut Vm<'_>, this: Value, initial: Value, start: usize, operator: Value) -> Result<Value> {
     let rounds = start..items(vm, this).len();
     vm.fold(initial, rounds, |vm, result, position| {

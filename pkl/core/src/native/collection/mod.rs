@@ -1,5 +1,5 @@
-//! What `List` and `Set` share. A native here is registered for both; it makes collections of the
-//! receiver's kind.
+//! The members that `List` and `Set` share, and their helpers. Each native (a library member written in Rust) is
+//! registered for both classes, and returns collections of the receiver's kind.
 
 pub(super) mod access;
 pub(super) mod fold;
@@ -44,7 +44,7 @@ fn like(vm: &mut Vm<'_>, model: Value, items: Vec<Value>) -> Result<Value> {
     }
 }
 
-/// As [`like`], of what mostly are few items.
+/// Like [`like`], for items in a small vector.
 fn few_like(vm: &mut Vm<'_>, model: Value, items: Few) -> Result<Value> {
     match model {
         Value::Set(_) => vm.make_set(&items),
@@ -71,15 +71,17 @@ fn failure(vm: &mut Vm<'_>, code: ErrorCode, message: &str, collection: Value) -
     }
 }
 
+/// The error for an operation that needs at least one item.
 fn empty(vm: &mut Vm<'_>, collection: Value) -> Failure {
     failure(vm, ErrorCode::InvalidArgument, "Expected a non-empty collection.", collection)
 }
 
+/// The error for a search that finds no item.
 fn no_match(vm: &mut Vm<'_>, collection: Value) -> Failure {
     failure(vm, ErrorCode::InvalidArgument, "Cannot find matching element in collection.", collection)
 }
 
-/// A position between `low` and `high`, both inclusive, or the error that it is none.
+/// Converts `index` to a position, and fails unless it is between `low` and `high`, both inclusive.
 pub(super) fn position(
     vm: &mut Vm<'_>,
     collection: Value,

@@ -1,4 +1,6 @@
-//! The smallest and greatest items, and sorting.
+//! The members of `List` and `Set` that find the smallest or greatest item, or sort.
+//! A function listed in a table implements that Pkl member, given the receiver `this` and type-checked arguments.
+//! `tick` enforces the time and memory limits in loops.
 
 use super::super::Table;
 use super::sort::sort;
@@ -33,7 +35,7 @@ fn compare(vm: &mut Vm<'_>, op: BinaryOp, left: Value, right: Value) -> Result<b
     Ok(matches!(vm.operate(op, left, right)?, Value::True))
 }
 
-/// The first of the items that nothing beats by an operator; `select` says what is compared.
+/// The first smallest (`Less`) or greatest (`Greater`) item, compared by the key that `select` returns.
 fn extreme(
     vm: &mut Vm<'_>,
     this: Value,
@@ -57,6 +59,7 @@ fn itself(_: &mut Vm<'_>, item: Value) -> Result<Value> {
     Ok(item)
 }
 
+/// Returns the item that was found, or the error for an empty collection.
 fn or_empty(vm: &mut Vm<'_>, this: Value, found: Option<Value>) -> Result<Value> {
     found.ok_or_else(|| empty(vm, this))
 }
@@ -106,9 +109,8 @@ enum Wanted {
     Last,
 }
 
-/// Whether a comparator, which may also answer with a negative number, puts one item before another.
-///
-/// Only sorting and the methods of `Set` take numbers.
+/// Whether `comparator` puts `left` before `right`. With `numbers`, a negative `Int` counts as true; only sorting and
+/// the methods of `Set` allow that.
 fn is_before(vm: &mut Vm<'_>, comparator: Value, left: Value, right: Value, numbers: bool) -> Result<bool> {
     match vm.apply(comparator, &[left, right])? {
         Value::False => Ok(false),
@@ -121,6 +123,7 @@ fn is_before(vm: &mut Vm<'_>, comparator: Value, left: Value, right: Value, numb
     }
 }
 
+/// The item that `comparator` orders first or last; `None` for an empty collection.
 fn extreme_with(vm: &mut Vm<'_>, this: Value, comparator: Value, wanted: Wanted) -> Result<Option<Value>> {
     let all = items(vm, this).to_vec();
     let Some((&first, others)) = all.split_first() else { return Ok(None) };
@@ -145,7 +148,7 @@ fn min_with_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Valu
     Ok(extreme_with(vm, this, args[0], Wanted::First)?.unwrap_or(Value::NULL))
 }
 
-/// As the official evaluator does, a set gives what comes first here.
+/// `maxWith`. For a set it returns the item that is ordered first, as the official evaluator does.
 fn max_with(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let wanted = if matches!(this, Value::Set(_)) { Wanted::First } else { Wanted::Last };
     let found = extreme_with(vm, this, args[0], wanted)?;

@@ -1,4 +1,6 @@
-//! Taking and dropping items at either end.
+//! The members of `List` and `Set` that take or drop items at either end.
+//! A function listed in a table implements that Pkl member, given the receiver `this` and type-checked arguments.
+//! `tick` enforces the time and memory limits in loops.
 
 use super::super::{Table, args};
 use super::{items, part, shared};
@@ -54,7 +56,7 @@ fn prefix(vm: &mut Vm<'_>, this: Value, predicate: Value) -> Result<usize> {
     Ok(items(vm, this).len())
 }
 
-/// How many items there are and how many before the last that fails a predicate, itself included.
+/// The number of items, and the start of the longest suffix whose items all satisfy `predicate`.
 fn before_suffix(vm: &mut Vm<'_>, this: Value, predicate: Value) -> Result<(usize, usize)> {
     let all = items(vm, this).to_vec();
     for (position, &item) in all.iter().enumerate().rev() {

@@ -1,4 +1,6 @@
-//! Looking for items that satisfy a predicate.
+//! The members of `List` and `Set` that look for items that satisfy a predicate.
+//! A function listed in a table implements that Pkl member, given the receiver `this` and type-checked arguments.
+//! `tick` enforces the time and memory limits in loops.
 
 use super::super::{Table, args};
 use super::{items, like, no_match, shared};

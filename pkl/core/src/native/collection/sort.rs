@@ -15,6 +15,7 @@ pub(super) fn sort<T: Copy>(
     for run in items.chunks_mut(RUN) {
         insert_all(vm, run, before)?;
     }
+    // Merge neighbouring runs, doubling their length in each pass.
     let mut width = RUN;
     while width < items.len() {
         let mut merged = Vec::with_capacity(items.len());
@@ -28,6 +29,7 @@ pub(super) fn sort<T: Copy>(
     Ok(())
 }
 
+/// Sorts a short run by insertion.
 fn insert_all<T: Copy>(
     vm: &mut Vm<'_>,
     run: &mut [T],
@@ -43,6 +45,7 @@ fn insert_all<T: Copy>(
     Ok(())
 }
 
+/// Appends two sorted runs to `merged` in order. Ties take from `left`, which keeps the sort stable.
 fn merge<T: Copy>(
     vm: &mut Vm<'_>,
     mut left: &[T],

@@ -1,4 +1,6 @@
-//! Collections made item by item from others.
+//! The members of `List` and `Set` that build a collection item by item.
+//! A function listed in a table implements that Pkl member, given the receiver `this` and type-checked arguments.
+//! `tick` enforces the time and memory limits in loops.
 
 use super::super::{Table, args};
 use super::{expect_collection, few_like, items, like, shared};
@@ -27,7 +29,7 @@ pub(in super::super) static METHODS: Table = shared! {
     "groupBy" => group_by,
 };
 
-/// What a function makes of each item, of its index too if asked for.
+/// Applies `function` to each item, with the index as first argument if `indexed` is set.
 #[inline(always)]
 fn applied(vm: &mut Vm<'_>, this: Value, function: Value, indexed: bool) -> Result<Few> {
     let mut all = Few::from_slice(items(vm, this));
@@ -71,6 +73,7 @@ fn flat_map_indexed(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Valu
     flat_mapped(vm, this, args[0], true)
 }
 
+/// Applies `function` to each item, with its index if `indexed` is set, and concatenates the resulting collections.
 fn flat_mapped(vm: &mut Vm<'_>, this: Value, function: Value, indexed: bool) -> Result<Value> {
     let mut joined = Vec::new();
     for (position, item) in items(vm, this).to_vec().into_iter().enumerate() {
@@ -208,7 +211,7 @@ fn group_by(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     vm.make_map(&pairs)
 }
 
-/// A value of a class was expected, but not this one.
+/// The parts of a `Pair`, or a type error for any other value.
 pub(in super::super) fn expect_pair(vm: &mut Vm<'_>, value: Value) -> Result<(Value, Value)> {
     match value {
         Value::Pair(id) => Ok(*vm.heap.pair(id)),

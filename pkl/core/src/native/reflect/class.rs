@@ -1,4 +1,5 @@
-//! Mirrors of classes and type aliases.
+//! The members of `pkl:reflect`'s mirrors of classes and type aliases. A mirror is an object that describes a
+//! declaration; a hollow one gets its slots only when they are needed.
 
 use pkl_parser::Symbol;
 use pkl_parser::ast::ModifierKind;
@@ -28,6 +29,7 @@ pub(in super::super) static PROPERTIES: Table = &[
     ("pkl.reflect#TypeAlias.referent", referent),
 ];
 
+/// The class that a mirror describes.
 fn class_of(vm: &Vm<'_>, this: Value) -> ClassId {
     match shown(vm, this) {
         Mirror::Class(class) => class,
@@ -73,6 +75,7 @@ fn superclass(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     }
 }
 
+/// The superclass as a type, with the type arguments of the `extends` clause if there is one.
 fn supertype(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let class = class_of(vm, this);
     let record = vm.class(class);
@@ -86,6 +89,7 @@ fn supertype(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     }
 }
 
+/// The mirrors of the properties that the class itself declares, by name.
 fn properties(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let class = class_of(vm, this);
     let members = vm.class(class).members;
@@ -97,7 +101,7 @@ fn properties(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     vm.make_map(&pairs)
 }
 
-/// Each property is shown as its nearest declaration with a type.
+/// The mirrors of the class's own and inherited properties. Each describes the nearest declaration that has a type.
 fn all_properties(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let seen_from = class_of(vm, this);
     let own = args::map(vm.read_property(this, vm.words.properties)?);
@@ -106,6 +110,7 @@ fn all_properties(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
         let property = vm.heap.properties_of(seen_from)[&name];
         let (declared, class) = property.typed.unwrap_or((property.member, property.class));
         let key = Value::String(vm.name_string(name));
+        // Reuse the mirror from `properties`, so that the two are the same object.
         let mirror = match vm.map_get(own, key)? {
             Some(own) if class == seen_from => own,
             _ => hollow_mirror(
@@ -118,6 +123,7 @@ fn all_properties(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     vm.make_map(&pairs)
 }
 
+/// The names of the non-local methods that a class itself declares.
 fn method_names(vm: &Vm<'_>, class: ClassId) -> Vec<Symbol> {
     let declared = &vm.class(class).members.methods;
     let visible = declared.iter().filter(|method| !method.modifiers.contains(ModifierKind::Local));
@@ -151,6 +157,7 @@ fn names_from_the_top(
     all.filter(|name| seen.insert(*name)).collect()
 }
 
+/// The mirror of the type that an alias stands for.
 fn referent(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let Mirror::Alias(alias) = shown(vm, this) else { panic!("a mirror of an alias shows an alias") };
     let code = vm.store.alias_type(vm.heap.alias(alias).ir);

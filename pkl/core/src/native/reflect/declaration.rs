@@ -1,4 +1,5 @@
-//! What all declarations have: place, doc comment, annotations, modifiers and name.
+//! The members that all `pkl:reflect` mirrors of declarations share: location, doc comment, annotations, modifiers and
+//! name. A mirror is an object that describes a declaration.
 
 use pkl_parser::ast::{self, Annotation, DocComment, ModifierKind, ModifierSet};
 use pkl_parser::{Span, Symbol};
@@ -21,7 +22,7 @@ pub(in super::super) static PROPERTIES: Table = &[
 ];
 
 /// A declaration as it stands in its module.
-pub(super) struct Declared<'ir> {
+pub(super) struct DeclarationSyntax<'ir> {
     module: ModuleId,
     ir: &'ir ModuleIr,
     span: Span,
@@ -30,7 +31,8 @@ pub(super) struct Declared<'ir> {
     modifiers: ModifierSet,
 }
 
-impl<'ir> Declared<'ir> {
+impl<'ir> DeclarationSyntax<'ir> {
+    /// Finds the syntax of the declaration that a mirror describes.
     fn of(vm: &Vm<'ir>, mirror: Mirror) -> Self {
         match mirror {
             Mirror::Module(object) => Self::of_module(vm, module::id_of(vm, object)),
@@ -134,8 +136,9 @@ fn skip_trivia(mut source: &str) -> &str {
     }
 }
 
+/// The declaration's `SourceLocation`.
 fn location(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let declared = Declared::of(vm, shown(vm, this));
+    let declared = DeclarationSyntax::of(vm, shown(vm, this));
     let (line, column, _) = crate::store::line_of(declared.ir, declared.start());
     let uri = &declared.ir.uri;
     let display_uri = match crate::reader::scheme(uri) {
@@ -153,18 +156,18 @@ fn location(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 }
 
 fn doc_comment(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let declared = Declared::of(vm, shown(vm, this));
+    let declared = DeclarationSyntax::of(vm, shown(vm, this));
     Ok(doc_text(vm, declared.ir, declared.doc))
 }
 
-/// What a doc comment of a module says, null if there is none.
+/// The text of a doc comment, or null if there is none.
 #[inline(always)]
 pub(super) fn doc_text(vm: &mut Vm<'_>, module: &ModuleIr, doc: Option<DocComment>) -> Value {
     doc.map_or(Value::NULL, |doc| vm.heap.string(&*doc.text(&module.source)))
 }
 
 fn annotations(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let declared = Declared::of(vm, shown(vm, this));
+    let declared = DeclarationSyntax::of(vm, shown(vm, this));
     annotation_list(vm, declared.module, declared.annotations)
 }
 
@@ -182,11 +185,11 @@ pub(super) fn annotation_list(
 fn modifiers(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let mirror = shown(vm, this);
     let is_class = matches!(mirror, Mirror::Class(_) | Mirror::Alias(_) | Mirror::Module(_));
-    let modifiers = Declared::of(vm, mirror).modifiers;
+    let modifiers = DeclarationSyntax::of(vm, mirror).modifiers;
     modifier_names(vm, modifiers, is_class)
 }
 
-/// The names of modifiers. That a member is implemented natively doesn't show.
+/// The modifiers as a set of strings. `external` is left out for members, that is unless `is_class` is set.
 pub(super) fn modifier_names(vm: &mut Vm<'_>, modifiers: ModifierSet, is_class: bool) -> Result<Value> {
     let order = [
         ModifierKind::Abstract,

@@ -1,11 +1,12 @@
-//! Mirrors of properties, methods and parameters.
+//! The members of `pkl:reflect`'s mirrors of properties, methods and parameters. A mirror is an object that describes a
+//! declaration.
 
 use pkl_parser::Symbol;
 use pkl_parser::ast::{PropertyId, Variance};
 
 use super::super::Table;
 use super::class::default_value;
-use super::declaration::{Declared, all_modifiers, modifier_names};
+use super::declaration::{DeclarationSyntax, all_modifiers, modifier_names};
 use super::types::{self, Context};
 use super::{Generic, Mirror, by_name, list, module_ir, shown};
 use crate::error::Result;
@@ -74,21 +75,25 @@ fn property_all_modifiers(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<V
     modifier_names(vm, modifiers, false)
 }
 
+/// The annotations of every declaration of the property, from the subclass up.
 fn property_all_annotations(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let Mirror::Property { seen_from, name, .. } = shown(vm, this) else { unreachable_mirror("property") };
     let mut all = Vec::new();
     for member in declarations(vm, seen_from, name) {
         all.extend(
-            Declared::of_property(vm, vm.module_of(member.module), node_of(member)).annotation_objects(vm)?,
+            DeclarationSyntax::of_property(vm, vm.module_of(member.module), node_of(member))
+                .annotation_objects(vm)?,
         );
     }
     Ok(list(vm, all))
 }
 
+/// Panics because a native was called on the wrong kind of mirror.
 fn unreachable_mirror(of: &str) -> ! {
     panic!("a mirror of a {of} shows a {of}")
 }
 
+/// The class and the name of the method that a mirror describes.
 fn method_of(vm: &Vm<'_>, this: Value) -> (ClassId, Symbol) {
     match shown(vm, this) {
         Mirror::Method { class, name } => (class, name),

@@ -33,7 +33,7 @@ use crate::vm::{Vm, amend};
 /// How often a hollow mirror makes a value that it does not keep.
 const HOLLOW_READS: u8 = 4;
 
-/// What a mirror shows.
+/// The declaration that a mirror describes.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(crate) enum Mirror {
     Module(ObjectId),
@@ -61,7 +61,7 @@ pub(crate) enum Mirror {
     },
 }
 
-/// What has type parameters.
+/// A declaration that can have type parameters.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(crate) enum Generic {
     Class(ClassId),
@@ -82,12 +82,12 @@ pub(crate) struct Mirrors {
     /// By the id of an object that is a mirror, its position in `shown`.
     positions: Vec<u32>,
     classes: FxHashMap<&'static str, ClassId>,
-    /// For each kind a mirror of nothing, which the others are like.
+    /// For each kind of mirror, a template object that the mirrors of that kind are copied from.
     blanks: FxHashMap<Discriminant<Mirror>, ObjectId>,
 }
 
 impl Mirrors {
-    /// Notes what the newest object shows.
+    /// Records the declaration that `object`, the newest object of the heap, describes.
     fn note(&mut self, object: ObjectId, shown: Mirror) {
         let position = u32::try_from(self.shown.len()).expect("objects have u32 numbers");
         self.positions.resize(object.index(), u32::MAX);
@@ -109,7 +109,7 @@ fn class_named(vm: &mut Vm<'_>, name: &'static str) -> Result<ClassId> {
     Ok(class)
 }
 
-/// The mirror of something.
+/// The mirror of a declaration, created on first use.
 fn mirror(vm: &mut Vm<'_>, shown: Mirror) -> Result<Value> {
     if let Some(&known) = vm.mirrors.objects.get(&shown) {
         return Ok(Value::Object(known));
@@ -147,6 +147,7 @@ pub(crate) fn fill(vm: &mut Vm<'_>, mirror: ObjectId) {
 pub(crate) fn property_of_hollow(vm: &mut Vm<'_>, mirror: ObjectId, name: Symbol) -> Result<Option<Value>> {
     let this = Value::Object(mirror);
     let is_cheap = name == vm.words.annotations || name == vm.words.doc_comment || name == vm.words.name;
+    // The first few reads of name, doc comment or annotations are answered from the syntax. Any other adds the slots.
     match &mut vm.heap.object_mut(mirror).role {
         Role::Hollow { reads } if is_cheap && *reads < HOLLOW_READS => *reads += 1,
         _ => {
@@ -169,7 +170,7 @@ pub(crate) fn property_of_hollow(vm: &mut Vm<'_>, mirror: ObjectId, name: Symbol
     }
 }
 
-/// The mirror that all of its kind are like.
+/// The template object for this kind of mirror.
 #[inline]
 fn blank(vm: &mut Vm<'_>, shown: Mirror) -> Result<ObjectId> {
     match vm.mirrors.blanks.get(&discriminant(&shown)) {
@@ -178,6 +179,7 @@ fn blank(vm: &mut Vm<'_>, shown: Mirror) -> Result<ObjectId> {
     }
 }
 
+/// Creates a template: an instance of the mirror class with a slot for each external property, so that it is cached.
 #[cold]
 fn make_blank(vm: &mut Vm<'_>, shown: Mirror) -> Result<ObjectId> {
     let name = match shown {
@@ -219,7 +221,7 @@ fn layout<'ir>(vm: &mut Vm<'ir>, object: ObjectId, class: ClassId) -> (ShapeId, 
     (shape, fields)
 }
 
-/// What a mirror shows.
+/// The declaration that a mirror object describes.
 fn shown(vm: &Vm<'_>, mirror: Value) -> Mirror {
     let Value::Object(object) = mirror else { panic!("a mirror is an object, not {mirror:?}") };
     vm.mirrors.shown[vm.mirrors.positions[object.index()] as usize]

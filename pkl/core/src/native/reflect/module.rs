@@ -1,4 +1,5 @@
-//! The functions of the module, and mirrors of modules.
+//! The top-level functions of `pkl:reflect`, and the members of its mirrors of modules. A mirror is an object that
+//! describes a declaration.
 
 use super::super::{Table, args};
 use super::{Mirror, by_name, mirror, shown, types};
@@ -34,6 +35,7 @@ pub(in super::super) static PROPERTIES: Table = &[
     ("pkl.reflect#Module.typeAliases", type_aliases),
 ];
 
+/// `reflect.Module(module)`: the mirror of a module, which must not be an amendment of one.
 fn of_module(vm: &mut Vm<'_>, _: Value, args: &[Value]) -> Result<Value> {
     let object = args::object(args[0]);
     if !vm.heap.object(object).is_module() {
@@ -43,6 +45,7 @@ fn of_module(vm: &mut Vm<'_>, _: Value, args: &[Value]) -> Result<Value> {
     mirror(vm, Mirror::Module(object))
 }
 
+/// `reflect.moduleOf(object)`: the mirror of the module that an object is or amends.
 fn module_of(vm: &mut Vm<'_>, _: Value, args: &[Value]) -> Result<Value> {
     let mut object = args::object(args[0]);
     while !vm.heap.object(object).is_module() {
@@ -72,6 +75,7 @@ pub(super) fn ir_of<'ir>(vm: &Vm<'ir>, object: ObjectId) -> &'ir ModuleIr {
     vm.module(id_of(vm, object)).ir
 }
 
+/// The object of the module that a mirror describes.
 fn object(vm: &Vm<'_>, this: Value) -> ObjectId {
     match shown(vm, this) {
         Mirror::Module(object) => object,

@@ -1,4 +1,4 @@
-//! Mirrors of types.
+//! Builds `pkl:reflect`'s mirrors of types: objects such as `DeclaredType` and `UnionType` that describe a type.
 
 use pkl_parser::Symbol;
 
@@ -24,7 +24,7 @@ pub(super) enum Context {
     Method { class: ClassId, name: Symbol },
 }
 
-/// An object of a class of types.
+/// Creates an instance of a class of `pkl:reflect`, with these properties.
 fn make(vm: &mut Vm<'_>, class: &'static str, fields: &[(&str, Value)]) -> Result<Value> {
     let class = class_named(vm, class)?;
     let fields: Vec<_> = fields.iter().map(|(name, value)| (vm.store.symbol(name), *value)).collect();
@@ -43,7 +43,7 @@ pub(super) fn of_class(vm: &mut Vm<'_>, class: ClassId) -> Result<Value> {
     declared_type(vm, mirror, None)
 }
 
-/// The type that a piece of code is about.
+/// The mirror of the type that `code` was lowered from.
 pub(super) fn of_code<'ir>(vm: &mut Vm<'ir>, code: &'ir Code, context: Context) -> Result<Value> {
     of_part(vm, code, code.ty, context)
 }
@@ -61,6 +61,7 @@ pub(super) fn of_part<'ir>(
     }
 }
 
+/// The mirror of a type in `code`. Constraints are left out.
 fn of_type<'ir>(vm: &mut Vm<'ir>, code: &'ir Code, ty: TyIx, context: Context) -> Result<Value> {
     vm.check_stack()?;
     match &code.types[ty as usize] {
@@ -111,7 +112,7 @@ fn of_types<'ir>(vm: &mut Vm<'ir>, code: &'ir Code, types: &[TyIx], context: Con
     Ok(list(vm, mirrors))
 }
 
-/// The variable of the type parameter that `find` knows the position of.
+/// The mirror of a type variable. `find` gives its position among the type parameters of one enclosing declaration.
 fn type_variable(
     vm: &mut Vm<'_>,
     context: Context,
@@ -160,6 +161,7 @@ fn declared_type(vm: &mut Vm<'_>, referent: Value, args: Option<Value>) -> Resul
     make(vm, "DeclaredType", &[("referent", referent), ("typeArguments", args)])
 }
 
+/// `DeclaredType(referent)`: the type of a class or alias, with unknown type arguments.
 pub(super) fn declared(vm: &mut Vm<'_>, _: Value, args: &[Value]) -> Result<Value> {
     declared_type(vm, args[0], None)
 }
@@ -197,6 +199,7 @@ fn with_type_arguments(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<V
     declared_type(vm, referent, Some(args[0]))
 }
 
+/// `Type.nullable`: the type wrapped in a `NullableType`, unless it is one already.
 fn nullable(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let class = class_named(vm, "NullableType")?;
     if vm.class_of(this)? == class {

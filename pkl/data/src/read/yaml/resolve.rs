@@ -1,4 +1,5 @@
-//! What a plain scalar is: null, a boolean, a number, or a string.
+//! Decides whether a plain (unquoted) YAML scalar is null, a Boolean, a number or a string, by the rules of YAML 1.1,
+//! 1.2, or both (`Compat`).
 
 use super::Mode;
 use crate::tree::Tree;
@@ -38,6 +39,7 @@ fn boolean(text: &str, mode: Mode) -> Option<bool> {
     }
 }
 
+/// Parses `.nan` and `.inf`, in their three spellings.
 fn special_float(text: &str) -> Option<f64> {
     if matches!(text, ".nan" | ".NaN" | ".NAN") {
         return Some(f64::NAN);
@@ -54,16 +56,17 @@ fn unsigned(text: &str) -> &str {
     text.strip_prefix(['-', '+']).unwrap_or(text)
 }
 
-/// The smallest integer and what is below it count as too large, as in the official evaluator.
+/// Parses the digits of an integer; `None` if it does not fit. As in the official evaluator, `i64::MIN` does not.
 fn whole(digits: &str, radix: u32, negative: bool) -> Option<i64> {
     let magnitude = i64::from_str_radix(digits, radix).ok()?;
     Some(if negative { -magnitude } else { magnitude })
 }
 
-/// The digits of an integer, without underscores, and their base; sums of base 60 are in base 10.
+/// Recognises an integer, and returns its digits without underscores, and their radix. A base-60 number is converted to
+/// decimal digits.
 fn integer(text: &str, mode: Mode) -> Option<(String, u32)> {
     let number = unsigned(text);
-    let old = mode != Mode::Yaml12;
+    let allows_yaml11 = mode != Mode::Yaml12;
     // Signs before a prefix and underscores are of YAML 1.1.
     let prefixed = |prefix: &str, radix: u32, underscores: bool| {
         let source = if underscores { number } else { text };
@@ -72,15 +75,15 @@ fn integer(text: &str, mode: Mode) -> Option<(String, u32)> {
         let digits: String = digits.chars().all(is_digit).then(|| digits.replace('_', ""))?;
         (!digits.is_empty()).then_some((digits, radix))
     };
-    if let Some(found) = prefixed("0x", 16, old) {
+    if let Some(found) = prefixed("0x", 16, allows_yaml11) {
         return Some(found);
     }
     if mode != Mode::Yaml11
-        && let Some(found) = prefixed("0o", 8, old)
+        && let Some(found) = prefixed("0o", 8, allows_yaml11)
     {
         return Some(found);
     }
-    if !old {
+    if !allows_yaml11 {
         return (!number.is_empty() && number.bytes().all(|b| b.is_ascii_digit()))
             .then(|| (number.to_owned(), 10));
     }
@@ -97,6 +100,7 @@ fn integer(text: &str, mode: Mode) -> Option<(String, u32)> {
         return None;
     }
     let digits = number.replace('_', "");
+    // In YAML 1.1, a leading zero means octal.
     match number.strip_prefix('0') {
         Some("") | None => Some((digits, 10)),
         Some(_) if digits.bytes().all(|b| b < b'8') => Some((digits, 8)),
@@ -104,7 +108,7 @@ fn integer(text: &str, mode: Mode) -> Option<(String, u32)> {
     }
 }
 
-/// `190:20:30`.
+/// Parses a base-60 integer of YAML 1.1, such as `190:20:30`.
 fn base_60(number: &str) -> Option<u64> {
     let mut parts = number.split(':');
     let first = parts.next()?;
@@ -125,6 +129,7 @@ fn sixtieth(part: &str) -> Option<u64> {
     part.parse().ok().filter(|&number| is_number && number < 60)
 }
 
+/// Parses a finite float by the rules of `mode`.
 fn float(text: &str, mode: Mode) -> Option<f64> {
     let number = unsigned(text);
     let sign = if text.starts_with('-') { -1.0 } else { 1.0 };
@@ -167,7 +172,7 @@ fn float(text: &str, mode: Mode) -> Option<f64> {
     plain.parse::<f64>().ok().map(|value| sign * value)
 }
 
-/// `190:20:30.15`.
+/// Parses a base-60 float of YAML 1.1, such as `190:20:30.15`.
 fn base_60_float(number: &str) -> Option<f64> {
     let (whole, fraction) = number.split_once('.')?;
     let mut parts = whole.split(':');

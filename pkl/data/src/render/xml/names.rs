@@ -39,6 +39,7 @@ fn is_part_of_10(character: char) -> bool {
     contains(PART, character)
 }
 
+/// Whether a character is in one of the sorted, inclusive ranges.
 fn contains(ranges: &[(u16, u16)], character: char) -> bool {
     let Ok(unit) = u16::try_from(u32::from(character)) else { return false };
     let at = ranges.partition_point(|&(first, _)| first <= unit);

@@ -1,4 +1,5 @@
-//! How a string is written: plain where every reader takes it for a string, else quoted.
+//! Chooses how to write a string in YAML: plain if every parser reads it as a string, otherwise quoted or as a block.
+//! The suffixes `_11` and `_12` stand for YAML 1.1 and 1.2.
 
 use std::fmt::Write as _;
 
@@ -20,7 +21,7 @@ pub(super) fn style(text: &str, mode: Mode) -> Style {
         Style::DoubleQuoted
     } else if text.contains('\n') {
         Style::Block
-    } else if has_syntax(text) || resolves(text, mode) {
+    } else if has_syntax(text) || reads_as_non_string(text, mode) {
         Style::SingleQuoted
     } else {
         Style::Plain
@@ -93,7 +94,7 @@ pub(super) fn block_header(text: &str, indent_width: usize) -> String {
     format!("|{indicator}{chomping}")
 }
 
-/// Whether a plain string would be syntax.
+/// Whether a string, written without quotes, would be taken for YAML syntax or lose its outer spaces.
 fn has_syntax(text: &str) -> bool {
     let Some(first) = text.chars().next() else { return true };
     let rest = &text[first.len_utf8()..];
@@ -112,7 +113,7 @@ fn has_syntax(text: &str) -> bool {
 }
 
 /// Whether a plain string would be read as something else by a reader of this version.
-fn resolves(text: &str, mode: Mode) -> bool {
+fn reads_as_non_string(text: &str, mode: Mode) -> bool {
     match mode {
         Mode::Yaml11 => is_null(text) || is_bool_11(text) || is_number_11(text),
         Mode::Yaml12 => is_null(text) || is_bool_12(text) || is_number_12(text),
@@ -161,6 +162,7 @@ fn unsigned(text: &str) -> &str {
     text.strip_prefix(['-', '+']).unwrap_or(text)
 }
 
+/// Whether a text is not empty and `accepts` holds for each of its bytes.
 fn all(text: &str, accepts: impl Fn(u8) -> bool) -> bool {
     !text.is_empty() && text.bytes().all(accepts)
 }
@@ -250,6 +252,7 @@ struct FloatForm {
     signed_exponent: bool,
 }
 
+/// Whether an unsigned text has the form of a float: digits with at most one point, and an optional exponent.
 fn is_float(number: &str, form: FloatForm) -> bool {
     let (mantissa, exponent) = match number.find(['e', 'E']) {
         Some(at) => (&number[..at], Some(&number[at + 1..])),
