@@ -183,7 +183,7 @@ impl Exporter<'_> {
             && error.hint.is_none()
             && self.mode == Export::Strict
             && let Some((object, name)) = error.undefined
-            && owner.is_some_and(|owner| vm.shows(owner, object))
+            && owner.is_some_and(|owner| vm.is_or_views(owner, object))
         {
             error.hint = self.rendering_hint(vm, name);
         }
@@ -342,7 +342,7 @@ impl Exporter<'_> {
             vm.verify(object)?;
         }
         // The order of evaluation can differ from the order of output.
-        let ordered = vm.are_waiting(listed).then(|| vm.reordered(object, listed)).flatten();
+        let ordered = vm.has_several_unevaluated(listed).then(|| vm.reordered(object, listed)).flatten();
         for &(key, place) in ordered.as_deref().unwrap_or(listed) {
             if let Err(error) = vm.force(object, place) {
                 self.path.push(key);

@@ -180,7 +180,7 @@ fn join(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 
 fn to_list(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     // The list is cached in the listing.
-    vm.derived(
+    vm.cached_from_items(
         args::object(this),
         |items| &mut items.collection,
         |vm| {

@@ -45,7 +45,7 @@ fn is_empty(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 
 /// The keys as a `Set`, which is cached in the mapping.
 fn keys(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    vm.derived(
+    vm.cached_from_items(
         args::object(this),
         |items| &mut items.key_set,
         |vm| {
@@ -103,7 +103,7 @@ fn any(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 
 /// Evaluates all entries into a `Map`, which is cached in the mapping.
 fn to_map(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    vm.derived(
+    vm.cached_from_items(
         args::object(this),
         |items| &mut items.collection,
         |vm| {

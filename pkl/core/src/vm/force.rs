@@ -25,11 +25,15 @@ impl Vm<'_> {
     /// own as they are defined, then those of what it amends.
     pub(crate) fn members_to_force(&mut self, object: ObjectId) -> Vec<(MemberKey, MemberRef)> {
         let members = self.members_of(object);
-        if self.are_waiting(&members) { self.in_definition_order(object, members) } else { members }
+        if self.has_several_unevaluated(&members) {
+            self.in_definition_order(object, members)
+        } else {
+            members
+        }
     }
 
     /// Whether at least two members are not evaluated yet, so that the order of evaluation is observable.
-    pub(crate) fn are_waiting(&self, members: &[(MemberKey, MemberRef)]) -> bool {
+    pub(crate) fn has_several_unevaluated(&self, members: &[(MemberKey, MemberRef)]) -> bool {
         let waiting = |place: MemberRef| !matches!(self.slot_at(place).cache, Cache::Ready(_));
         members.iter().filter(|(_, place)| waiting(*place)).nth(1).is_some()
     }
@@ -41,7 +45,7 @@ impl Vm<'_> {
         object: ObjectId,
         members: &[(MemberKey, MemberRef)],
     ) -> Result<()> {
-        if !self.are_waiting(members) {
+        if !self.has_several_unevaluated(members) {
             return Ok(());
         }
         let Some(ordered) = self.reordered(object, members) else { return Ok(()) };

@@ -64,7 +64,7 @@ impl Vm<'_> {
     }
 
     /// Whether `object` is `original`, or a view of it (a wrapper that checks its members against a type).
-    pub(crate) fn shows(&self, object: ObjectId, original: ObjectId) -> bool {
+    pub(crate) fn is_or_views(&self, object: ObjectId, original: ObjectId) -> bool {
         let mut views = std::iter::successors(Some(object), |object| {
             let record = self.heap.object(*object);
             if record.is_view() { record.parent } else { None }

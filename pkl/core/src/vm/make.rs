@@ -181,7 +181,7 @@ impl<'ir> Vm<'ir> {
     }
 
     /// Copies an object that has only properties, without its cached values. The copy has the original's parent.
-    pub(crate) fn twin(&mut self, object: ObjectId) -> ObjectId {
+    pub(crate) fn unevaluated_sibling(&mut self, object: ObjectId) -> ObjectId {
         let original = self.heap.object(object);
         let class = original.class;
         let parent = original.parent;
@@ -218,7 +218,7 @@ impl<'ir> Vm<'ir> {
     }
 
     /// Returns a value computed from an object's items, such as its key set. `place` selects the field that caches it.
-    pub(crate) fn derived(
+    pub(crate) fn cached_from_items(
         &mut self,
         object: ObjectId,
         place: impl for<'i> Fn(&'i mut Items<'ir>) -> &'i mut Option<Value>,

@@ -5,7 +5,7 @@
 use pkl_parser::Symbol;
 use smallvec::SmallVec;
 
-use super::types::is_negative;
+use super::types::is_type_mismatch;
 use super::{Frame, Known, Vm, stack_overflow};
 use crate::detail::Detail;
 use crate::error::{ErrorCode, Failure, Raised, Result};
@@ -176,7 +176,7 @@ impl<'ir> Vm<'ir> {
         // If the view's type rejects the value, take it from the original.
         if let Some((original, inner)) = self.viewed(object, place) {
             return match self.attempt(|vm| vm.force(object, place)) {
-                Err(error) if is_negative(&error) => self.force_unchecked(original, inner),
+                Err(error) if is_type_mismatch(&error) => self.force_unchecked(original, inner),
                 forced => forced,
             };
         }

@@ -8,7 +8,7 @@ use pkl_parser::ast::ModifierKind;
 use rustc_hash::FxHashMap;
 
 use super::referent::Referent;
-use super::types::is_negative;
+use super::types::is_type_mismatch;
 use super::{Frame, Known, Vm};
 use crate::error::{ErrorCode, Failure, Raised, Result};
 use crate::ir::{Code, TyIx};
@@ -170,7 +170,7 @@ impl<'ir> Vm<'ir> {
         let domain = self.part(reference, DOMAIN)?;
         let referent = self.referent_of(reference)?;
         let is_of_domain = match self.attempt(|vm| vm.check(domain, code, args[0], frame)) {
-            Err(error) if !is_negative(&error) => return Err(error),
+            Err(error) if !is_type_mismatch(&error) => return Err(error),
             checked => checked.is_ok(),
         };
         if is_of_domain && wanted.get(1).is_none_or(|wanted| self.is_subtype(&referent, &self.normal(wanted)))

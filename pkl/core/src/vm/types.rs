@@ -561,7 +561,7 @@ fn fatal(mut error: Failure) -> Failure {
 }
 
 /// Whether an error says no more than that a value isn't of a type.
-pub(super) fn is_negative(error: &Failure) -> bool {
+pub(super) fn is_type_mismatch(error: &Failure) -> bool {
     !error.fatal && matches!(error.code, ErrorCode::TypeMismatch | ErrorCode::ConstraintViolated)
 }
 
@@ -569,7 +569,7 @@ pub(super) fn is_negative(error: &Failure) -> bool {
 fn decide(result: Result<Value>) -> Result<bool> {
     match result {
         Ok(_) => Ok(true),
-        Err(error) if is_negative(&error) => Ok(false),
+        Err(error) if is_type_mismatch(&error) => Ok(false),
         Err(error) => Err(error),
     }
 }

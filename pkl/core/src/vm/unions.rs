@@ -1,6 +1,6 @@
 //! Checks a value against a union type, and words the error if it matches none of the alternatives.
 
-use super::types::{Mode, is_negative, wrong_type};
+use super::types::{Mode, is_type_mismatch, wrong_type};
 use super::{Frame, Resolved, Vm};
 use crate::error::{Failure, Result};
 use crate::ir::{Code, Ty, TyIx};
@@ -37,7 +37,7 @@ impl<'ir> Vm<'ir> {
             match self.check_in(value, code, member, frame, tried) {
                 Ok(_) if decided_by_members => return self.check_in(value, code, member, frame, mode),
                 Ok(checked) => return Ok(checked),
-                Err(error) if is_negative(&error) => {
+                Err(error) if is_type_mismatch(&error) => {
                     // Undo what the failed check left behind, and keep its error for the hint.
                     self.depth = depth;
                     self.stack.truncate(top);

@@ -5,7 +5,7 @@
 use smallvec::SmallVec;
 
 use super::super::{Table, args};
-use super::{empty, failure, items, like, part, position, position_or_none, shared};
+use super::{empty_error, failure, items, of_same_kind, part, position, position_or_none, shared};
 use crate::error::{ErrorCode, Result};
 use crate::value::Value;
 use crate::vm::Vm;
@@ -57,7 +57,7 @@ fn is_not_empty(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 }
 
 fn first(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    items(vm, this).first().copied().ok_or_else(|| empty(vm, this))
+    items(vm, this).first().copied().ok_or_else(|| empty_error(vm, this))
 }
 
 fn first_or_null(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
@@ -66,7 +66,7 @@ fn first_or_null(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 
 fn rest(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     match items(vm, this).len() {
-        0 => Err(empty(vm, this)),
+        0 => Err(empty_error(vm, this)),
         len => part(vm, this, 1, len - 1),
     }
 }
@@ -79,7 +79,7 @@ fn rest_or_null(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 }
 
 fn last(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    items(vm, this).last().copied().ok_or_else(|| empty(vm, this))
+    items(vm, this).last().copied().ok_or_else(|| empty_error(vm, this))
 }
 
 fn last_or_null(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
@@ -201,5 +201,5 @@ pub(in super::super) fn distinct(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> R
     let items = items(vm, this).to_vec();
     let distinct = vm.make_set(&items)?;
     let distinct = super::items(vm, distinct).to_vec();
-    like(vm, this, distinct)
+    of_same_kind(vm, this, distinct)
 }

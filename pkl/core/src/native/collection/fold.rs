@@ -2,7 +2,7 @@
 //! A function listed in a table implements that Pkl member, given the receiver `this` and type-checked arguments.
 
 use super::super::{Table, args};
-use super::{empty, items, shared};
+use super::{empty_error, items, shared};
 use crate::error::Result;
 use crate::value::Value;
 use crate::vm::Vm;
@@ -47,7 +47,7 @@ fn fold_indexed(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 fn reduce(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     match items(vm, this).first().copied() {
         Some(first) => fold_from(vm, this, first, 1, args[0]),
-        None => Err(empty(vm, this)),
+        None => Err(empty_error(vm, this)),
     }
 }
 

@@ -37,15 +37,15 @@ fn items<'vm>(vm: &'vm Vm<'_>, collection: Value) -> &'vm [Value] {
 }
 
 /// A collection of the same kind as another one.
-fn like(vm: &mut Vm<'_>, model: Value, items: Vec<Value>) -> Result<Value> {
+fn of_same_kind(vm: &mut Vm<'_>, model: Value, items: Vec<Value>) -> Result<Value> {
     match model {
         Value::Set(_) => vm.make_set(&items),
         _ => Ok(Value::List(vm.heap.add_list(items))),
     }
 }
 
-/// Like [`like`], for items in a small vector.
-fn few_like(vm: &mut Vm<'_>, model: Value, items: Few) -> Result<Value> {
+/// Like [`of_same_kind`], for items in a small vector.
+fn few_of_same_kind(vm: &mut Vm<'_>, model: Value, items: Few) -> Result<Value> {
     match model {
         Value::Set(_) => vm.make_set(&items),
         _ => Ok(Value::List(vm.heap.add_few(items))),
@@ -58,7 +58,7 @@ fn part(vm: &mut Vm<'_>, collection: Value, start: usize, len: usize) -> Result<
         Value::List(id) => Ok(Value::List(vm.heap.slice_list(id, start, len))),
         _ => {
             let items = items(vm, collection)[start..start + len].to_vec();
-            like(vm, collection, items)
+            of_same_kind(vm, collection, items)
         }
     }
 }
@@ -72,7 +72,7 @@ fn failure(vm: &mut Vm<'_>, code: ErrorCode, message: &str, collection: Value) -
 }
 
 /// The error for an operation that needs at least one item.
-fn empty(vm: &mut Vm<'_>, collection: Value) -> Failure {
+fn empty_error(vm: &mut Vm<'_>, collection: Value) -> Failure {
     failure(vm, ErrorCode::InvalidArgument, "Expected a non-empty collection.", collection)
 }
 

@@ -4,7 +4,7 @@
 
 use super::super::Table;
 use super::sort::sort;
-use super::{empty, items, shared};
+use super::{empty_error, items, shared};
 use crate::error::Result;
 use crate::ir::BinaryOp;
 use crate::value::Value;
@@ -61,7 +61,7 @@ fn itself(_: &mut Vm<'_>, item: Value) -> Result<Value> {
 
 /// Returns the item that was found, or the error for an empty collection.
 fn or_empty(vm: &mut Vm<'_>, this: Value, found: Option<Value>) -> Result<Value> {
-    found.ok_or_else(|| empty(vm, this))
+    found.ok_or_else(|| empty_error(vm, this))
 }
 
 fn min(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {

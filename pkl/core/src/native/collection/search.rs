@@ -3,7 +3,7 @@
 //! `tick` enforces the time and memory limits in loops.
 
 use super::super::{Table, args};
-use super::{items, like, no_match, shared};
+use super::{items, no_match, of_same_kind, shared};
 use crate::error::Result;
 use crate::value::Value;
 use crate::vm::Vm;
@@ -103,6 +103,6 @@ fn partition(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
         vm.tick()?;
         if vm.holds(args[0], &[item])? { held.push(item) } else { others.push(item) }
     }
-    let pair = (like(vm, this, held)?, like(vm, this, others)?);
+    let pair = (of_same_kind(vm, this, held)?, of_same_kind(vm, this, others)?);
     Ok(Value::Pair(vm.heap.add_pair(pair)))
 }

@@ -3,7 +3,7 @@
 //! `tick` enforces the time and memory limits in loops.
 
 use super::super::{Table, args};
-use super::{expect_collection, few_like, items, like, shared};
+use super::{expect_collection, few_of_same_kind, items, of_same_kind, shared};
 use crate::error::{ErrorCode, Raised, Result};
 use crate::heap::Few;
 use crate::value::Value;
@@ -45,24 +45,24 @@ fn applied(vm: &mut Vm<'_>, this: Value, function: Value, indexed: bool) -> Resu
 
 fn map(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let results = applied(vm, this, args[0], false)?;
-    few_like(vm, this, results)
+    few_of_same_kind(vm, this, results)
 }
 
 fn map_indexed(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let results = applied(vm, this, args[0], true)?;
-    few_like(vm, this, results)
+    few_of_same_kind(vm, this, results)
 }
 
 fn map_non_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let mut results = applied(vm, this, args[0], false)?;
     results.retain(|result| !result.is_null());
-    few_like(vm, this, results)
+    few_of_same_kind(vm, this, results)
 }
 
 fn map_non_null_indexed(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let mut results = applied(vm, this, args[0], true)?;
     results.retain(|result| !result.is_null());
-    few_like(vm, this, results)
+    few_of_same_kind(vm, this, results)
 }
 
 fn flat_map(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
@@ -86,7 +86,7 @@ fn flat_mapped(vm: &mut Vm<'_>, this: Value, function: Value, indexed: bool) -> 
         joined.extend(expect_collection(vm, result)?);
         vm.check_count(joined.len())?;
     }
-    like(vm, this, joined)
+    of_same_kind(vm, this, joined)
 }
 
 fn flatten(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
@@ -108,7 +108,7 @@ fn flatten(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
         joined.extend(inner);
         vm.check_count(joined.len())?;
     }
-    like(vm, this, joined)
+    of_same_kind(vm, this, joined)
 }
 
 fn filter(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
@@ -120,12 +120,12 @@ fn filter(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
             kept.push(item);
         }
     }
-    if kept.len() == count { Ok(this) } else { few_like(vm, this, kept) }
+    if kept.len() == count { Ok(this) } else { few_of_same_kind(vm, this, kept) }
 }
 
 fn filter_non_null(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let kept = items(vm, this).iter().copied().filter(|item| !item.is_null()).collect();
-    like(vm, this, kept)
+    of_same_kind(vm, this, kept)
 }
 
 fn filter_indexed(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
@@ -136,7 +136,7 @@ fn filter_indexed(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value>
             kept.push(item);
         }
     }
-    like(vm, this, kept)
+    of_same_kind(vm, this, kept)
 }
 
 fn filter_is_instance(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
@@ -148,7 +148,7 @@ fn filter_is_instance(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Va
             kept.push(item);
         }
     }
-    like(vm, this, kept)
+    of_same_kind(vm, this, kept)
 }
 
 fn add(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
@@ -174,7 +174,7 @@ fn zip(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let left = items(vm, this).to_vec();
     let right = expect_collection(vm, args[0])?;
     let pairs = left.into_iter().zip(right).map(|pair| Value::Pair(vm.heap.add_pair(pair))).collect();
-    like(vm, this, pairs)
+    of_same_kind(vm, this, pairs)
 }
 
 fn to_map(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
@@ -206,7 +206,7 @@ fn group_by(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     }
     let mut pairs = Vec::with_capacity(groups.len());
     for (key, group) in groups {
-        pairs.push((key, like(vm, this, group)?));
+        pairs.push((key, of_same_kind(vm, this, group)?));
     }
     vm.make_map(&pairs)
 }

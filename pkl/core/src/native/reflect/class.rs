@@ -7,7 +7,7 @@ use rustc_hash::FxHashSet;
 
 use super::super::{Table, args};
 use super::types::{self, Context};
-use super::{Generic, Mirror, by_name, hollow_mirror, member, mirror, module_ir, shown};
+use super::{Generic, Mirror, by_name, hollow_mirror, member, mirror, module_ir, reflected};
 use crate::error::Result;
 use crate::value::{ClassId, Value};
 use crate::vm::Vm;
@@ -31,7 +31,7 @@ pub(in super::super) static PROPERTIES: Table = &[
 
 /// The class that a mirror describes.
 fn class_of(vm: &Vm<'_>, this: Value) -> ClassId {
-    match shown(vm, this) {
+    match reflected(vm, this) {
         Mirror::Class(class) => class,
         other => panic!("a mirror of a class shows a class, not {other:?}"),
     }
@@ -42,7 +42,7 @@ fn is_subclass_of(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value>
 }
 
 fn enclosing_declaration(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let module = match shown(vm, this) {
+    let module = match reflected(vm, this) {
         Mirror::Class(class) => vm.class(class).module,
         Mirror::Alias(alias) => vm.heap.alias(alias).module,
         other => panic!("a type declaration is a class or alias, not {other:?}"),
@@ -52,7 +52,7 @@ fn enclosing_declaration(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Va
 }
 
 fn reflectee(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(match shown(vm, this) {
+    Ok(match reflected(vm, this) {
         Mirror::Class(class) => Value::Class(class),
         Mirror::Alias(alias) => Value::TypeAlias(alias),
         other => panic!("a type declaration is a class or alias, not {other:?}"),
@@ -60,7 +60,7 @@ fn reflectee(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 }
 
 fn type_parameters(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let (owner, count) = match shown(vm, this) {
+    let (owner, count) = match reflected(vm, this) {
         Mirror::Class(class) => (Generic::Class(class), vm.class(class).ir.type_parameters.len()),
         Mirror::Alias(alias) => (Generic::Alias(alias), vm.heap.alias(alias).ir.type_parameters.len()),
         other => panic!("a type declaration is a class or alias, not {other:?}"),
@@ -159,7 +159,7 @@ fn names_from_the_top(
 
 /// The mirror of the type that an alias stands for.
 fn referent(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let Mirror::Alias(alias) = shown(vm, this) else { panic!("a mirror of an alias shows an alias") };
+    let Mirror::Alias(alias) = reflected(vm, this) else { panic!("a mirror of an alias shows an alias") };
     let code = vm.store.alias_type(vm.heap.alias(alias).ir);
     types::of_code(vm, code, Context::Alias(alias))
 }

@@ -6,7 +6,7 @@ use pkl_parser::{Span, Symbol};
 use std::sync::Arc;
 
 use super::super::Table;
-use super::{Mirror, class_named, member, module, shown};
+use super::{Mirror, class_named, member, module, reflected};
 use crate::error::Result;
 use crate::heap::{ClassKind, Few};
 use crate::ir::ModuleIr;
@@ -138,7 +138,7 @@ fn skip_trivia(mut source: &str) -> &str {
 
 /// The declaration's `SourceLocation`.
 fn location(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let declared = DeclarationSyntax::of(vm, shown(vm, this));
+    let declared = DeclarationSyntax::of(vm, reflected(vm, this));
     let (line, column, _) = crate::store::line_of(declared.ir, declared.start());
     let uri = &declared.ir.uri;
     let display_uri = match crate::reader::scheme(uri) {
@@ -156,7 +156,7 @@ fn location(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 }
 
 fn doc_comment(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let declared = DeclarationSyntax::of(vm, shown(vm, this));
+    let declared = DeclarationSyntax::of(vm, reflected(vm, this));
     Ok(doc_text(vm, declared.ir, declared.doc))
 }
 
@@ -167,7 +167,7 @@ pub(super) fn doc_text(vm: &mut Vm<'_>, module: &ModuleIr, doc: Option<DocCommen
 }
 
 fn annotations(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let declared = DeclarationSyntax::of(vm, shown(vm, this));
+    let declared = DeclarationSyntax::of(vm, reflected(vm, this));
     annotation_list(vm, declared.module, declared.annotations)
 }
 
@@ -183,7 +183,7 @@ pub(super) fn annotation_list(
 }
 
 fn modifiers(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let mirror = shown(vm, this);
+    let mirror = reflected(vm, this);
     let is_class = matches!(mirror, Mirror::Class(_) | Mirror::Alias(_) | Mirror::Module(_));
     let modifiers = DeclarationSyntax::of(vm, mirror).modifiers;
     modifier_names(vm, modifiers, is_class)
@@ -206,7 +206,7 @@ pub(super) fn modifier_names(vm: &mut Vm<'_>, modifiers: ModifierSet, is_class: 
 }
 
 fn name(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let text = match shown(vm, this) {
+    let text = match reflected(vm, this) {
         Mirror::Module(object) => Arc::clone(&module::ir_of(vm, object).name),
         Mirror::Class(class) => simple_name(vm, class),
         Mirror::Alias(alias) => vm.text_of(vm.heap.alias(alias).name),

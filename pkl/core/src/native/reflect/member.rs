@@ -8,7 +8,7 @@ use super::super::Table;
 use super::class::default_value;
 use super::declaration::{DeclarationSyntax, all_modifiers, modifier_names};
 use super::types::{self, Context};
-use super::{Generic, Mirror, by_name, list, module_ir, shown};
+use super::{Generic, Mirror, by_name, list, module_ir, reflected};
 use crate::error::Result;
 use crate::ir::{Member, Method};
 use crate::value::{ClassId, Value};
@@ -57,7 +57,7 @@ pub(super) fn method<'ir>(vm: &Vm<'ir>, class: ClassId, name: Symbol) -> &'ir Me
 }
 
 fn property_type(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let Mirror::Property { class, name, .. } = shown(vm, this) else { unreachable_mirror("property") };
+    let Mirror::Property { class, name, .. } = reflected(vm, this) else { unreachable_mirror("property") };
     match vm.store.member_type(property(vm, class, name)) {
         Some(code) => types::of_code(vm, code, Context::Class(class)),
         None => types::singleton(vm, "UnknownType"),
@@ -65,19 +65,23 @@ fn property_type(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 }
 
 fn property_default(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let Mirror::Property { class, name, .. } = shown(vm, this) else { unreachable_mirror("property") };
+    let Mirror::Property { class, name, .. } = reflected(vm, this) else { unreachable_mirror("property") };
     default_value(vm, class, name)
 }
 
 fn property_all_modifiers(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let Mirror::Property { seen_from, name, .. } = shown(vm, this) else { unreachable_mirror("property") };
+    let Mirror::Property { seen_from, name, .. } = reflected(vm, this) else {
+        unreachable_mirror("property")
+    };
     let modifiers = all_modifiers(vm, seen_from, name);
     modifier_names(vm, modifiers, false)
 }
 
 /// The annotations of every declaration of the property, from the subclass up.
 fn property_all_annotations(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let Mirror::Property { seen_from, name, .. } = shown(vm, this) else { unreachable_mirror("property") };
+    let Mirror::Property { seen_from, name, .. } = reflected(vm, this) else {
+        unreachable_mirror("property")
+    };
     let mut all = Vec::new();
     for member in declarations(vm, seen_from, name) {
         all.extend(
@@ -95,7 +99,7 @@ fn unreachable_mirror(of: &str) -> ! {
 
 /// The class and the name of the method that a mirror describes.
 fn method_of(vm: &Vm<'_>, this: Value) -> (ClassId, Symbol) {
-    match shown(vm, this) {
+    match reflected(vm, this) {
         Mirror::Method { class, name } => (class, name),
         _ => unreachable_mirror("method"),
     }
@@ -133,7 +137,7 @@ fn method_return_type(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value
 }
 
 fn parameter_name(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let Mirror::Parameter { class, method, position } = shown(vm, this) else {
+    let Mirror::Parameter { class, method, position } = reflected(vm, this) else {
         unreachable_mirror("parameter")
     };
     let name = parameter_names(vm, class, method)[position as usize];
@@ -142,7 +146,7 @@ fn parameter_name(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 }
 
 fn parameter_type(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let Mirror::Parameter { class, method: name, position } = shown(vm, this) else {
+    let Mirror::Parameter { class, method: name, position } = reflected(vm, this) else {
         unreachable_mirror("parameter")
     };
     let lowered = vm.store.method_code(method(vm, class, name));
@@ -177,7 +181,7 @@ pub(super) fn type_parameter_nodes<'ir>(
 }
 
 fn type_parameter_name(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let Mirror::TypeParameter { owner, position } = shown(vm, this) else {
+    let Mirror::TypeParameter { owner, position } = reflected(vm, this) else {
         unreachable_mirror("type parameter")
     };
     let name = type_parameter_nodes(vm, owner)[position as usize].name.symbol;
@@ -186,7 +190,7 @@ fn type_parameter_name(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Valu
 }
 
 fn type_parameter_variance(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let Mirror::TypeParameter { owner, position } = shown(vm, this) else {
+    let Mirror::TypeParameter { owner, position } = reflected(vm, this) else {
         unreachable_mirror("type parameter")
     };
     Ok(match type_parameter_nodes(vm, owner)[position as usize].variance {

@@ -115,7 +115,7 @@ fn mirror(vm: &mut Vm<'_>, shown: Mirror) -> Result<Value> {
         return Ok(Value::Object(known));
     }
     let blank = blank(vm, shown)?;
-    let object = vm.twin(blank);
+    let object = vm.unevaluated_sibling(blank);
     vm.mirrors.objects.insert(shown, object);
     vm.heap.pin();
     vm.mirrors.note(object, shown);
@@ -134,7 +134,7 @@ fn hollow_mirror(vm: &mut Vm<'_>, shown: Mirror) -> Result<Value> {
 
 /// Gives a hollow mirror its slots.
 pub(crate) fn fill(vm: &mut Vm<'_>, mirror: ObjectId) {
-    let blank = vm.mirrors.blanks[&discriminant(&shown(vm, Value::Object(mirror)))];
+    let blank = vm.mirrors.blanks[&discriminant(&reflected(vm, Value::Object(mirror)))];
     let Object { shape, slots, role, .. } = *vm.heap.object(blank);
     let slots = vm.heap.inherit_slots(slots, vm.heap.shapes.get(shape).len());
     let record = vm.heap.object_mut(mirror);
@@ -155,7 +155,7 @@ pub(crate) fn property_of_hollow(vm: &mut Vm<'_>, mirror: ObjectId, name: Symbol
             return vm.find_property(this, name);
         }
     }
-    let Mirror::Property { class, name: own_name, node, .. } = shown(vm, this) else {
+    let Mirror::Property { class, name: own_name, node, .. } = reflected(vm, this) else {
         panic!("only mirrors of properties are hollow")
     };
     let module = vm.class(class).module;
@@ -222,7 +222,7 @@ fn layout<'ir>(vm: &mut Vm<'ir>, object: ObjectId, class: ClassId) -> (ShapeId, 
 }
 
 /// The declaration that a mirror object describes.
-fn shown(vm: &Vm<'_>, mirror: Value) -> Mirror {
+fn reflected(vm: &Vm<'_>, mirror: Value) -> Mirror {
     let Value::Object(object) = mirror else { panic!("a mirror is an object, not {mirror:?}") };
     vm.mirrors.shown[vm.mirrors.positions[object.index()] as usize]
 }

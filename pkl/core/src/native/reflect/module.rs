@@ -2,7 +2,7 @@
 //! describes a declaration.
 
 use super::super::{Table, args};
-use super::{Mirror, by_name, mirror, shown, types};
+use super::{Mirror, by_name, mirror, reflected, types};
 use crate::error::{ErrorCode, Raised, Result};
 use crate::ir::ModuleIr;
 use crate::value::{ModuleId, ObjectId, Value};
@@ -77,7 +77,7 @@ pub(super) fn ir_of<'ir>(vm: &Vm<'ir>, object: ObjectId) -> &'ir ModuleIr {
 
 /// The object of the module that a mirror describes.
 fn object(vm: &Vm<'_>, this: Value) -> ObjectId {
-    match shown(vm, this) {
+    match reflected(vm, this) {
         Mirror::Module(object) => object,
         other => panic!("a mirror of a module shows a module, not {other:?}"),
     }

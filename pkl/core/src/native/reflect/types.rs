@@ -3,7 +3,7 @@
 use pkl_parser::Symbol;
 
 use super::super::{Table, args};
-use super::{Generic, Mirror, class_named, list, member, mirror, shown};
+use super::{Generic, Mirror, class_named, list, member, mirror, reflected};
 use crate::error::{ErrorCode, Raised, Result};
 use crate::ir::{Code, Ty, TyIx};
 use crate::value::{ClassId, TypeAliasId, Value};
@@ -141,7 +141,7 @@ pub(super) fn parameters(vm: &mut Vm<'_>, owner: Generic, count: usize) -> Resul
 
 /// How many type parameters a mirror of a class or alias has.
 fn parameter_count(vm: &Vm<'_>, referent: Value) -> usize {
-    match shown(vm, referent) {
+    match reflected(vm, referent) {
         Mirror::Class(class) => vm.class(class).ir.type_parameters.len(),
         Mirror::Alias(alias) => vm.heap.alias(alias).ir.type_parameters.len(),
         other => panic!("a type declaration is a class or alias, not {other:?}"),
