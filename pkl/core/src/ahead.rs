@@ -102,7 +102,7 @@ fn lower_annotations(store: &Store, module: &ModuleIr) {
 pub(crate) struct Ahead<'ir> {
     /// Starts a thread for the work, and returns whether that succeeded.
     start: Box<dyn Fn(Arc<Work>) -> bool + 'ir>,
-    /// What `import*` found last.
+    /// The URIs that the latest `import*` matched.
     found: Vec<String>,
     /// How many of those were taken in their order.
     taken: usize,

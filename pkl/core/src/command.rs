@@ -24,7 +24,7 @@ const MAX_SUBCOMMAND_DEPTH: usize = 32;
 pub struct Command {
     /// The word that selects it.
     pub name: String,
-    /// What it does.
+    /// Its description, for help.
     pub description: Option<String>,
     /// Whether help leaves it out.
     pub is_hidden: bool,
@@ -64,7 +64,7 @@ pub struct CommandOption {
     pub kind: OptionKind,
     /// The letter that stands for it.
     pub short: Option<char>,
-    /// What help shows in place of a value.
+    /// The placeholder that help shows for a value.
     pub metavar: String,
     /// Whether help leaves it out.
     pub is_hidden: bool,
@@ -79,7 +79,7 @@ pub struct CommandOption {
     transform: Option<Value>,
 }
 
-/// What a command puts out.
+/// The output of a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct CommandOutput {

@@ -142,7 +142,7 @@ pub struct TraceFrame {
     pub place: SourcePlace,
     /// The member that holds it, as `module#Class.member`.
     pub member: String,
-    /// What the place is shown as, if not as its URI and line.
+    /// The text to show for the place, instead of its URI and line.
     pub link: Option<String>,
 }
 
@@ -151,9 +151,9 @@ pub struct TraceFrame {
 pub struct Error {
     /// The kind.
     pub code: ErrorCode,
-    /// What went wrong: the first paragraph, with the lines that belong to it (`Value: …`).
+    /// The message's first paragraph, with the lines that belong to it (`Value: …`).
     pub message: String,
-    /// What may help, candidates for a misspelt name among it.
+    /// Advice, such as candidates for a misspelt name.
     pub hint: Option<String>,
     /// The way to the place, innermost first.
     pub trace: Vec<TraceFrame>,

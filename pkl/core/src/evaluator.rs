@@ -30,7 +30,7 @@ fn stack_size(limits: &Limits) -> usize {
 /// A module to evaluate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ModuleSource {
-    /// What is at an absolute URI, by the evaluator's readers.
+    /// The module at an absolute URI, loaded by the evaluator's readers.
     Uri(String),
     /// This text. The URI is what relative imports are resolved against.
     Text {

@@ -21,7 +21,7 @@ use crate::vm::iterate::MemberKey;
 use crate::vm::{MemberRef, Vm};
 use refusal::may_be_refused;
 
-/// What an export does with a member that fails.
+/// The treatment of a member that fails to evaluate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Export {
     /// It fails too.

@@ -1,4 +1,4 @@
-//! What a host decides: where modules and resources come from, what is allowed, and the limits.
+//! The extension points for a host (a program that embeds Pkl): readers of modules and resources, and limits.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -32,9 +32,9 @@ pub enum ReadError {
     Told {
         /// The kind of the error.
         code: ErrorCode,
-        /// What went wrong.
+        /// The whole message.
         message: String,
-        /// What may help.
+        /// Advice for the user.
         hint: Option<String>,
     },
     /// Like [`Told`](Self::Told), for an error that a host tells apart from others.
@@ -90,7 +90,7 @@ pub trait ModuleReader: Send + Sync {
     /// The module's text.
     fn read(&self, uri: &str) -> Result<String, ReadError>;
 
-    /// What is in the directory `uri`, which ends with a slash.
+    /// Lists the directory `uri`, which ends with a slash.
     fn list(&self, _uri: &str) -> Result<Vec<Listed>, ReadError> {
         Err(ReadError::NotGlobbable)
     }
@@ -107,7 +107,7 @@ pub trait ModuleReader: Send + Sync {
     }
 }
 
-/// What a resource contains.
+/// The contents of a resource.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Resource {
     /// A value that is a string itself, as those of `env:` and `prop:`.
@@ -125,7 +125,7 @@ pub enum Resource {
 
 /// Finds the packages that dependency notation (`@name/path`) names.
 pub trait Dependencies: Send + Sync {
-    /// What `@name` stands for in the module at `base`: a URI that ends with the hash behind which
+    /// Resolves `@name` for the module at `base` to a URI that ends with the hash after which
     /// paths in the package follow, as in `package://example.com/birds@1.0.0#`.
     ///
     /// # Errors
@@ -146,7 +146,7 @@ pub trait ResourceReader: Send + Sync {
     /// The resource, or `None` if there is none.
     fn read(&self, uri: &str) -> Result<Option<Resource>, ReadError>;
 
-    /// What is in the directory `uri`, which ends with a slash; for a scheme without paths, everything.
+    /// Lists the directory `uri`, which ends with a slash; for a scheme without paths, lists everything.
     fn list(&self, _uri: &str) -> Result<Vec<Listed>, ReadError> {
         Err(ReadError::NotGlobbable)
     }

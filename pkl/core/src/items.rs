@@ -51,7 +51,7 @@ impl<E: From<DetailedError>> Session<'_, '_, E> {
         self.attempt(|vm| vm.force(item.object, item.member)).map(Handle)
     }
 
-    /// What names a member: the key of an entry, the name of a property, the index of an element.
+    /// The key of an entry, the name of a property, or the index of an element.
     pub fn key(&mut self, item: &Item) -> Handle {
         let vm = self.vm();
         Handle(match item.key {

@@ -29,9 +29,9 @@ type Result<T, E = Failure> = std::result::Result<T, E>;
 pub enum Allowed {
     /// Everything that has a reader.
     All,
-    /// What begins with one of these.
+    /// The URIs that begin with one of these.
     Prefixes(Vec<String>),
-    /// What one of these matches at its beginning; see [`Allowed::patterns`].
+    /// The URIs whose beginning one of these matches; see [`Allowed::patterns`].
     Patterns(Vec<Pattern>),
 }
 
@@ -40,10 +40,10 @@ pub enum Allowed {
 pub struct Pattern(pkl_regex::Regex);
 
 impl Allowed {
-    /// What one of these regular expressions matches at its beginning, as the official command line takes them.
+    /// Allows the URIs whose beginning one of these regular expressions matches, like the official command line.
     ///
     /// # Errors
-    /// One of them isn't one.
+    /// One of them is not a valid regular expression.
     ///
     /// ```
     /// use pkl_core::reader::Allowed;
@@ -81,7 +81,7 @@ impl PathPattern {
     /// Reads a pattern.
     ///
     /// # Errors
-    /// What is wrong with it.
+    /// The reason why the pattern is invalid.
     ///
     /// ```
     /// use pkl_core::reader::PathPattern;
@@ -110,7 +110,7 @@ pub(crate) struct Readers {
     pub(crate) allowed_resources: Allowed,
     /// Schemes of resources each read of which may give another value.
     pub(crate) volatile: Vec<String>,
-    /// What dependency notation stands for, if there is a project or a reader of packages.
+    /// Resolves dependency notation (`@name/path`), if there is a project or a reader of packages.
     pub(crate) dependencies: Option<Box<dyn Dependencies>>,
 }
 
@@ -349,7 +349,7 @@ fn check_package(uri: &str, rest: &str) -> Result<()> {
     Err(Raised::new(ErrorCode::InvalidUri, message).with_hint(hint))
 }
 
-/// Rejects a triple-dot glob, and an absolute glob with a path that is not a valid URI. A relative glob may be any path.
+/// Rejects a triple-dot glob, and an absolute glob with a path that is not a valid URI. Relative globs are exempt.
 fn check_pattern(what: &str, pattern: &str) -> Result<()> {
     if pattern.starts_with("...") {
         return Err(Raised::new(

@@ -33,7 +33,7 @@ const WORTH_KEEPING: usize = 32 << 10;
 #[derive(Default)]
 struct Kept {
     trees: Trees,
-    /// What the sources of the modules hash to.
+    /// The hashes of the modules' sources.
     hashes: Mutex<Vec<(IrId, SourceHash)>>,
     /// How many bytes were parsed because there was no tree of them.
     parsed: AtomicUsize,
@@ -45,7 +45,7 @@ pub(crate) struct Unsound {
     first: Diagnostic,
 }
 
-/// What evaluations share.
+/// The modules and interned names that evaluations share.
 pub(crate) struct Store {
     pub(crate) interner: Arc<Interner>,
     pub(crate) numbers: Numbers,

@@ -1,4 +1,4 @@
-//! What goes wrong when a value is rendered.
+//! The errors of rendering a value.
 
 use std::fmt;
 
@@ -7,7 +7,7 @@ use crate::tree::Tree;
 /// A value that a format can't hold, and where it was found.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RenderError {
-    /// What kind of error.
+    /// The kind of error.
     pub code: RenderErrorCode,
     /// The first paragraph, with the lines that belong to it (`Value: …`).
     pub message: String,

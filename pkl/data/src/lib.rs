@@ -1,4 +1,4 @@
-//! What Pkl reads and writes, byte for byte: numbers, units, text, data formats.
+//! Pkl's numbers, units, text operations and data formats, byte for byte as the official evaluator has them.
 //!
 //! Nothing here evaluates anything: a [`Tree`] is a finished value, and everything else is a pure
 //! function over text and trees.

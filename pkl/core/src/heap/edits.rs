@@ -4,7 +4,7 @@
 use super::arena::Arena;
 use crate::value::Value;
 
-/// What became of one key.
+/// The latest change to one key.
 #[derive(Clone, Copy)]
 pub(super) struct Edit {
     pub(super) hash: u64,

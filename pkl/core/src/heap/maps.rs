@@ -127,7 +127,7 @@ pub(super) struct Maps {
     buffers: Arena<MapBuffer>,
     patches: Arena<Patch>,
     tries: Tries,
-    /// What the ordered entries of edited maps take.
+    /// The bytes taken by the ordered entries of edited maps.
     pub(super) ordered_bytes: Cell<usize>,
 }
 

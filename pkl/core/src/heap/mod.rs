@@ -61,7 +61,7 @@ impl IntSeq {
         usize::try_from(count.max(0)).unwrap_or(usize::MAX)
     }
 
-    /// What two equal sequences have in common: first number, step and count. Those without numbers are
+    /// The key by which sequences are compared: first number, step and count. Those without numbers are
     /// all equal; those of a single number still differ by their steps.
     pub(crate) fn identity(self) -> Option<(i64, i64, usize)> {
         let count = self.len();
@@ -98,7 +98,7 @@ impl Regex {
     }
 }
 
-/// What a compiled expression takes for each byte of its pattern, about.
+/// The approximate size of a compiled expression, for each byte of its pattern.
 const REGEX_BYTES: usize = 256;
 
 /// All contents of one evaluation.

@@ -76,7 +76,7 @@ impl Slot<'_> {
     }
 }
 
-/// What an object is apart from its class.
+/// The part that an object plays, apart from its class.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Role {
     /// An object that a body made.
@@ -98,7 +98,7 @@ pub(crate) enum Role {
 #[derive(Debug)]
 pub(crate) struct Object<'ir> {
     pub(crate) class: ClassId,
-    /// What it amends; for a prototype that of the superclass.
+    /// The object that it amends. For a prototype, the superclass's prototype.
     pub(crate) parent: Option<ObjectId>,
     /// `this` where the object's body is written.
     pub(crate) enclosing_this: Value,
@@ -274,7 +274,7 @@ pub(crate) struct Function<'ir> {
     pub(crate) kind: FunctionKind<'ir>,
 }
 
-/// What a function does.
+/// The implementation of a function value.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum FunctionKind<'ir> {
     /// `(params) -> body`; `alias` has the type arguments of the alias in whose constraint it is written.
@@ -303,7 +303,7 @@ pub(crate) enum FunctionKind<'ir> {
     TypeDefault(CheckId),
 }
 
-/// What kind of class.
+/// The origin of a class.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ClassKind {
     /// Of a `class` declaration.
@@ -325,7 +325,7 @@ pub(crate) struct Class<'ir> {
     pub(crate) name: Symbol,
     pub(crate) module: ModuleId,
     pub(crate) ir: &'ir ir::ClassIr,
-    /// What it declares itself.
+    /// The members that the class itself declares.
     pub(crate) members: &'ir ir::ClassMembers,
     pub(crate) superclass: Option<ClassId>,
     /// Itself and its superclasses, the root first.

@@ -10,7 +10,7 @@ use crate::value::{ListId, ObjectId, Value};
 
 /// The state of a heap when a region began.
 pub(crate) struct Region {
-    /// What the enclosing region had noted.
+    /// The enclosing region's value of `Heap::written`.
     written: usize,
     bytes: usize,
     strings: strings::Mark,

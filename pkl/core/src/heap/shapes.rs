@@ -7,7 +7,7 @@ use std::hash::{BuildHasher, Hash, Hasher};
 
 use crate::value::ShapeId;
 
-/// What a property is found by: its name, or for a local one its declaration.
+/// The key of a property: its name, or for a local one the number of its declaration.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum PropertyKey {
     /// By name.

@@ -198,7 +198,7 @@ pub(crate) enum Expr {
     },
     /// The default value of the declared type of the property being evaluated.
     TypeDefault,
-    /// What must be const and isn't.
+    /// A reference that must be const and is not. Evaluating it fails.
     NotConst(NotConst),
     /// Another expression, which uses a member of a receiver that must be const.
     ConstMember {
@@ -288,7 +288,7 @@ pub(crate) enum NotConst {
     Module(Barrier),
 }
 
-/// What `new { … }` without a type amends.
+/// The source of the parent that a `new { … }` without a type amends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Inferred {
     /// The result of a method without a return type: an empty `Dynamic`.

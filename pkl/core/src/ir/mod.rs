@@ -1,4 +1,4 @@
-//! What a module is lowered to: immutable, shared between evaluations, made piece by piece when first needed.
+//! The intermediate representation (IR) of modules: immutable, shared between evaluations, and built on first use.
 //!
 //! Nothing here refers to values of an evaluation. What an evaluation learns about a place in a program
 //! (the class a name stands for, the value of a literal) it keeps in a table of its own, indexed by [`Site`].

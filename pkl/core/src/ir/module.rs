@@ -261,7 +261,7 @@ fn any_op(ops: &[Op], test: &dyn Fn(&Op) -> bool) -> bool {
     })
 }
 
-/// What a body does to the object it makes, in order.
+/// One step of a body in building its object. The numbers of members index `Body::members`.
 #[derive(Debug)]
 pub(crate) enum Op {
     Property(u32),

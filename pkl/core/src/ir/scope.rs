@@ -32,7 +32,7 @@ pub(crate) struct MethodRef {
     pub(crate) constant: bool,
 }
 
-/// What an object body, class or module declares.
+/// The properties and methods that an object body, class or module declares.
 #[derive(Debug, Default)]
 pub(crate) struct Names {
     pub(crate) properties: FxHashMap<Symbol, Name>,
@@ -73,13 +73,13 @@ pub(crate) enum ScopeKind {
     This { slot: u32 },
     /// The body of a function or `let`, in which `outer` is the innermost object itself.
     Function,
-    /// What is outside has been captured, its variables from `base` on.
+    /// The variables of the enclosing frame, from slot `base` on, are captured.
     Captured { base: u32 },
     /// Type parameters.
     TypeParameters { names: Box<[Symbol]>, alias: bool },
     /// From outside only const members may be used.
     Barrier(Barrier),
-    /// What is evaluated with a body that is written in a const member: keys, conditions, iterated values, and all
+    /// The code that runs with a body that is written in a const member: keys, conditions, iterated values, and all
     /// that is in a `for`. It is no part of the member, so that it may use `this` and what isn't const.
     Header,
 }

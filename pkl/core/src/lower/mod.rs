@@ -41,7 +41,7 @@ impl Numbers {
     }
 }
 
-/// What lowering needs to know.
+/// The module that is being lowered, and the shared tables that lowering needs.
 #[derive(Clone, Copy)]
 pub(crate) struct Context<'a> {
     pub(crate) module: IrId,
@@ -161,7 +161,7 @@ impl<'a> Lowerer<'a> {
         lowered.into()
     }
 
-    /// What a body or lambda that is written here sees of the variables around it.
+    /// The scope for a lambda that is written here, in which the frame's variables are captured.
     fn captured_scope(&self) -> Arc<Scope> {
         captured(&self.scope, self.next, 0)
     }

@@ -55,7 +55,7 @@ fn high_word(x: f64) -> u64 {
     x.abs().to_bits() >> 32
 }
 
-/// Range reduction: the nearest number of right angles to a positive `x`, and the remainder. `None` if `x` is too large.
+/// Range reduction: the nearest number of right angles to a positive `x`, and the remainder. `None` for a huge `x`.
 #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the count is below 2^20")]
 fn reduced(x: f64) -> Option<(u32, Angle)> {
     if high_word(x) <= high_word(FRAC_PI_4) {

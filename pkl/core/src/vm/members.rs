@@ -1,6 +1,6 @@
 //! Reads the members of objects. A member is evaluated ("forced") once for each receiver, checked against its declared
-//! type, and cached in its slot. An item is an element or entry; a view wraps a listing or mapping, and checks its items
-//! against a type. `mutant!` marks a deliberate bug for mutation tests, and is false in normal builds.
+//! type, and cached in its slot. An item is an element or entry; a view wraps a listing or mapping, and checks its
+//! items against a type. `mutant!` marks a deliberate bug for mutation tests, and is false in normal builds.
 
 use pkl_parser::Symbol;
 use smallvec::SmallVec;

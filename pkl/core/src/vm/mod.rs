@@ -74,7 +74,7 @@ pub(crate) struct Frame<'ir> {
     pub(crate) key: Value,
     /// The member being evaluated.
     pub(crate) member: Option<&'ir ir::Member>,
-    /// What the type parameters of the enclosing alias stand for.
+    /// The type arguments of the enclosing alias.
     pub(crate) alias: Option<types::AppliedId>,
 }
 
@@ -98,7 +98,7 @@ pub(crate) struct Vm<'ir> {
     module_of_ir: FxHashMap<ir::IrId, ModuleId>,
     module_of_uri: FxHashMap<Arc<str>, ModuleId>,
     module_of_object: FxHashMap<ObjectId, ModuleId>,
-    /// What imports have led to, by directory and URI as it is written.
+    /// The modules that imports have resolved to, by the importer's directory and the URI as it is written.
     imported: FxHashMap<(&'ir str, &'ir str), ModuleId>,
     /// Classes that are being declared, to find those that extend themselves.
     declaring: Vec<(ModuleId, usize)>,
@@ -107,7 +107,7 @@ pub(crate) struct Vm<'ir> {
     /// Modules that will most likely be asked for.
     pub(crate) ahead: Ahead<'ir>,
     memos: Vec<Memo>,
-    /// What predicates have computed for inherited members, by their place in the object that defines them.
+    /// The values that predicates have computed for inherited members, by their place in the defining object.
     predicate_values: FxHashMap<MemberRef, Value>,
     /// The strings that names have been, by symbol.
     names: Vec<Option<StringId>>,

@@ -19,7 +19,7 @@ pub(crate) enum Referent {
     Class(ClassId, Vec<Self>),
     /// One of [`SIZED`], by its position.
     Sized(usize),
-    /// What an alias is called and stands for.
+    /// An alias's name, and the type that it stands for.
     Alias(Arc<str>, Box<Self>),
     /// The parameters, then the result.
     Function(Vec<Self>),

@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use crate::tree::{MAX_DEPTH, Member, Tree};
 
-/// What is wrong with a JSON text, and where.
+/// An error in a JSON text, with its position.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JsonError {
-    /// What is wrong.
+    /// The message, without the position.
     pub description: String,
     /// The line, counted from one.
     pub line: usize,

@@ -32,10 +32,10 @@ impl Default for Options {
     }
 }
 
-/// What is wrong with a YAML text.
+/// An error in a YAML text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct YamlError {
-    /// What is wrong.
+    /// The message, without the position.
     pub description: String,
     /// Line and column, counted from one; for limits there is none.
     pub place: Option<(usize, usize)>,
@@ -292,7 +292,7 @@ impl<'t> Composer<'t> {
         value
     }
 
-    /// Records a value and its size under its anchor; anchor 0 means none. `before` is the count of values at its start.
+    /// Records a value and its size under its anchor; 0 means none. `before` is the count of values at its start.
     fn keep(&mut self, anchor: usize, value: &Tree, before: usize) {
         if anchor > 0 {
             self.anchors.insert(anchor, (value.clone(), self.values - before));

@@ -1,4 +1,4 @@
-//! Renders values as JSON, for Pkl's `JsonRenderer`. A directive is a `RenderDirective`, whose text is written verbatim.
+//! Renders values as JSON, for Pkl's `JsonRenderer`. The text of a `RenderDirective` is written verbatim.
 
 use std::fmt::Write as _;
 
@@ -45,7 +45,7 @@ pub fn document(value: &Tree, options: &Options) -> Result<String, RenderError> 
     Ok(writer.into_document())
 }
 
-/// A JSON text that is written piece by piece, for who has values that aren't trees.
+/// A JSON text that is written piece by piece, for callers whose values are not trees.
 ///
 /// ```
 /// use pkl_data::render::json::{Container, Options, Writer};
@@ -62,11 +62,11 @@ pub fn document(value: &Tree, options: &Options) -> Result<String, RenderError> 
 pub struct Writer<'o> {
     options: &'o Options,
     out: String,
-    /// What ends a line and begins the next at the present depth; nothing without an indent.
+    /// A line break with the current indentation; empty without an indent.
     line: String,
 }
 
-/// What holds other values.
+/// A kind of JSON value that holds others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Container {
     /// `[…]`
@@ -92,12 +92,12 @@ impl<'o> Writer<'o> {
         Self { options, out: String::new(), line: line.to_owned() }
     }
 
-    /// What was written.
+    /// The text written so far.
     pub fn into_value(self) -> String {
         self.out
     }
 
-    /// What was written, and a newline.
+    /// The text written so far, and a newline.
     pub fn into_document(self) -> String {
         self.out + "\n"
     }

@@ -178,7 +178,7 @@ impl<'a> Writer<'a> {
         self.indent.push_str(&self.options.indent);
     }
 
-    /// Ends the indentation, with a trailing comma and a new line if the output is indented. The caller adds the bracket.
+    /// Ends the indentation, with a trailing comma and a new line in indented output. The caller adds the bracket.
     fn close(&mut self) {
         self.indent.truncate(self.indent.len() - self.options.indent.len());
         if self.is_indented() {

@@ -239,7 +239,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    /// Writes one item of a sequence: a scalar as text, and an object or collection as an element named after its class.
+    /// Writes an item of a sequence: a scalar as text, an object or collection as an element named after its class.
     fn item(&mut self, value: &'a Tree) -> Result<(), RenderError> {
         if let Some(element) = element(value) {
             return self.element(element, |writer| writer.elements_of(value));
@@ -397,7 +397,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    /// The error for an attribute of the wrong type. Like the official evaluator, it shows the element's name as the value.
+    /// The error for an attribute of the wrong type. Like the official evaluator, it shows the element's name.
     fn wrong_attribute(&self, expected: &str, element: &str) -> RenderError {
         let message = format!(
             "Expected value of type {expected}, but got type `String`.\nValue: {}",

@@ -1,5 +1,4 @@
-//! Renders values as block-style YAML, for Pkl's `YamlRenderer`. A directive is a `RenderDirective`, whose text is written
-//! verbatim.
+//! Renders values as block-style YAML, for Pkl's `YamlRenderer`. The text of a `RenderDirective` is written verbatim.
 
 use super::shape::{self, Key, KeyText, Shape};
 use super::walk::{KeyKind, Step, Walk};
@@ -138,7 +137,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    /// Writes a value after a key's colon or `---`: on the same line if it is a scalar or empty, otherwise on new lines.
+    /// Writes a value after a key's colon or `---`: on the same line if it is a scalar or empty, else on new lines.
     /// A sequence is indented by `indent`, and a mapping by `map_indent`.
     fn after_indicator(
         &mut self,

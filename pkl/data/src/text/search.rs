@@ -69,7 +69,7 @@ pub enum PatternError {
         pattern: String,
         /// The replacement text.
         replacement: String,
-        /// What is wrong.
+        /// The cause.
         error: ReplacementError,
     },
 }

@@ -77,7 +77,7 @@ type Field<'ir> = (PropertyKey, &'ir Member, ObjectId);
 pub(crate) struct Mirrors {
     /// All but those of properties, which the mirrors of their classes hold.
     objects: FxHashMap<Mirror, ObjectId>,
-    /// What they show, in the order in which they were made.
+    /// The declarations that the mirrors describe, in the order of their creation.
     shown: Vec<Mirror>,
     /// By the id of an object that is a mirror, its position in `shown`.
     positions: Vec<u32>,

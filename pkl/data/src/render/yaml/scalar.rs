@@ -208,7 +208,7 @@ fn is_number_12(text: &str) -> bool {
             && is_float(number, FloatForm { underscores: false, point: false, signed_exponent: false }))
 }
 
-/// What the union of both versions' forms adds: underscores, signs and exponents anywhere.
+/// Whether a text is a number in a mixture of both versions' forms, with underscores, signs and exponents anywhere.
 fn is_number_of_either(text: &str) -> bool {
     let number = unsigned(text);
     let octal = number.strip_prefix("0o").is_some_and(|rest| all(rest, |b| matches!(b, b'0'..=b'7' | b'_')));
