@@ -14,7 +14,7 @@
 //! | `lookups.rs`, `texts.rs` | the warning about `lookup`; the texts of a chart's files |
 
 pub(crate) mod annotations;
-pub(crate) mod generated;
+pub(crate) mod generated_values;
 mod lookups;
 mod metadata;
 mod needs;

@@ -4,7 +4,7 @@
 //! releases drop the suffix of `--kube-version`. So Helm gets a private view of the chart with one more template, which
 //! runs first and replaces `.Capabilities` for the chart and its subcharts.
 
-use super::generated::view::write_rewritten;
+use super::generated_values::view::write_rewritten;
 use super::program::HelmError;
 use super::whole_version;
 use crate::capabilities::Capabilities;

@@ -4,8 +4,8 @@
 //! Secret that keeps the *generated* values, which differ at each rendering, such as random passwords.
 
 use super::annotations::{DISPOSABLE, RUNNING, events, is_kept, runs_at, runs_only_at_rollback};
-use super::generated::find::{Field, ReleaseContext, blanked, differences, entries};
-use super::generated::{DRAWN, DRAWN_PATTERNS, Entry, INDEX, JSON_MEMBER, SECRET_TYPE};
+use super::generated_values::find::{Field, ReleaseContext, blanked, differences, entries};
+use super::generated_values::{DRAWN, DRAWN_PATTERNS, Entry, INDEX, JSON_MEMBER, SECRET_TYPE};
 use super::phase::{self, Spec, Stage, described};
 use crate::manifests::{Manifest, Place};
 use crate::object::{SECRET_FIELDS, text};

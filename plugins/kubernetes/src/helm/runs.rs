@@ -4,10 +4,10 @@
 //! field that differs between two runs depends on what was replaced.
 
 use super::annotations::{RUNNING, events, runs_at};
-use super::generated::calls::{DOUBT, Run, Scope};
-use super::generated::find::{Field, differing_paths, is_generated, other_differences};
-use super::generated::pattern::Pattern;
-use super::generated::view::View;
+use super::generated_values::calls::{DOUBT, Run, Scope};
+use super::generated_values::find::{Field, differing_paths, is_generated, other_differences};
+use super::generated_values::pattern::Pattern;
+use super::generated_values::view::View;
 use super::overlay::Overlay;
 use super::phase::described;
 use super::program::{Helm, HelmError, OutputReader};

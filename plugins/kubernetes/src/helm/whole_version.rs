@@ -3,7 +3,7 @@
 //! The overlay's version is a map. Helm's own prints as its text, but only while it is a field of Helm's
 //! `.Capabilities`.
 
-use super::generated::calls::token_length;
+use super::generated_values::calls::token_length;
 
 const FIELD: &str = ".KubeVersion";
 

@@ -2,7 +2,7 @@
 
 use super::{Identity, SECRET_FIELDS, Type, is_applied_by_us, is_secret, secret_keys};
 use crate::failure::{Cause, Failure};
-use crate::helm::generated::SECRET_TYPE;
+use crate::helm::generated_values::SECRET_TYPE;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use formwork_core_model::Json;

@@ -5,7 +5,7 @@ use super::settle;
 use crate::calls::find;
 use crate::connection::Session;
 use crate::failure::Failure;
-use crate::helm::generated::SECRET_TYPE;
+use crate::helm::generated_values::SECRET_TYPE;
 use crate::object::{DeclaredObject, text};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

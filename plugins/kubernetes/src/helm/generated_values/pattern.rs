@@ -448,7 +448,7 @@ pub(super) mod tests {
     use super::*;
 
     /// The pattern of a text in which `*` is a random letter, `@` a time, and `#PASSWORD#` a hash.
-    pub(in crate::helm::generated) fn pattern(text: &str) -> Pattern {
+    pub(in crate::helm::generated_values) fn pattern(text: &str) -> Pattern {
         let with = |letter: &str, time: &str| {
             let piece = |(at, piece): (usize, &str)| {
                 let mark =
