@@ -9,7 +9,7 @@
 //! | `release.rs` | from the renderings to the objects to declare |
 //! | `annotations.rs`, `phase.rs` | hooks, and the resources that run them |
 //! | `planned/` | the hooks that a plan names |
-//! | `generated/` | random values and timestamps |
+//! | `generated_values/` | random values and timestamps |
 //! | `needs.rs`, `overlay.rs`, `whole_version.rs` | whether a chart reads `.Capabilities`, and the template that sets them |
 //! | `lookups.rs`, `texts.rs` | the warning about `lookup`; the texts of a chart's files |
 

@@ -73,6 +73,7 @@ struct Call {
 pub(super) struct Rewriter(Vec<Call>);
 
 impl Rewriter {
+    /// Builds the table of replacements for the functions in `scope`.
     pub(super) fn new(scope: Scope) -> Self {
         let with_arguments = |(name, conversion): (&'static str, &str)| Call {
             name,
@@ -139,6 +140,7 @@ impl Rewriter {
             let (token, rest) = text.split_at(token_length(text));
             text = rest;
             let is_last = token.ends_with("}}");
+            // The call's arguments end here, so the pipe into its stand-in follows.
             if is_last || token == "|" || token == ")" {
                 output.push_str(&std::mem::take(&mut end));
             }
@@ -175,6 +177,7 @@ pub(crate) fn token_length(text: &str) -> usize {
         '/' if rest.starts_with('*') => return through(2, "*/"),
         '`' => return through(1, "`"),
         '"' | '\'' => {
+            // A quoted literal ends at the first matching quote that is not escaped.
             let mut is_escaped = false;
             let is_end = |letter: char| {
                 let is_closing = letter == first && !is_escaped;

@@ -122,7 +122,9 @@ pub(crate) fn entries(fields: &[Field], values: &[String], context: &ReleaseCont
     let are_of_pods: Vec<bool> = paths.iter().map(is_of_pods).collect();
     let groups = groups(fields, values, &are_of_pods);
     let name_of = |field: &Field| text(&context.objects[field.object]["metadata"]["name"]);
-    let configuration: Vec<Json> = (context.objects.iter())
+    let configuration: Vec<Json> = context
+        .objects
+        .iter()
         .filter(|object| object["kind"] == "ConfigMap" || object["kind"] == "Secret")
         .map(|object| json!([object["data"], object["stringData"], object["binaryData"]]))
         .collect();
@@ -130,6 +132,7 @@ pub(crate) fn entries(fields: &[Field], values: &[String], context: &ReleaseCont
     let entry = |(at, field): (usize, &Field)| {
         let object = &context.objects[field.object];
         let members = || (0..fields.len()).filter(|other| groups[*other] == groups[at]);
+        // A value only serves to restart pods if its whole group consists of pod template annotations.
         let restarts =
             members().all(|other| are_of_pods[other]) && !field.is_json && !field.pattern.has_credentials();
         let requests: BTreeSet<String> = members()
@@ -141,6 +144,7 @@ pub(crate) fn entries(fields: &[Field], values: &[String], context: &ReleaseCont
         let name = name_of(field);
         let namespace = object["metadata"]["namespace"].as_str().filter(|name| !name.is_empty());
         let namespace = namespace.unwrap_or(context.namespace);
+        // An object without a name is identified by its template and its position among that template's objects.
         let unnamed = name.is_empty().then(|| {
             let template = context.templates[field.object];
             (template, context.templates[..field.object].iter().filter(|other| **other == template).count())
@@ -167,7 +171,8 @@ pub(crate) fn entries(fields: &[Field], values: &[String], context: &ReleaseCont
     fields.iter().enumerate().map(entry).collect()
 }
 
-/// A path in the form of [`Entry::path`], which an added item does not change.
+/// Converts a path to the form of [`Entry::path`]. A list item with a unique `name` is identified by that name, so
+/// adding another item does not change its path.
 fn steps(mut value: &Json, path: &Path) -> Vec<String> {
     let mut steps = Vec::new();
     for segment in path.segments() {

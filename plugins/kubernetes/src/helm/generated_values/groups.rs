@@ -25,6 +25,7 @@ struct Contents {
 }
 
 impl Contents {
+    /// Extracts the generated parts of a field's value, with their keys, password hashes and checksums.
     fn of(field: &Field, value: &str, is_of_pods: bool) -> Self {
         let mut parts = field.pattern.distinctive_parts(value);
         let encoded = |part: &String| decoded_word(part).filter(|text| text.len() >= SHORTEST_WITHIN);
@@ -39,6 +40,7 @@ impl Contents {
         Self { parts, keys, hashes: field.pattern.hashes_of_generated(value), checksums, is_of_pods }
     }
 
+    /// Whether this field contains a part, a key, a signature, a checksum or a password hash of the `other` field.
     fn depend_on(&self, other: &Self) -> bool {
         let has = |part: &String| {
             self.parts
@@ -51,10 +53,11 @@ impl Contents {
         if other.parts.iter().any(has) || self.keys.depend_on(&other.keys) {
             return true;
         }
-        !self.is_of_pods
-            && !other.is_of_pods
-            && !other.parts.is_empty()
-            && (other.checksums.iter().any(has) || other.parts.iter().any(has_hash_of))
+        // A checksum in a pod's annotation only has to change, so it ties no fields together.
+        if self.is_of_pods || other.is_of_pods || other.parts.is_empty() {
+            return false;
+        }
+        other.checksums.iter().any(has) || other.parts.iter().any(has_hash_of)
     }
 }
 
@@ -66,10 +69,15 @@ pub(super) fn groups(fields: &[Field], values: &[String], are_of_pods: &[bool]) 
     let mut groups: Vec<usize> = (0..fields.len()).collect();
     for (later, own) in contents.iter().enumerate() {
         for (earlier, other) in contents[..later].iter().enumerate() {
+            // Groups are merged under the lower of their two numbers.
             let low = groups[earlier].min(groups[later]);
             let high = groups[earlier].max(groups[later]);
             if low != high && (own.depend_on(other) || other.depend_on(own)) {
-                groups.iter_mut().filter(|group| **group == high).for_each(|group| *group = low);
+                for group in &mut groups {
+                    if *group == high {
+                        *group = low;
+                    }
+                }
             }
         }
     }

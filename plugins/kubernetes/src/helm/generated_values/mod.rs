@@ -1,9 +1,10 @@
 //! The values that a chart generates, such as passwords, certificates and timestamps.
 //!
-//! The client finds them by rendering the chart with stand-ins for the functions that generate them, and replaces each with a
-//! reference into one Secret of the release. The plugin fills that Secret once, from the live objects or else from one
-//! rendering, so the values fit together even if the first apply is interrupted, and every clone of the project gets the same
-//! ones. Each value is stored with its pattern, which shows whether an edit concerns it.
+//! The client finds them by rendering the chart with *stand-ins* (fixed results) for the functions that generate
+//! them, and replaces each with a reference into one Secret of the release. The plugin fills that Secret once, from the
+//! live objects or else from one rendering, so the values fit together even if the first apply is interrupted, and
+//! every clone of the project gets the same ones. Each value is stored with its *pattern* (its fixed text and its
+//! generated parts), which shows whether an edit concerns it.
 //!
 //! | file | job |
 //! |---|---|
@@ -29,9 +30,10 @@ use serde::{Deserialize, Serialize};
 pub(crate) const SECRET_TYPE: &str = "formwork/helm-generated";
 /// Its key that holds the list of [`Entry`].
 pub(crate) const INDEX: &str = "index";
-/// The start of its key that brings the values of one rendering. The rest changes when new ones are needed.
+/// The prefix of the Secret's key for the *drawn* values, which one rendering has newly generated. The rest of the key
+/// changes when new values are needed.
 pub(crate) const DRAWN: &str = "drawn-";
-/// The start of its key that brings the patterns of that rendering.
+/// The prefix of the Secret's key for the patterns of that rendering.
 pub(crate) const DRAWN_PATTERNS: &str = "patterns-";
 /// The member of the JSON that is stored for a value which is not a string. A reference selects it.
 pub(crate) const JSON_MEMBER: &str = "value";

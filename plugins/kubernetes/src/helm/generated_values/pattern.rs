@@ -92,11 +92,13 @@ impl Pattern {
         Self { layers: 0, parts: vec![Part::Lines { digest }] }
     }
 
+    /// The SHA-256 digest of the pattern's JSON form.
     pub(super) fn digest(&self) -> String {
         sha256_hex(json!(self).to_string().as_bytes())
     }
 
-    /// The pattern as it is stored beside a value: with a hash in place of each password, whose salt comes from the value.
+    /// Returns the *sealed* pattern, which is stored beside a value: each password is replaced by its bcrypt hash. The
+    /// salt comes from the value, so the result is repeatable.
     pub(super) fn sealed(&self, value: &str) -> Self {
         let mut sealed = self.clone();
         for part in &mut sealed.parts {
@@ -136,100 +138,104 @@ impl Pattern {
     /// Whether the chart could have generated a value, as far as the value itself shows.
     pub(super) fn explains(&self, value: &str) -> bool {
         let captures = self.captures(value);
-        captures.is_some_and(|captures| self.holes().zip(&captures).all(|(hole, text)| hole.accepts(text)))
+        captures.is_some_and(|captures| {
+            self.generated_parts().zip(&captures).all(|(part, text)| part.accepts(text))
+        })
     }
 
-    /// A value of this pattern with the generated parts of one of an `earlier`, sealed pattern. A hash follows its password.
-    /// `None` if a generated part depends on what has changed, or if it is not clear where each belongs.
+    /// Builds a value of this pattern that reuses the generated parts of `value`, whose sealed pattern is `earlier`. A
+    /// hash is recomputed if its password has changed. Returns `None` if a generated part depends on an input that has
+    /// changed, or if it is not clear where each part belongs.
     pub(super) fn carried_over(&self, earlier: &Self, value: &str) -> Option<String> {
         if self.sealed(value) == *earlier {
             return Some(value.to_owned());
         }
-        let holes: Vec<&Part> = self.holes().collect();
-        let has_same_holes = holes.len() == earlier.holes().count()
-            && holes.iter().zip(earlier.holes()).all(|(own, other)| own.is_like(other));
+        let generated_parts: Vec<&Part> = self.generated_parts().collect();
+        let has_same_parts = generated_parts.len() == earlier.generated_parts().count()
+            && generated_parts.iter().zip(earlier.generated_parts()).all(|(own, other)| own.is_like(other));
         let has_same_text = self.parts.len() == earlier.parts.len()
             && self.parts.iter().zip(&earlier.parts).all(|(own, other)| own.is_like(other));
         // New text may indent or escape several lines differently, and may have swapped two parts that look alike.
-        let can_move = |(at, hole): (usize, &&Part)| match hole {
-            Part::Drawn { .. } => !holes[..at].contains(hole),
+        let can_move = |(at, part): (usize, &&Part)| match part {
+            Part::Drawn { .. } => !generated_parts[..at].contains(part),
             Part::Hash { .. } => true,
             _ => false,
         };
-        let is_clear = has_same_holes && (has_same_text || holes.iter().enumerate().all(can_move));
+        let is_clear = has_same_parts && (has_same_text || generated_parts.iter().enumerate().all(can_move));
         if !is_clear {
             return None;
         }
         self.completed(earlier.captures(value)?)
     }
 
-    /// A value that the pattern [explains](Self::explains), with new hashes where those are of other passwords.
+    /// Recomputes the hashes in a value that are of other passwords, so that the pattern [explains](Self::explains) it.
+    /// Returns `None` if the value does not fit in another respect.
     pub(super) fn conformed(&self, value: &str) -> Option<String> {
         self.completed(self.captures(value)?)
     }
 
-    /// A value with characters of a digest as its generated parts.
+    /// Builds a value whose generated parts are filled with the characters of `digest`.
     pub(super) fn filled(&self, digest: &str) -> String {
-        let filling = |hole: &Part| match hole {
+        let filling = |part: &Part| match part {
             Part::Drawn { length: Some(length), .. } => digest.chars().cycle().take(*length).collect(),
             _ => digest.to_owned(),
         };
-        self.joined(self.holes().map(filling).collect())
+        self.assemble(self.generated_parts().map(filling).collect())
     }
 
     /// The generated parts of a value that no other field has by chance. If it does not match, all of it counts.
     pub(super) fn distinctive_parts(&self, value: &str) -> Vec<String> {
         let Some(captures) = self.captures(value) else {
-            return vec![self.peeled(value).unwrap_or_else(|| value.to_owned())];
+            return vec![self.decode_layers(value).unwrap_or_else(|| value.to_owned())];
         };
-        let is_distinctive = |(hole, text): &(&Part, String)| match hole {
+        let is_distinctive = |(part, text): &(&Part, String)| match part {
             Part::Drawn { is_distinctive, .. } => *is_distinctive,
             Part::Lines { .. } => text.len() >= DISTINCTIVE_OTHERS,
             _ => true,
         };
-        self.holes().zip(captures).filter(is_distinctive).map(|(_, text)| text).collect()
+        self.generated_parts().zip(captures).filter(is_distinctive).map(|(_, text)| text).collect()
     }
 
     /// The hashes in a value whose passwords are generated.
     pub(super) fn hashes_of_generated(&self, value: &str) -> Vec<String> {
-        let captures = self.holes().zip(self.captures(value).unwrap_or_default());
+        let captures = self.generated_parts().zip(self.captures(value).unwrap_or_default());
         let hashes =
-            captures.filter(|(hole, _)| matches!(hole, Part::Drawn { length: Some(HASH_LENGTH), .. }));
+            captures.filter(|(part, _)| matches!(part, Part::Drawn { length: Some(HASH_LENGTH), .. }));
         hashes.map(|(_, text)| text).collect()
     }
 
     /// The generated parts: all but the fixed text.
-    fn holes(&self) -> impl Iterator<Item = &Part> {
+    fn generated_parts(&self) -> impl Iterator<Item = &Part> {
         self.parts.iter().filter(|part| !matches!(part, Part::Text(_)))
     }
 
     /// The value without its layers of base64.
-    fn peeled(&self, value: &str) -> Option<String> {
+    fn decode_layers(&self, value: &str) -> Option<String> {
         (0..self.layers).try_fold(value.to_owned(), |text, _| decoded(&text))
     }
 
     /// The text of each generated part of a value.
     fn captures(&self, value: &str) -> Option<Vec<String>> {
-        let mut captures = capture(&self.parts, &self.peeled(value)?, &mut HashSet::new())?;
+        let mut captures = capture(&self.parts, &self.decode_layers(value)?, &mut HashSet::new())?;
         captures.reverse();
         Some(captures)
     }
 
     /// The value with these generated parts, and new hashes where they are needed. `None` if another part does not fit.
     fn completed(&self, mut captures: Vec<String>) -> Option<String> {
-        for (hole, text) in self.holes().zip(&mut captures) {
-            if hole.accepts(text) {
+        for (part, text) in self.generated_parts().zip(&mut captures) {
+            if part.accepts(text) {
                 continue;
             }
-            let Part::Hash { password } = hole else { return None };
+            let Part::Hash { password } = part else { return None };
             let hash = bcrypt::hash(STANDARD.decode(password).ok()?, HASH_COST).ok()?;
             hash.get(HASH_START.len()..)?.clone_into(text);
         }
-        Some(self.joined(captures))
+        Some(self.assemble(captures))
     }
 
     /// Builds a value from the fixed text and these generated parts, and encodes it in the pattern's layers of base64.
-    fn joined(&self, captures: Vec<String>) -> String {
+    fn assemble(&self, captures: Vec<String>) -> String {
         let mut captures = captures.into_iter();
         let text = |part: &Part| match part {
             Part::Text(text) => text.clone(),
@@ -241,6 +247,7 @@ impl Pattern {
 }
 
 impl Part {
+    /// Classifies a span as fixed text or as one kind of generated part.
     fn of(span: Span) -> Self {
         let Span { relation, first, second } = span;
         if relation == Relation::Same {
@@ -250,6 +257,7 @@ impl Part {
         if relation == Relation::Marks
             && let Some((own, other)) = mark(&first).zip(mark(&second))
         {
+            // An argument counts as given, and not generated, if both renderings agree on it.
             let given = |name: &str| own.get(name).filter(|value| **value == other[name]);
             return match given("password").and_then(Json::as_str) {
                 Some(password) => Self::Hash { password: password.to_owned() },
@@ -270,6 +278,7 @@ impl Part {
             return Self::Lines { digest };
         }
         let length = first.chars().count();
+        // In the second rendering, the stand-ins of random letters consist of `K`.
         let shortest = if second.chars().all(|letter| letter.eq_ignore_ascii_case(&'k')) {
             DISTINCTIVE_LETTERS
         } else if relation == Relation::Letters {
@@ -294,7 +303,7 @@ impl Part {
     /// Whether a certificate or a hash was made from this part's arguments.
     fn accepts(&self, text: &str) -> bool {
         match self {
-            Self::Pem { subject: Some(subject), .. } => subject.has(text),
+            Self::Pem { subject: Some(subject), .. } => subject.matches_certificate(text),
             Self::Hash { password } => {
                 STANDARD.decode(password).is_ok_and(|password| is_hash_of(text, &password))
             }
@@ -339,7 +348,8 @@ pub(super) fn decoded_word(word: &str) -> Option<String> {
     decoded(&format!("{word}{}", "=".repeat(word.len().next_multiple_of(4) - word.len())))
 }
 
-/// The texts of the generated parts, last first. `tried` has the attempts so far, so that none is repeated.
+/// Matches `text` against `parts` by backtracking, and returns the texts of the generated parts, last first. `tried`
+/// records the positions already attempted, so that none is repeated.
 fn capture(parts: &[Part], text: &str, tried: &mut HashSet<(usize, usize)>) -> Option<Vec<String>> {
     let Some((part, rest)) = parts.split_first() else { return text.is_empty().then(Vec::new) };
     if !tried.insert((parts.len(), text.len())) {
@@ -356,7 +366,7 @@ fn capture(parts: &[Part], text: &str, tried: &mut HashSet<(usize, usize)>) -> O
     None
 }
 
-/// The JSON between [`MARK_START`] and [`MARK_END`].
+/// Decodes a *mark*: the JSON between [`MARK_START`] and [`MARK_END`] that stands in for a key, certificate or hash.
 fn mark(text: &str) -> Option<Json> {
     serde_json::from_str(&decoded(text.strip_prefix(MARK_START)?.strip_suffix(MARK_END)?)?).ok()
 }
@@ -388,6 +398,7 @@ fn spans(first: &str, second: &str) -> Vec<Span> {
     let own = pieces(first);
     let other = pieces(second);
     let mut spans = Vec::new();
+    // The pieces cannot be paired, so everything between the common prefix and suffix is one generated span.
     if own.len() != other.len() {
         let is_same = |(own, other): &(&&str, &&str)| own == other;
         let start = own.iter().zip(&other).take_while(is_same).count();
@@ -400,6 +411,7 @@ fn spans(first: &str, second: &str) -> Vec<Span> {
         add_span(&mut spans, Relation::Same, &after, &after);
         return spans;
     }
+    // These pairs are the characters that `stand_ins.tpl` prints for random strings in the two renderings.
     let is_letter = |pair: (char, char)| {
         matches!(pair, ('w'..='z' | 'W'..='Z', 'k' | 'K') | ('7', '3')) || pair.0 == pair.1
     };

@@ -36,7 +36,7 @@ pub(crate) struct CertificateSubject {
 
 impl CertificateSubject {
     /// Whether a text is one certificate with these names and this lifetime.
-    pub(super) fn has(&self, text: &str) -> bool {
+    pub(super) fn matches_certificate(&self, text: &str) -> bool {
         let blocks = blocks(text);
         let [certificate] = blocks.as_slice() else { return false };
         let values = values(certificate);
@@ -66,6 +66,7 @@ pub(super) struct Keys {
 }
 
 impl Keys {
+    /// Records the public keys, key ids and issuers' key ids of every PEM block in a text.
     pub(super) fn add(&mut self, text: &str) {
         for block in blocks(text) {
             for (tag, value) in values(&block) {
@@ -102,6 +103,7 @@ fn values(der: &[u8]) -> Vec<(u8, &[u8])> {
     found
 }
 
+/// Appends the primitive values in `der` to `found`, descending at most [`MAX_DEPTH`] levels.
 fn add_values<'d>(mut der: &'d [u8], depth: usize, found: &mut Vec<(u8, &'d [u8])>) {
     if depth >= MAX_DEPTH {
         return;
@@ -131,6 +133,7 @@ fn split(der: &[u8]) -> Option<(u8, &[u8], &[u8])> {
     Some((tag, value, rest))
 }
 
+/// Parses the date of a DER `UTCTime` or `GeneralizedTime`. Returns `None` for any other tag.
 fn date(tag: u8, value: &[u8]) -> Option<Date> {
     let century = match tag {
         SHORT_TIME => "20",
@@ -176,7 +179,9 @@ E3SUU8X9gAwy/VB3NdeB32Mn2+qTGA7jVqRq0jANtA==
             let mut subject =
                 json!({"name": "web", "addresses": ["10.0.0.1"], "hosts": ["a.test", "b.test"], "days": 20});
             subject[member] = value;
-            CertificateSubject::deserialize(subject).unwrap().has(&SIGNED.replace('\n', "\\n"))
+            CertificateSubject::deserialize(subject)
+                .unwrap()
+                .matches_certificate(&SIGNED.replace('\n', "\\n"))
         };
         assert!(has("days", json!(20)));
         assert!(!has("days", json!(21)) && !has("name", json!("ca")));

@@ -40,7 +40,8 @@ pub(crate) struct Settled {
 /// The outcome for a field that has a value: the one that it is to have, or `None` for a newly drawn one.
 type FieldOutcome = Result<Option<String>, String>;
 
-/// The contents to store, or the reason why there are none.
+/// Decides the value of every entry, and returns the contents to store in the release's Secret. Fails with a message
+/// for the user if a value can be neither kept nor newly generated.
 pub(crate) fn settle(entries: &[Entry], known: &Known) -> Result<Settled, String> {
     // First decide each field that already has a stored or live value.
     let mut warnings = Vec::new();
@@ -61,7 +62,8 @@ pub(crate) fn settle(entries: &[Entry], known: &Known) -> Result<Settled, String
         };
         outcomes.push((entry, outcome, remarks));
     }
-    // Without earlier entries, a request may have been honoured long ago. It then counts only as the way out of a refusal.
+    // Without earlier entries, a request to regenerate may have been honoured long ago. It then counts only for a
+    // field whose value would otherwise be rejected.
     let is_requested = |entry: &Entry, outcome: &FieldOutcome| {
         known.has_new_request(entry) && (outcome.is_err() || !known.earlier.is_empty())
     };
@@ -72,7 +74,9 @@ pub(crate) fn settle(entries: &[Entry], known: &Known) -> Result<Settled, String
         if renewed.contains(&entry.group) {
             warnings.push(format!("regenerates {}", entry.shown()));
         } else {
-            values.extend(outcome?.map(|value| (entry.key.clone(), value)));
+            if let Some(value) = outcome? {
+                values.insert(entry.key.clone(), value);
+            }
             warnings.extend(remarks);
         }
     }
@@ -99,7 +103,7 @@ pub(crate) fn settle(entries: &[Entry], known: &Known) -> Result<Settled, String
 }
 
 impl Known {
-    fn with_key(&self, entry: &Entry) -> Option<&Entry> {
+    fn earlier_with_same_key(&self, entry: &Entry) -> Option<&Entry> {
         self.earlier.iter().find(|old| old.key == entry.key)
     }
 
@@ -112,10 +116,12 @@ impl Known {
                 None => pattern.has_text() && pattern.matches(value),
             })
         };
-        let own = self.with_key(entry);
+        let own = self.earlier_with_same_key(entry);
         if own.is_some_and(|old| is_like(entry, old)) {
             return own;
         }
+        // Prefer an earlier item of the same list that has moved here. Otherwise use the entry with the same key,
+        // unless its value has moved to another position.
         let has_stayed =
             |old: &Entry| entries.iter().any(|other| other.key == old.key && is_like(other, old));
         let has_moved = |old: &&Entry| is_in_same_list(entry, old) && is_like(entry, old) && !has_stayed(old);
@@ -124,7 +130,8 @@ impl Known {
         self.earlier.iter().find(has_moved).or(own.filter(|old| !has_left(old)))
     }
 
-    /// A request counts once: one that stays in the forma after its apply asks for nothing.
+    /// Whether the entry has a request to regenerate that no earlier entry records. A request that stays in the forma
+    /// (the user's configuration) after it was applied has no further effect.
     fn has_new_request(&self, entry: &Entry) -> bool {
         entry.requests.iter().any(|request| self.earlier.iter().all(|old| !old.requests.contains(request)))
     }
@@ -136,7 +143,7 @@ impl Known {
             return Some(value.clone());
         };
         if entry.nature == Nature::Restart && pattern != first {
-            return Some(restarted(entry, pattern, value));
+            return Some(next_restart_value(entry, pattern, value));
         }
         pattern.carried_over(&first.sealed(value), value)
     }
@@ -164,7 +171,7 @@ impl Known {
             return entry.clone();
         };
         let is_unchanged = self.stored.get(&entry.key).is_some_and(|stored| stored == value);
-        let inputs = match self.with_key(entry) {
+        let inputs = match self.earlier_with_same_key(entry) {
             _ if entry.nature == Nature::Restart => entry.inputs.clone(),
             // A rollback may send the entry of release 0.2.0 again.
             Some(old) if is_unchanged && old.nature != Nature::Restart => old.inputs.clone(),
@@ -186,7 +193,8 @@ fn is_in_same_list(own: &Entry, other: &Entry) -> bool {
             .all(|(own, other)| own == other || is_position(own) && is_position(other))
 }
 
-/// The value of a field that has an earlier entry.
+/// Updates the value of a field that has the earlier entry `old` to its current pattern, keeping the generated parts.
+/// An annotation that restarts pods gets a new value instead, if its pattern or its inputs have changed.
 fn follow(
     entry: &Entry,
     pattern: &Pattern,
@@ -196,8 +204,8 @@ fn follow(
 ) -> Result<String, String> {
     let restarts = entry.nature == Nature::Restart;
     let first = known.drawn_patterns.get(&entry.key).unwrap_or(pattern);
-    // Release 0.2.0 stored no pattern, so the value has to show that it has the first one that is known. If that value came
-    // from a live object, the one that was drawn at the time can.
+    // Release 0.2.0 stored no pattern, so the first known pattern is assumed if the value fits it. If the value came
+    // from a live object, it is enough that the value drawn at the time fits.
     let is_explained = || {
         entry.is_irregular
             || first.explains(value)
@@ -208,7 +216,7 @@ fn follow(
     if restarts {
         let has_same_inputs = old.nature != Nature::Restart || old.inputs == entry.inputs;
         let stays = has_same_inputs && earlier.as_ref() == Some(pattern);
-        return Ok(if stays { value.to_owned() } else { restarted(entry, pattern, value) });
+        return Ok(if stays { value.to_owned() } else { next_restart_value(entry, pattern, value) });
     }
     if let Some(earlier) = earlier {
         return pattern.carried_over(&earlier, value).ok_or_else(|| cannot_change_message(entry));
@@ -261,7 +269,8 @@ fn follow_without_pattern(
     Ok(value.to_owned())
 }
 
-/// The outcome for a field that has a live value, but no earlier entry: Helm has generated it, or the user has given it.
+/// Decides whether to keep the live value of a field without an earlier entry, which Helm has generated or the user
+/// has given. `Ok(None)` asks for a newly drawn value.
 fn adopt(
     entry: &Entry,
     pattern: &Pattern,
@@ -304,16 +313,16 @@ fn adopt(
 }
 
 /// The next value of an annotation that restarts pods.
-fn restarted(entry: &Entry, pattern: &Pattern, value: &str) -> String {
+fn next_restart_value(entry: &Entry, pattern: &Pattern, value: &str) -> String {
     pattern.filled(&sha256_hex(format!("{value} {} {}", entry.inputs, pattern.digest()).as_bytes()))
 }
 
 /// Rejects two values that were generated independently, and now have to work together.
 fn check_no_new_ties(kept: &[&Entry], known: &Known) -> Result<(), String> {
     let earlier_group = |entry: &Entry| {
-        let old = known.with_key(entry)?;
-        (old.pattern.is_some() && entry.pattern.is_some() && entry.nature != Nature::Restart)
-            .then_some(old.group)
+        let old = known.earlier_with_same_key(entry)?;
+        let have_patterns = old.pattern.is_some() && entry.pattern.is_some();
+        if have_patterns && entry.nature != Nature::Restart { Some(old.group) } else { None }
     };
     for (at, entry) in kept.iter().enumerate() {
         let was_apart = |other: &Entry| {
@@ -327,7 +336,8 @@ fn check_no_new_ties(kept: &[&Entry], known: &Known) -> Result<(), String> {
     Ok(())
 }
 
-/// Rejects a new value of a Secret while an earlier one goes: that is how a renamed Secret or key looks.
+/// Rejects a new field of a Secret while an earlier one disappears, since that suggests a renamed Secret or key, whose
+/// value would be lost. A new request to regenerate overrides this.
 fn check_no_rename(entry: &Entry, entries: &[Entry], known: &Known) -> Result<(), String> {
     let is_gone = |old: &&Entry| old.kind == "Secret" && entries.iter().all(|other| other.key != old.key);
     match known.earlier.iter().find(is_gone) {
@@ -361,6 +371,7 @@ fn misfit_message(entry: &Entry, relation: &str, other: &Entry) -> String {
     )
 }
 
+/// The advice to set `regenerate` for the entry's object, with a number above those of its current requests.
 fn regenerate_hint(entry: &Entry) -> String {
     let numbers = entry.requests.iter().filter_map(|request| request.rsplit('=').next()?.parse::<u32>().ok());
     let next = u64::from(numbers.max().unwrap_or(0)) + 1;

@@ -50,6 +50,7 @@ enum Role {
 }
 
 impl Role {
+    /// The role of the entry `name` in a folder that has this role.
     fn of_child(self, name: &std::ffi::OsStr) -> Self {
         match self {
             Self::Chart if name == "templates" => Self::Template,
@@ -106,7 +107,8 @@ pub(crate) fn write_rewritten(rewrite: Rewrite<'_>, chart: &Path, copy: &Path) -
     Ok(true)
 }
 
-/// Makes the view of a folder, and returns whether anything in it is rewritten.
+/// Recreates a folder at `view`, with rewritten copies of the files that change and symbolic links to the rest.
+/// Returns whether any file was rewritten.
 fn mirror(rewrite: Rewrite<'_>, folder: &Path, view: &Path, role: Role, depth: usize) -> io::Result<bool> {
     fs::create_dir(view)?;
     let mut is_rewritten = false;
@@ -164,6 +166,7 @@ fn unpack(rewrite: Rewrite<'_>, archive: impl Read, depth: usize) -> io::Result<
     Ok(is_rewritten.then_some(files))
 }
 
+/// Builds a gzipped tar archive with the files in a top-level folder named `chart`.
 fn pack<'f>(files: impl Iterator<Item = &'f (PathBuf, Vec<u8>)>, level: Compression) -> io::Result<Vec<u8>> {
     let mut archive = tar::Builder::new(GzEncoder::new(Vec::new(), level));
     for (path, bytes) in files {
