@@ -25,7 +25,7 @@ pub(crate) fn of_create(entry: &TypeEntry, home: Option<&ProjectId>, body: Json)
         let message = "`project_id` must be the id of the project of the request";
         return Err(Refusal::new(WireCode::ValidationFailed, message));
     }
-    entry.kind().read_body(&mut members)?;
+    entry.kind().rewrite_body(&mut members)?;
     let body = Json::Object(members);
     let missing = crate::bag::missing(entry, Node::Plain(&body));
     refuse_misshapen(entry, &body, &missing, Completeness::Whole)?;
@@ -39,7 +39,7 @@ pub(crate) fn of_create(entry: &TypeEntry, home: Option<&ProjectId>, body: Json)
 /// A refusal that names what is unknown.
 pub(crate) fn of_update(entry: &TypeEntry, body: Json) -> Result<(Json, Vec<String>), Refusal> {
     let mut members = members(body)?;
-    entry.kind().read_body(&mut members)?;
+    entry.kind().rewrite_body(&mut members)?;
     let mut cleared = Vec::new();
     members.retain(|name, value| {
         let property = entry.stored_schema().property(name);

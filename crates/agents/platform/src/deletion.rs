@@ -50,7 +50,7 @@ pub(crate) fn delete(
     }
     // What it owns may name it as its user, so it goes first.
     tx.delete(&object.id)?;
-    entry.kind().depart(tx, object)?;
+    entry.kind().clean_up_after_delete(tx, object)?;
     crate::observer::deleted(tx, registry::catalog(), key, object)?;
     delete_owned(tx, key, entry, object, force)
 }
@@ -63,7 +63,7 @@ fn delete_owned(
     object: &StoredObject,
     force: bool,
 ) -> Result<(), DomainError> {
-    let owned = entry.kind().owned();
+    let owned = entry.kind().list_owned_members();
     if owned.is_empty() {
         return Ok(());
     }
@@ -310,7 +310,7 @@ fn holders(tx: &mut dyn DomainTx, object: &StoredObject) -> Result<Vec<StoredObj
                 holders.extend(holder.filter(|holder| holder.type_name == entry.name()));
             }
         }
-        for name in entry.kind().owned() {
+        for name in entry.kind().list_owned_members() {
             let owners = Dependents { type_name: entry.name(), fields: &[], rule: DependentRule::Cascade };
             holders.extend(tx.list(&query(&owners, name, object, 0, 1))?.items);
         }

@@ -108,7 +108,7 @@ pub(crate) fn insert(
     draft.validate(tx, given, None)?;
     let mut system = Map::new();
     let mut revealed = RevealedSecrets::new();
-    draft.accompany(tx, &given.actor, None, &mut system, &mut revealed)?;
+    draft.prepare_write(tx, &given.actor, None, &mut system, &mut revealed)?;
     system.insert(CHANGED_BY.to_owned(), given.actor.as_str().into());
     // Taken before `into_parts` consumes the draft.
     let conflict = draft.conflicts();
@@ -167,7 +167,7 @@ pub(crate) fn update_without(
         return Ok(object);
     }
     let mut system = stored.system;
-    draft.accompany(
+    draft.prepare_write(
         tx,
         &given.actor,
         Some(before.properties.expose()),
@@ -349,9 +349,9 @@ fn completed(
     properties: Json,
 ) -> Result<Secret<Json>, DomainError> {
     let mut members = normalised(entry, properties);
-    entry.kind().complete(&mut members, tx.now()?);
+    entry.kind().complete_properties(&mut members, tx.now()?);
     if let Some(project) = home {
-        entry.kind().withhold(tx, project, &mut members)?;
+        entry.kind().drop_unretained_content(tx, project, &mut members)?;
     }
     Ok(Secret::new(Json::Object(members)))
 }
@@ -395,7 +395,7 @@ impl<'a> Draft<'a> {
         properties: Secret<Json>,
         mut secrets: BTreeSet<Path>,
     ) -> Result<Self, Refusal> {
-        let public = entry.kind().public();
+        let public = entry.kind().list_non_secret_properties();
         let exposed = secrets.iter().find(|path| top_level(path).is_some_and(|name| public.contains(&name)));
         if let Some(path) = exposed {
             let message = format!("`{path}` cannot be secret: it is a key that others see");
@@ -475,18 +475,18 @@ impl<'a> Draft<'a> {
                 self.catalog.entry(reference.kind.type_name()).is_some_and(|entry| entry.is_global());
             let home = if is_global { None } else { self.home };
             if is_named(reference.property()) && references::resolve(tx, home, &reference)?.is_none() {
-                return Err(self.entry.kind().missing(&reference).into());
+                return Err(self.entry.kind().refuse_missing_reference(&reference).into());
             }
         }
         let Some(project) = self.home else { return Ok(()) };
-        self.entry.kind().admit(tx, project, self.properties.expose())
+        self.entry.kind().check_against_store(tx, project, self.properties.expose())
     }
 
     fn is_same_as(&self, before: &OpenedDocument) -> bool {
         self.secrets == before.secrets && same(self.properties.expose(), before.properties.expose())
     }
 
-    fn accompany(
+    fn prepare_write(
         &self,
         tx: &mut dyn DomainTx,
         actor: &ActorId,
@@ -495,7 +495,7 @@ impl<'a> Draft<'a> {
         revealed: &mut RevealedSecrets,
     ) -> Result<(), DomainError> {
         let Some(project) = self.home else { return Ok(()) };
-        if let Some(versions) = self.entry.kind().versioned() {
+        if let Some(versions) = self.entry.kind().describe_versions() {
             let written = VersionedWrite {
                 key: self.key,
                 id: self.id,
@@ -519,29 +519,29 @@ impl<'a> Draft<'a> {
             system,
             revealed,
         };
-        if self.entry.kind().signing().is_some_and(|signs| signing::lacks(&context, signs)) {
+        if self.entry.kind().needs_signing_secret().is_some_and(|signs| signing::lacks(&context, signs)) {
             signing::mint(&mut context);
         }
-        if let Some(was_inert) = self.entry.kind().was_inert() {
+        if let Some(was_inert) = self.entry.kind().detect_inert_settings() {
             pause::mark_unless_inert(context.before, context.system, was_inert);
         }
-        self.entry.kind().accompany(tx, &mut context)
+        self.entry.kind().prepare_write(tx, &mut context)
     }
 
     /// Words a taken key as the type does. Keys are never secret, so their values may be told.
     fn conflicts(&self) -> impl FnOnce(DomainError) -> DomainError + use<> {
         let kind = self.entry.kind();
-        let public = kind.public().iter();
+        let public = kind.list_non_secret_properties().iter();
         let told = public.filter_map(|name| self.properties.expose().as_object()?.get_key_value(*name));
         let told = Json::Object(told.map(|(name, value)| (name.clone(), value.clone())).collect());
         move |error| match &error {
-            DomainError::KeyTaken { key, .. } => kind.conflict(key, &told).map_or(error, Into::into),
+            DomainError::KeyTaken { key, .. } => kind.refuse_taken_key(key, &told).map_or(error, Into::into),
             _ => error,
         }
     }
 
     fn into_parts(self, system: Map<String, Json>) -> (Document, Vec<UniqueKey>, Vec<Link>) {
-        let keys = self.entry.kind().keys(self.properties.expose());
+        let keys = self.entry.kind().build_unique_keys(self.properties.expose());
         let links = self.entry.links(self.properties.expose(), &system);
         let document = Document::seal(self.key, self.id, &self.properties, &self.secrets, system);
         (document, keys, links)

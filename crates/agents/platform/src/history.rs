@@ -86,7 +86,8 @@ pub(crate) fn first_history(
             along.extend(page.items);
         }
     }
-    for id in entry.kind().owned().iter().filter_map(|name| object.doc["system"][*name].as_str()) {
+    for id in entry.kind().list_owned_members().iter().filter_map(|name| object.doc["system"][*name].as_str())
+    {
         along.extend(tx.get(id)?);
     }
     for object in &along {

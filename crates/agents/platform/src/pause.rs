@@ -2,7 +2,7 @@
 //!
 //! A write marks an object in its system part, and objects without the mark wait for `resume-automation`.
 //! There are two marks, because webhooks and schedules began to run one version before the other settings. To
-//! pause a setting of another type, implement `PlatformType::was_inert`, and ask [`is_paused`] before acting
+//! pause a setting of another type, implement `PlatformType::detect_inert_settings`, and ask [`is_paused`] before acting
 //! on it.
 
 use crate::document::VERSION;

@@ -65,7 +65,7 @@ impl Platform {
 
     /// Whether a property's value limits what an object may do or keep, as an API key's policies do.
     pub fn is_restriction(name: &TypeName, property: &str, value: &Json) -> bool {
-        Self::declarable(name).is_some_and(|entry| entry.kind().restricts(property, value))
+        Self::declarable(name).is_some_and(|entry| entry.kind().imposes_limit(property, value))
     }
 
     /// Whether a type's objects belong to no project, so that only the admin role reaches them.

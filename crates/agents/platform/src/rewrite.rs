@@ -26,7 +26,7 @@ pub(crate) fn rewrite(
         id: object.id.clone(),
         expected_version: Some(object.version),
         doc: encode_over(&document, &object.doc),
-        keys: entry.map(|entry| entry.kind().keys(properties)).unwrap_or_default(),
+        keys: entry.map(|entry| entry.kind().build_unique_keys(properties)).unwrap_or_default(),
         links: entry.map(|entry| entry.links(properties, &document.system)).unwrap_or_default(),
     })?;
     catalog.observer().changed(tx, catalog, key, object, &changed)?;

@@ -74,13 +74,13 @@ pub(crate) fn representation(entry: &TypeEntry, object: &StoredObject) -> Result
         }
         members.insert(name.to_string(), shown.get(&**name).cloned().unwrap_or_default());
     }
-    if entry.kind().versioned().is_some() {
+    if entry.kind().describe_versions().is_some() {
         members.insert(VERSION.to_owned(), document.system.get(VERSION).cloned().unwrap_or_default());
     }
-    for extra in entry.kind().extras() {
+    for extra in entry.kind().list_extra_fields() {
         members.insert(extra.name.to_owned(), (extra.value)(&document.system));
     }
-    entry.kind().derive(&shown, &mut members);
+    entry.kind().add_derived_fields(&shown, &mut members);
     entry.kind().show_pause(object, &mut members);
     members.insert("created_at".to_owned(), json!(iso(object.created_at)));
     members.insert("updated_at".to_owned(), json!(iso(object.updated_at)));

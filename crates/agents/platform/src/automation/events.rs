@@ -125,7 +125,8 @@ pub(crate) fn listens(
     let properties = opened.properties.expose();
     let is_asked_for = names::asks_for(properties, name, start);
     let is_paused = pause::is_silent(webhook)
-        || (names::was_unsent(name) && pause::is_dormant(webhook, catalog.was_inert(&webhook.type_name)));
+        || (names::was_unsent(name)
+            && pause::is_dormant(webhook, catalog.detect_inert_settings(&webhook.type_name)));
     let is_active = !is_paused && properties["active"] != false;
     let policy_id = properties["policy_id"].as_str().map(str::to_owned);
     Ok((is_active && is_asked_for).then_some(Listener { policy_id }))

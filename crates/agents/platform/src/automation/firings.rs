@@ -94,7 +94,7 @@ pub(super) fn listens(
     name: &str,
 ) -> Result<bool, DomainError> {
     if trigger.doc["properties"]["type"] != "event"
-        || pause::is_paused(trigger, catalog.was_inert(&trigger.type_name))
+        || pause::is_paused(trigger, catalog.detect_inert_settings(&trigger.type_name))
     {
         return Ok(false);
     }

@@ -72,8 +72,8 @@ impl PlatformCatalog {
     }
 
     /// A type's test for settings that earlier versions stored and did not run.
-    pub(crate) fn was_inert(&self, name: &str) -> Option<InertTest> {
-        self.entry(name)?.kind().was_inert()
+    pub(crate) fn detect_inert_settings(&self, name: &str) -> Option<InertTest> {
+        self.entry(name)?.kind().detect_inert_settings()
     }
 
     pub(crate) fn observer(&self) -> &'static dyn WriteObserver {

@@ -1,4 +1,4 @@
-//! The context that a type's `accompany` hook gets just before one of its objects is written.
+//! The context that a type's `prepare_write` hook gets just before one of its objects is written.
 
 use super::PlatformCatalog;
 use formwork_core_model::{ActorId, InstanceKey, Json, Path, ProjectId};

@@ -127,29 +127,29 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
     }
 
     /// The wire code of an object that is not there.
-    fn not_found(&self) -> WireCode {
+    fn not_found_code(&self) -> WireCode {
         WireCode::ResourceNotFound
     }
 
     /// The versions that changing writes leave, for a type that keeps them.
-    fn versioned(&self) -> Option<&'static Versions> {
+    fn describe_versions(&self) -> Option<&'static Versions> {
         None
     }
 
     /// For a type with generated signing secrets: which of its objects have one.
-    fn signing(&self) -> Option<fn(&Json) -> bool> {
+    fn needs_signing_secret(&self) -> Option<fn(&Json) -> bool> {
         None
     }
 
     /// For a type with settings that earlier versions stored and did not run: whether properties have any. Such an object
     /// is paused after an upgrade. The properties may have encrypted values.
-    fn was_inert(&self) -> Option<InertTest> {
+    fn detect_inert_settings(&self) -> Option<InertTest> {
         None
     }
 
     /// The fields that are returned only once, in the response that creates an object over REST.
-    fn revealed(&self) -> &'static [&'static str] {
-        if self.signing().is_some() { &[SIGNING_SECRET] } else { &[] }
+    fn list_revealed_fields(&self) -> &'static [&'static str] {
+        if self.needs_signing_secret().is_some() { &[SIGNING_SECRET] } else { &[] }
     }
 
     /// Properties that the routes take and show but templates cannot declare.
@@ -161,7 +161,7 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
     ///
     /// # Errors
     /// A refusal of a body that makes no sense.
-    fn read_body(&self, members: &mut serde_json::Map<String, Json>) -> Result<(), Refusal> {
+    fn rewrite_body(&self, members: &mut serde_json::Map<String, Json>) -> Result<(), Refusal> {
         let _ = members;
         Ok(())
     }
@@ -177,7 +177,7 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
     }
 
     /// Warns of what declaring the type in a template cannot give.
-    fn advise(&self, findings: &mut Findings) {
+    fn warn_when_declared(&self, findings: &mut Findings) {
         let _ = findings;
     }
 
@@ -195,7 +195,7 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
 
     /// Fills in what depends on the moment or on other properties, and spells in one way what can
     /// be spelled in several. What is not valid is left as it is.
-    fn complete(&self, properties: &mut serde_json::Map<String, Json>, now: Timestamp) {
+    fn complete_properties(&self, properties: &mut serde_json::Map<String, Json>, now: Timestamp) {
         let _ = (properties, now);
     }
 
@@ -203,7 +203,7 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
     ///
     /// # Errors
     /// A fault of the store.
-    fn withhold(
+    fn drop_unretained_content(
         &self,
         tx: &mut dyn DomainTx,
         project: &ProjectId,
@@ -214,34 +214,34 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
     }
 
     /// Where credentials stand, beyond the opaque properties.
-    fn sensitive(&self, properties: Node<'_>) -> Vec<Path> {
+    fn find_credentials(&self, properties: Node<'_>) -> Vec<Path> {
         let _ = properties;
         Vec::new()
     }
 
     /// The properties that name an object. They must not contain invisible characters.
-    fn names(&self) -> &'static [&'static str] {
+    fn list_name_properties(&self) -> &'static [&'static str] {
         &["name"]
     }
 
     /// Properties that can't be secret, because they are keys.
-    fn public(&self) -> &'static [&'static str] {
+    fn list_non_secret_properties(&self) -> &'static [&'static str] {
         &[]
     }
 
     /// Whether a property with this value limits what the object may do or keep, so that clearing it lifts a limit.
-    fn restricts(&self, property: &str, value: &Json) -> bool {
+    fn imposes_limit(&self, property: &str, value: &Json) -> bool {
         let _ = (property, value);
         false
     }
 
     /// Ids in the properties, beyond those the schema names.
-    fn references(&self, properties: &Json, found: &mut Vec<Reference>) {
+    fn collect_references(&self, properties: &Json, found: &mut Vec<Reference>) {
         let _ = (properties, found);
     }
 
     /// The refusal of an id that is not in the project.
-    fn missing(&self, reference: &Reference) -> Refusal {
+    fn refuse_missing_reference(&self, reference: &Reference) -> Refusal {
         reference.missing()
     }
 
@@ -258,7 +258,7 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
     }
 
     /// The members of the system part that hold ids of objects that go when this one goes.
-    fn owned(&self) -> &'static [&'static str] {
+    fn list_owned_members(&self) -> &'static [&'static str] {
         &[]
     }
 
@@ -266,7 +266,7 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
     ///
     /// # Errors
     /// A fault of the store.
-    fn existing(
+    fn find_existing(
         &self,
         tx: &mut dyn DomainTx,
         project: &ProjectId,
@@ -277,13 +277,13 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
     }
 
     /// The keys under which the object must be unique in its project.
-    fn keys(&self, properties: &Json) -> Vec<UniqueKey> {
+    fn build_unique_keys(&self, properties: &Json) -> Vec<UniqueKey> {
         let _ = properties;
         Vec::new()
     }
 
     /// The refusal for a unique key that is taken; `None` selects the default one.
-    fn conflict(&self, key: &str, properties: &Json) -> Option<Refusal> {
+    fn refuse_taken_key(&self, key: &str, properties: &Json) -> Option<Refusal> {
         let _ = (key, properties);
         None
     }
@@ -293,7 +293,7 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
     ///
     /// # Errors
     /// A refusal.
-    fn admit(
+    fn check_against_store(
         &self,
         tx: &mut dyn DomainTx,
         project: &ProjectId,
@@ -308,7 +308,11 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
     ///
     /// # Errors
     /// A refusal, or a fault of the store.
-    fn accompany(&self, tx: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
+    fn prepare_write(
+        &self,
+        tx: &mut dyn DomainTx,
+        context: &mut WriteContext<'_>,
+    ) -> Result<(), DomainError> {
         let _ = (tx, context);
         Ok(())
     }
@@ -317,7 +321,7 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
     ///
     /// # Errors
     /// A fault of the store.
-    fn depart(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
+    fn clean_up_after_delete(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
         let _ = (tx, object);
         Ok(())
     }
@@ -326,7 +330,7 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
     ///
     /// # Errors
     /// A refusal, or a fault of the store.
-    fn act(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
+    fn run_action(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
         let _ = tx;
         let message = format!("There is no operation {}", act.operation);
         Err(Refusal::new(WireCode::ResourceNotFound, message).into())
@@ -337,7 +341,7 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
     ///
     /// # Errors
     /// A refusal of a value that makes no sense.
-    fn filter(&self, name: &str, value: &str) -> Result<Filter, Refusal> {
+    fn parse_filter(&self, name: &str, value: &str) -> Result<Filter, Refusal> {
         let _ = value;
         Err(Refusal::new(WireCode::ValidationFailed, format!("Unknown query parameter(s): {name}")))
     }
@@ -349,20 +353,21 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
 
     /// Adds what REST shows that follows from the properties, which come with their secrets masked.
     /// Each member is one of the extras too.
-    fn derive(&self, properties: &Json, members: &mut serde_json::Map<String, Json>) {
+    fn add_derived_fields(&self, properties: &Json, members: &mut serde_json::Map<String, Json>) {
         let _ = (properties, members);
     }
 
     /// Adds what REST shows of a pause after an upgrade. Each member is one of the extras too.
     fn show_pause(&self, object: &StoredObject, members: &mut serde_json::Map<String, Json>) {
-        if self.was_inert().is_some() {
-            members.insert("paused".to_owned(), pause::is_paused(object, self.was_inert()).into());
+        if self.detect_inert_settings().is_some() {
+            members
+                .insert("paused".to_owned(), pause::is_paused(object, self.detect_inert_settings()).into());
         }
     }
 
     /// The fields that REST shows beyond id, project, times and declared properties, with the JSON Schema of
     /// each.
-    fn extras(&self) -> &'static [Extra] {
+    fn list_extra_fields(&self) -> &'static [Extra] {
         &[]
     }
 }
@@ -414,13 +419,13 @@ impl TypeEntry {
             |properties| Schema { type_name: definition.name.into(), doc: definition.doc.into(), properties };
         let schema = Arc::new(of(properties.clone()));
         properties.extend(kind.rest_properties().into_iter().map(|(name, property)| (name.into(), property)));
-        if kind.versioned().is_some() {
+        if kind.describe_versions().is_some() {
             let doc = "A label for the version that this write creates.";
             properties.insert(LABEL.into(), PropertySchema::new(Kind::String, doc).nullable());
         }
         let stored = Arc::new(of(properties));
         let capabilities = capabilities(kind, &definition);
-        let versions = kind.versioned().map(Versions::dependents);
+        let versions = kind.describe_versions().map(Versions::dependents);
         Self { kind, definition, schema, stored, capabilities, versions }
     }
 
@@ -461,7 +466,7 @@ impl TypeEntry {
 
     /// The refusal of an id that is not there, or not for the caller: both in the same words.
     pub(crate) fn not_found(&self, id: &str) -> Refusal {
-        Refusal::new(self.kind.not_found(), format!("{} not found: {id}", self.definition.noun))
+        Refusal::new(self.kind.not_found_code(), format!("{} not found: {id}", self.definition.noun))
     }
 
     /// The schema of what an object holds, which is what the routes take and show.
@@ -476,14 +481,14 @@ impl TypeEntry {
             .filter(|(name, _)| properties.member(name).is_some())
             .map(|(name, _)| Path::root().key(name.clone()))
             .collect();
-        paths.extend(self.kind.sensitive(properties));
+        paths.extend(self.kind.find_credentials(properties));
         paths
     }
 
     /// The credentials that an earlier release stored in the clear. The object's next write seals them, or
     /// [`seal_unsealed`](Self::seal_unsealed).
     pub(crate) fn unsealed(&self, document: &Document) -> Vec<Path> {
-        let mut places = self.kind.sensitive(Node::Plain(&document.properties));
+        let mut places = self.kind.find_credentials(Node::Plain(&document.properties));
         places.retain(|place| !document.sealed.iter().any(|sealed| sealed.contains(place)));
         places
     }
@@ -511,7 +516,7 @@ impl TypeEntry {
                 references::at(properties, &[name], kind, &mut found);
             }
         }
-        self.kind.references(properties, &mut found);
+        self.kind.collect_references(properties, &mut found);
         found
     }
 
@@ -550,7 +555,7 @@ impl TypeRules for TypeEntry {
         let mut findings = Findings::default();
         self.kind.check_declared(Node::of(properties), &mut findings);
         self.kind.check(Node::of(properties), &mut findings);
-        self.kind.advise(&mut findings);
+        self.kind.warn_when_declared(&mut findings);
         crate::not_running::warn(self.name(), Node::of(properties), &mut findings);
         for mut diagnostic in findings.into_diagnostics() {
             diagnostic.path = context.base.join(&diagnostic.path);
@@ -559,7 +564,7 @@ impl TypeRules for TypeEntry {
     }
 
     fn sensitive(&self, properties: &Expr) -> Vec<Path> {
-        self.kind.sensitive(Node::of(properties))
+        self.kind.find_credentials(Node::of(properties))
     }
 }
 
@@ -589,7 +594,7 @@ fn capabilities(kind: &dyn PlatformType, definition: &Definition) -> TypeCapabil
         secrets: SecretKeeping::Provider,
         concurrency: Concurrency::Serial,
         outputs: Vec::new(),
-        credential_outputs: kind.signing().map(|_| SIGNING_SECRET.into()).into_iter().collect(),
+        credential_outputs: kind.needs_signing_secret().map(|_| SIGNING_SECRET.into()).into_iter().collect(),
         iam,
     }
 }

@@ -59,7 +59,7 @@ impl Platform {
                     actor_kind,
                     body: &body,
                 };
-                let answer = job_entry.kind().act(tx, act)?;
+                let answer = job_entry.kind().run_action(tx, act)?;
                 // An action's response need not be the object, so the object is read again for the check.
                 if let (Some(companion), Some(object)) = (&companion, tx.get(&id)?) {
                     companion.changed(&object)?;

@@ -73,7 +73,9 @@ impl Platform {
             let tell = Arc::clone(&told);
             let job: DomainJob = Box::new(move |tx| {
                 let existing = match &home {
-                    Some(project) => job_entry.kind().existing(tx, project, given.properties.expose())?,
+                    Some(project) => {
+                        job_entry.kind().find_existing(tx, project, given.properties.expose())?
+                    }
                     None => None,
                 };
                 if let Some(object) = existing {

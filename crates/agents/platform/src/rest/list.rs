@@ -241,7 +241,7 @@ fn filter(entry: &TypeEntry, name: &str, value: &str) -> Result<Filter, Refusal>
             Ok(Filter::Linked(Link { field: name.to_owned(), to: value.to_owned() }))
         }
         Some(property) if property.kind == Kind::String => Ok(Filter::Test(equals(name, value))),
-        _ => entry.kind().filter(name, value),
+        _ => entry.kind().parse_filter(name, value),
     }
 }
 

@@ -133,10 +133,10 @@ fn representation(entry: &TypeEntry) -> Json {
             members.insert(name.to_string(), one_of(forms, property));
         }
     }
-    if entry.kind().versioned().is_some() {
+    if entry.kind().describe_versions().is_some() {
         members.insert(VERSION.to_owned(), json!({ "type": "integer" }));
     }
-    for extra in entry.kind().extras() {
+    for extra in entry.kind().list_extra_fields() {
         let kind = if extra.nullable { json!([extra.kind, "null"]) } else { json!(extra.kind) };
         members.insert(extra.name.to_owned(), json!({ "type": kind }));
     }
@@ -149,7 +149,7 @@ fn representation(entry: &TypeEntry) -> Json {
                    deploy may revert the change.";
         members.insert("warning".to_owned(), json!({ "type": "string", "description": doc }));
     }
-    for name in entry.kind().revealed() {
+    for name in entry.kind().list_revealed_fields() {
         let doc = "Returned only once, on creation.";
         members.insert((*name).to_owned(), json!({ "type": "string", "description": doc }));
     }

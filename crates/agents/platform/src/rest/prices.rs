@@ -84,9 +84,9 @@ fn existing(
 ) -> Result<Option<formwork_store_core::StoredObject>, DomainError> {
     let now = tx.now()?;
     let mut members = given.properties.expose().as_object().cloned().unwrap_or_default();
-    entry.kind().complete(&mut members, now);
+    entry.kind().complete_properties(&mut members, now);
     let properties = Json::Object(members);
-    let Some(key) = entry.kind().keys(&properties).into_iter().next() else { return Ok(None) };
+    let Some(key) = entry.kind().build_unique_keys(&properties).into_iter().next() else { return Ok(None) };
     let Some(found) = tx.find(Some(project), TYPE, &key)? else { return Ok(None) };
     let was = Document::of(&found)?.properties;
     let from = properties["effective_from"].as_str().unwrap_or_default();

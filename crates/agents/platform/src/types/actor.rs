@@ -76,7 +76,7 @@ impl PlatformType for Actor {
         }
     }
 
-    fn act(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
+    fn run_action(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
         tags::act(tx, &act)
     }
 
@@ -100,16 +100,16 @@ impl PlatformType for Actor {
         tags::check(properties, findings);
     }
 
-    fn public(&self) -> &'static [&'static str] {
+    fn list_non_secret_properties(&self) -> &'static [&'static str] {
         &["external_id"]
     }
 
-    fn keys(&self, properties: &Json) -> Vec<UniqueKey> {
+    fn build_unique_keys(&self, properties: &Json) -> Vec<UniqueKey> {
         external_key(properties).into_iter().collect()
     }
 
     /// Creating an actor with a known external id returns the existing one.
-    fn existing(
+    fn find_existing(
         &self,
         tx: &mut dyn DomainTx,
         project: &ProjectId,

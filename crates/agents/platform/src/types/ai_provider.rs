@@ -113,7 +113,7 @@ impl PlatformType for AiProvider {
         crate::models::check_config(properties, findings);
     }
 
-    fn sensitive(&self, properties: Node<'_>) -> Vec<Path> {
+    fn find_credentials(&self, properties: Node<'_>) -> Vec<Path> {
         let key = properties.member("config").and_then(|config| config.member("apiKey"));
         // A whole reference or parameter says for itself whether it is secret.
         let is_credential = key.is_some_and(|key| !key.is_expression() || key.is_formula());

@@ -127,7 +127,7 @@ impl PlatformType for ApiKey {
         ]
     }
 
-    fn restricts(&self, property: &str, value: &Json) -> bool {
+    fn imposes_limit(&self, property: &str, value: &Json) -> bool {
         property == "policy_ids" && super::has_items(value)
     }
 
@@ -140,20 +140,24 @@ impl PlatformType for ApiKey {
         }
     }
 
-    fn advise(&self, findings: &mut Findings) {
+    fn warn_when_declared(&self, findings: &mut Findings) {
         let message = "No response or output shows the key of a declared `api_key`, so nothing can use it. Create a \
                        key with `create-api-key`";
         findings.warning(DiagnosticCode::InvalidValue, Path::root(), message);
     }
 
-    fn public(&self) -> &'static [&'static str] {
+    fn list_non_secret_properties(&self) -> &'static [&'static str] {
         // Whoever decides by them must be able to read them.
         &["policy_ids"]
     }
 
     /// A new key is minted under whoever asks for it: what they may do is the most it can. Nobody
     /// else may change what it may do: a limited key could lift its own limits.
-    fn accompany(&self, tx: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
+    fn prepare_write(
+        &self,
+        tx: &mut dyn DomainTx,
+        context: &mut WriteContext<'_>,
+    ) -> Result<(), DomainError> {
         let account = context.after[ApiKeyRecord::SERVICE_ACCOUNT].as_str();
         if context.before.is_some() {
             let is_maker = context.system.get(USER_ID) == Some(&json!(context.actor));
@@ -185,15 +189,15 @@ impl PlatformType for ApiKey {
         Ok(())
     }
 
-    fn depart(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
+    fn clean_up_after_delete(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
         tx.delete(&digest_record_id(&object.id)).map(drop)
     }
 
-    fn revealed(&self) -> &'static [&'static str] {
+    fn list_revealed_fields(&self) -> &'static [&'static str] {
         &[KEY]
     }
 
-    fn extras(&self) -> &'static [Extra] {
+    fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }
 }

@@ -86,7 +86,7 @@ impl PlatformType for Approval {
         marks(system, PAUSED).into_iter().chain(run).collect()
     }
 
-    fn accompany(&self, _: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
+    fn prepare_write(&self, _: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
         if let Some(run) = context.after.get(RUN_OF_APPROVAL).filter(|run| !run.is_null()) {
             context.system.insert(RUN_OF_APPROVAL.to_owned(), run.clone());
         }

@@ -58,7 +58,7 @@ impl PlatformType for Chat {
         }
     }
 
-    fn admit(
+    fn check_against_store(
         &self,
         tx: &mut dyn DomainTx,
         project: &ProjectId,

@@ -89,7 +89,7 @@ impl PlatformType for Conversation {
         }
     }
 
-    fn act(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
+    fn run_action(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
         if act.operation == ADD { add(tx, &act) } else { tags::act(tx, &act) }
     }
 

@@ -87,7 +87,7 @@ impl PlatformType for DatasetItem {
         }
     }
 
-    fn extras(&self) -> &'static [Extra] {
+    fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }
 }

@@ -80,7 +80,7 @@ impl PlatformType for File {
         }
     }
 
-    fn act(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
+    fn run_action(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
         tags::act(tx, &act)
     }
 
@@ -108,19 +108,23 @@ impl PlatformType for File {
         tags::check(properties, findings);
     }
 
-    fn names(&self) -> &'static [&'static str] {
+    fn list_name_properties(&self) -> &'static [&'static str] {
         &["prefix", "filename"]
     }
 
-    fn public(&self) -> &'static [&'static str] {
+    fn list_non_secret_properties(&self) -> &'static [&'static str] {
         &["prefix", "filename"]
     }
 
-    fn keys(&self, properties: &Json) -> Vec<UniqueKey> {
+    fn build_unique_keys(&self, properties: &Json) -> Vec<UniqueKey> {
         path_of(properties).map(path_key).into_iter().collect()
     }
 
-    fn accompany(&self, _tx: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
+    fn prepare_write(
+        &self,
+        _tx: &mut dyn DomainTx,
+        context: &mut WriteContext<'_>,
+    ) -> Result<(), DomainError> {
         let document = context.system.get(FILE_DOCUMENT).and_then(Json::as_str);
         if let Some(document) = document
             && (context.changes("prefix") || context.changes("filename"))
@@ -133,11 +137,11 @@ impl PlatformType for File {
         Ok(())
     }
 
-    fn depart(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
+    fn clean_up_after_delete(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
         delete_bytes(tx, object)
     }
 
-    fn extras(&self) -> &'static [Extra] {
+    fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }
 }

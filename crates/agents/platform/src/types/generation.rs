@@ -92,14 +92,14 @@ impl PlatformType for Generation {
         }
     }
 
-    fn act(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
+    fn run_action(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
         match act.operation {
             reported::PURGE_GENERATION => purge(tx, &act, CONTENT),
             _ => transcript(tx, &act),
         }
     }
 
-    fn withhold(
+    fn drop_unretained_content(
         &self,
         tx: &mut dyn DomainTx,
         project: &ProjectId,
@@ -108,7 +108,11 @@ impl PlatformType for Generation {
         reported::withhold(tx, project, properties, CONTENT)
     }
 
-    fn accompany(&self, tx: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
+    fn prepare_write(
+        &self,
+        tx: &mut dyn DomainTx,
+        context: &mut WriteContext<'_>,
+    ) -> Result<(), DomainError> {
         reported::mark(tx, context, CONTENT)
     }
 
@@ -120,7 +124,7 @@ impl PlatformType for Generation {
             .collect()
     }
 
-    fn extras(&self) -> &'static [Extra] {
+    fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }
 }

@@ -146,7 +146,7 @@ impl PlatformType for Guardrail {
     }
 
     /// A `document` in a body stands for all that it can hold: what it lacks is cleared.
-    fn read_body(&self, members: &mut Map<String, Json>) -> Result<(), Refusal> {
+    fn rewrite_body(&self, members: &mut Map<String, Json>) -> Result<(), Refusal> {
         let Some(document) = members.shift_remove(DOCUMENT) else { return Ok(()) };
         let Json::Object(document) = document else {
             return Err(Refusal::new(WireCode::ValidationFailed, "`document` must be an object"));
@@ -191,18 +191,18 @@ impl PlatformType for Guardrail {
         super::check_least(properties, "expires_in", 1, &Path::root(), findings);
     }
 
-    fn versioned(&self) -> Option<&'static Versions> {
+    fn describe_versions(&self) -> Option<&'static Versions> {
         Some(&version::GUARDRAIL)
     }
 
-    fn derive(&self, properties: &Json, members: &mut Map<String, Json>) {
+    fn add_derived_fields(&self, properties: &Json, members: &mut Map<String, Json>) {
         let stated = |name: &&&str| properties.get(**name).is_some_and(|value| !value.is_null());
         let document =
             IN_DOCUMENT.iter().filter(stated).map(|name| ((*name).to_owned(), properties[name].clone()));
         members.insert(DOCUMENT.to_owned(), Json::Object(document.collect()));
     }
 
-    fn extras(&self) -> &'static [Extra] {
+    fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }
 }

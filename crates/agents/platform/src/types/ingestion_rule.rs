@@ -108,22 +108,22 @@ impl PlatformType for IngestionRule {
         document::check_chunks(properties, findings);
     }
 
-    fn public(&self) -> &'static [&'static str] {
+    fn list_non_secret_properties(&self) -> &'static [&'static str] {
         &[GLOB]
     }
 
-    fn keys(&self, properties: &Json) -> Vec<UniqueKey> {
+    fn build_unique_keys(&self, properties: &Json) -> Vec<UniqueKey> {
         let glob = properties.get(GLOB).and_then(Json::as_str);
         glob.map(|glob| UniqueKey { key: GLOB.to_owned(), value: glob.to_owned() }).into_iter().collect()
     }
 
-    fn conflict(&self, _key: &str, properties: &Json) -> Option<Refusal> {
+    fn refuse_taken_key(&self, _key: &str, properties: &Json) -> Option<Refusal> {
         let glob = properties.get(GLOB).and_then(Json::as_str)?;
         let message = format!("An ingestion rule for '{glob}' already exists in this project.");
         Some(Refusal::new(WireCode::IngestionRuleGlobConflict, message))
     }
 
-    fn admit(
+    fn check_against_store(
         &self,
         tx: &mut dyn DomainTx,
         _project: &ProjectId,

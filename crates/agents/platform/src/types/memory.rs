@@ -54,7 +54,7 @@ impl PlatformType for Memory {
     }
 
     /// `tags` holds patterns, separated by commas; a memory passes if one of its tags matches one.
-    fn filter(&self, _name: &str, value: &str) -> Result<Filter, Refusal> {
+    fn parse_filter(&self, _name: &str, value: &str) -> Result<Filter, Refusal> {
         let patterns: Vec<String> = value.split(',').map(|pattern| pattern.trim().to_owned()).collect();
         Ok(Filter::Test(Box::new(move |document| {
             let tags = document.properties.get("tags").and_then(Json::as_array);

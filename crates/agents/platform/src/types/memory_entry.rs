@@ -81,11 +81,11 @@ impl PlatformType for MemoryEntry {
         check_texts(properties.member("tags"), &Path::of(["tags"]), findings);
     }
 
-    fn extras(&self) -> &'static [Extra] {
+    fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }
 
-    fn filter(&self, _name: &str, value: &str) -> Result<Filter, Refusal> {
+    fn parse_filter(&self, _name: &str, value: &str) -> Result<Filter, Refusal> {
         let include: bool = value.parse().map_err(|_| {
             Refusal::new(WireCode::ValidationFailed, "`include_invalidated` must be true or false")
         })?;

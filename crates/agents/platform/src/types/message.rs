@@ -127,11 +127,11 @@ impl PlatformType for Message {
         session::check_tool_context(properties, findings);
     }
 
-    fn keys(&self, properties: &Json) -> Vec<UniqueKey> {
+    fn build_unique_keys(&self, properties: &Json) -> Vec<UniqueKey> {
         idempotency(properties).into_iter().collect()
     }
 
-    fn existing(
+    fn find_existing(
         &self,
         tx: &mut dyn DomainTx,
         project: &ProjectId,
@@ -149,7 +149,11 @@ impl PlatformType for Message {
         [CONVERSATION_ID, ACTOR_ID].into_iter().filter_map(link).collect()
     }
 
-    fn accompany(&self, tx: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
+    fn prepare_write(
+        &self,
+        tx: &mut dyn DomainTx,
+        context: &mut WriteContext<'_>,
+    ) -> Result<(), DomainError> {
         let id = context.after.get("session_id").and_then(Json::as_str).unwrap_or_default();
         let Some(stored) = tx.get(id)? else { return Err(DomainError::NotFound { id: id.to_owned() }) };
         let session = Document::of(&stored)?;
@@ -177,11 +181,11 @@ impl PlatformType for Message {
         .map(drop)
     }
 
-    fn extras(&self) -> &'static [Extra] {
+    fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }
 
-    fn derive(&self, properties: &Json, members: &mut Map<String, Json>) {
+    fn add_derived_fields(&self, properties: &Json, members: &mut Map<String, Json>) {
         members.insert("content".to_owned(), json!(properties["message"].as_str()));
     }
 }

@@ -99,15 +99,15 @@ impl PlatformType for ModelRoute {
         check_least(properties, "cooldown_seconds", 1, &Path::root(), findings);
     }
 
-    fn public(&self) -> &'static [&'static str] {
+    fn list_non_secret_properties(&self) -> &'static [&'static str] {
         &["name"]
     }
 
-    fn references(&self, properties: &Json, found: &mut Vec<Reference>) {
+    fn collect_references(&self, properties: &Json, found: &mut Vec<Reference>) {
         references::at(properties, &["targets", "ai_provider_id"], RefKind::AiProvider, found);
     }
 
-    fn keys(&self, properties: &Json) -> Vec<UniqueKey> {
+    fn build_unique_keys(&self, properties: &Json) -> Vec<UniqueKey> {
         name_key(properties)
     }
 }

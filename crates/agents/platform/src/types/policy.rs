@@ -75,7 +75,7 @@ impl PlatformType for Policy {
         policy_document::check(document, &at, "Policy document is invalid: ", findings);
     }
 
-    fn public(&self) -> &'static [&'static str] {
+    fn list_non_secret_properties(&self) -> &'static [&'static str] {
         // Whoever decides by it must be able to read it.
         &["document"]
     }

@@ -86,7 +86,7 @@ impl PlatformType for ProjectPrice {
         }
     }
 
-    fn complete(&self, properties: &mut Map<String, Json>, now: Timestamp) {
+    fn complete_properties(&self, properties: &mut Map<String, Json>, now: Timestamp) {
         let moment = match properties.get(EFFECTIVE_FROM) {
             Some(given) => given.as_str().and_then(moment),
             None => Some(now),
@@ -96,16 +96,16 @@ impl PlatformType for ProjectPrice {
         }
     }
 
-    fn public(&self) -> &'static [&'static str] {
+    fn list_non_secret_properties(&self) -> &'static [&'static str] {
         &KEY
     }
 
-    fn keys(&self, properties: &Json) -> Vec<UniqueKey> {
+    fn build_unique_keys(&self, properties: &Json) -> Vec<UniqueKey> {
         let parts: Vec<&Json> = KEY.iter().map(|name| &properties[*name]).collect();
         vec![UniqueKey { key: "price".to_owned(), value: json!(parts).to_string() }]
     }
 
-    fn conflict(&self, _key: &str, properties: &Json) -> Option<Refusal> {
+    fn refuse_taken_key(&self, _key: &str, properties: &Json) -> Option<Refusal> {
         let [provider, model, component, from] =
             KEY.map(|name| properties[name].as_str().unwrap_or_default());
         let message =

@@ -92,17 +92,17 @@ impl PlatformType for Quota {
         }
     }
 
-    fn complete(&self, properties: &mut Map<String, Json>, _now: formwork_core_model::Timestamp) {
+    fn complete_properties(&self, properties: &mut Map<String, Json>, _now: formwork_core_model::Timestamp) {
         if properties.get("metric").and_then(Json::as_str) == Some(COST) {
             properties.entry("on_unpriced").or_insert_with(|| json!("block"));
         }
     }
 
-    fn public(&self) -> &'static [&'static str] {
+    fn list_non_secret_properties(&self) -> &'static [&'static str] {
         &["scope", "scope_ref", "metric", "window", "limit"]
     }
 
-    fn references(&self, properties: &Json, found: &mut Vec<Reference>) {
+    fn collect_references(&self, properties: &Json, found: &mut Vec<Reference>) {
         let kind = match properties.get("scope").and_then(Json::as_str) {
             Some("api_key") => RefKind::ApiKey,
             Some("agent") => RefKind::Agent,
@@ -112,7 +112,7 @@ impl PlatformType for Quota {
         references::at(properties, &["scope_ref"], kind, found);
     }
 
-    fn missing(&self, reference: &Reference) -> Refusal {
+    fn refuse_missing_reference(&self, reference: &Reference) -> Refusal {
         let noun = match reference.kind {
             RefKind::ApiKey => "API key",
             RefKind::Agent => "agent",
@@ -122,7 +122,7 @@ impl PlatformType for Quota {
         Refusal::new(WireCode::ValidationFailed, message)
     }
 
-    fn keys(&self, properties: &Json) -> Vec<UniqueKey> {
+    fn build_unique_keys(&self, properties: &Json) -> Vec<UniqueKey> {
         let parts: Vec<&Json> = ["scope", "scope_ref", "metric", "window"]
             .iter()
             .map(|name| properties.get(*name).unwrap_or(&Json::Null))
@@ -130,7 +130,7 @@ impl PlatformType for Quota {
         vec![UniqueKey { key: "budget".to_owned(), value: json!(parts).to_string() }]
     }
 
-    fn conflict(&self, _key: &str, properties: &Json) -> Option<Refusal> {
+    fn refuse_taken_key(&self, _key: &str, properties: &Json) -> Option<Refusal> {
         let text = |name: &str| properties.get(name).and_then(Json::as_str);
         let scope = text("scope")?;
         let metric = text("metric")?;
@@ -142,7 +142,7 @@ impl PlatformType for Quota {
         Some(Refusal::new(WireCode::QuotaConflict, message))
     }
 
-    fn extras(&self) -> &'static [Extra] {
+    fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }
 }

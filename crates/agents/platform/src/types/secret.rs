@@ -52,7 +52,7 @@ impl PlatformType for Secret {
         }
     }
 
-    fn extras(&self) -> &'static [Extra] {
+    fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }
 }

@@ -46,11 +46,11 @@ impl PlatformType for Trace {
         }
     }
 
-    fn act(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
+    fn run_action(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
         purge(tx, &act, CONTENT)
     }
 
-    fn withhold(
+    fn drop_unretained_content(
         &self,
         tx: &mut dyn DomainTx,
         project: &ProjectId,
@@ -59,7 +59,11 @@ impl PlatformType for Trace {
         reported::withhold(tx, project, properties, CONTENT)
     }
 
-    fn accompany(&self, tx: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
+    fn prepare_write(
+        &self,
+        tx: &mut dyn DomainTx,
+        context: &mut WriteContext<'_>,
+    ) -> Result<(), DomainError> {
         reported::mark(tx, context, CONTENT)
     }
 
@@ -68,7 +72,7 @@ impl PlatformType for Trace {
     }
 
     /// A trace that was reported has no count of its own. Its file is no record: the download routes serve the steps.
-    fn derive(&self, properties: &Json, members: &mut Map<String, Json>) {
+    fn add_derived_fields(&self, properties: &Json, members: &mut Map<String, Json>) {
         let id = if properties["steps"].is_array() { members.get("id").and_then(Json::as_str) } else { None };
         members.insert("file_id".to_owned(), id.map(|id| format!("file_{id}")).into());
         if members.get("step_count").is_none_or(Json::is_null) {
@@ -77,7 +81,7 @@ impl PlatformType for Trace {
         }
     }
 
-    fn extras(&self) -> &'static [Extra] {
+    fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }
 }

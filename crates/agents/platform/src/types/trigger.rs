@@ -86,11 +86,11 @@ impl PlatformType for Trigger {
         }
     }
 
-    fn signing(&self) -> Option<fn(&Json) -> bool> {
+    fn needs_signing_secret(&self) -> Option<fn(&Json) -> bool> {
         Some(|properties| properties.get("type").and_then(Json::as_str) == Some("webhook"))
     }
 
-    fn act(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
+    fn run_action(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
         match act.operation {
             "GetTriggerSecret" => signing::read(&act),
             trigger_firing::FIRE => trigger_firing::fire(tx, &act),
@@ -98,7 +98,7 @@ impl PlatformType for Trigger {
         }
     }
 
-    fn restricts(&self, property: &str, _: &Json) -> bool {
+    fn imposes_limit(&self, property: &str, _: &Json) -> bool {
         property == "policy_id"
     }
 
@@ -138,11 +138,11 @@ impl PlatformType for Trigger {
         WireCode::TriggerTypeImmutable
     }
 
-    fn public(&self) -> &'static [&'static str] {
+    fn list_non_secret_properties(&self) -> &'static [&'static str] {
         &["name", "type", "target_type", "target_id", "cron"]
     }
 
-    fn references(&self, properties: &Json, found: &mut Vec<Reference>) {
+    fn collect_references(&self, properties: &Json, found: &mut Vec<Reference>) {
         let kind = match properties.get("target_type").and_then(Json::as_str) {
             Some("agent") => RefKind::Agent,
             Some("eval") => RefKind::Eval,
@@ -153,7 +153,7 @@ impl PlatformType for Trigger {
         references::at(properties, &["target_id"], kind, found);
     }
 
-    fn missing(&self, reference: &Reference) -> Refusal {
+    fn refuse_missing_reference(&self, reference: &Reference) -> Refusal {
         let refusal = reference.missing();
         if reference.property() == "target_id" {
             return Refusal { code: WireCode::TriggerTargetNotFound, ..refusal };
@@ -161,11 +161,11 @@ impl PlatformType for Trigger {
         refusal
     }
 
-    fn keys(&self, properties: &Json) -> Vec<UniqueKey> {
+    fn build_unique_keys(&self, properties: &Json) -> Vec<UniqueKey> {
         name_key(properties)
     }
 
-    fn admit(
+    fn check_against_store(
         &self,
         tx: &mut dyn DomainTx,
         _project: &ProjectId,
@@ -187,7 +187,11 @@ impl PlatformType for Trigger {
 
     /// A trigger's firings run as the caller who last set what it does, so nobody can use a trigger to act as someone
     /// else.
-    fn accompany(&self, tx: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
+    fn prepare_write(
+        &self,
+        tx: &mut dyn DomainTx,
+        context: &mut WriteContext<'_>,
+    ) -> Result<(), DomainError> {
         if ACTION_PROPERTIES.iter().any(|property| context.changes(property)) {
             context.system.insert(CREATED_BY.to_owned(), json!(context.actor));
         }
@@ -199,15 +203,15 @@ impl PlatformType for Trigger {
         Ok(())
     }
 
-    fn depart(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
+    fn clean_up_after_delete(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
         queue::remove(tx, &object.id)
     }
 
-    fn was_inert(&self) -> Option<fn(&Json) -> bool> {
+    fn detect_inert_settings(&self) -> Option<fn(&Json) -> bool> {
         Some(|properties| properties["type"] == "event")
     }
 
-    fn extras(&self) -> &'static [Extra] {
+    fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }
 }

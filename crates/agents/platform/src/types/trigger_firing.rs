@@ -89,7 +89,7 @@ impl PlatformType for TriggerFiring {
         Some("trigger_id")
     }
 
-    fn depart(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
+    fn clean_up_after_delete(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
         queue::remove(tx, &object.id)
     }
 
@@ -97,7 +97,7 @@ impl PlatformType for TriggerFiring {
         super::queued::links(system, &[firings::MINUTE])
     }
 
-    fn extras(&self) -> &'static [Extra] {
+    fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }
 }

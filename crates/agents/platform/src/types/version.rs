@@ -172,23 +172,23 @@ impl PlatformType for Versions {
         Some(self.of[0])
     }
 
-    fn extras(&self) -> &'static [Extra] {
+    fn list_extra_fields(&self) -> &'static [Extra] {
         if self.name == AGENT.name { &EXTRAS } else { &EXTRAS[..2] }
     }
 
-    fn derive(&self, properties: &Json, members: &mut Map<String, Json>) {
+    fn add_derived_fields(&self, properties: &Json, members: &mut Map<String, Json>) {
         let mut config = properties[PROPERTIES].clone();
         // SOAT's clients read a guardrail's version as `config.document`.
         if self.name == GUARDRAIL.name
             && let Some(config) = config.as_object_mut()
         {
-            Guardrail.derive(&properties[PROPERTIES], config);
+            Guardrail.add_derived_fields(&properties[PROPERTIES], config);
         }
         members.insert("config".to_owned(), config);
         members.insert("label".to_owned(), properties[LABEL].clone());
     }
 
-    fn act(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
+    fn run_action(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
         let of = act.object.doc["properties"][self.of[0]].as_str().unwrap_or_default();
         let object = tx.get(of)?.filter(|object| object.project == act.object.project);
         let object = object.ok_or_else(|| DomainError::NotFound { id: of.to_owned() })?;

@@ -85,43 +85,47 @@ impl PlatformType for Webhook {
         vec![("active", active), ("policy_id", policy.nullable().refers_to("policy"))]
     }
 
-    fn sensitive(&self, properties: Node<'_>) -> Vec<Path> {
+    fn find_credentials(&self, properties: Node<'_>) -> Vec<Path> {
         if webhook_url::is_secret(properties) { vec![Path::of(["url"])] } else { Vec::new() }
     }
 
-    fn signing(&self) -> Option<fn(&Json) -> bool> {
+    fn needs_signing_secret(&self) -> Option<fn(&Json) -> bool> {
         Some(|_| true)
     }
 
-    fn act(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
+    fn run_action(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
         match act.operation {
             "GetWebhookSecret" => signing::read(&act),
             _ => signing::rotate(tx, &act),
         }
     }
 
-    fn accompany(&self, tx: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
+    fn prepare_write(
+        &self,
+        tx: &mut dyn DomainTx,
+        context: &mut WriteContext<'_>,
+    ) -> Result<(), DomainError> {
         pause::mark_new(context.before, context.system);
         subscriber::note_subscriber(context);
         audit_cursor::follow(tx, context.id, context.after, context.system)
     }
 
-    fn depart(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
+    fn clean_up_after_delete(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
         queue::remove(tx, &object.id)
     }
 
-    fn was_inert(&self) -> Option<fn(&Json) -> bool> {
+    fn detect_inert_settings(&self) -> Option<fn(&Json) -> bool> {
         Some(|properties| !names::once_unsent(properties).is_empty())
     }
 
     /// `paused` is about the whole webhook, which may still get the events that it always got.
     fn show_pause(&self, object: &StoredObject, members: &mut Map<String, Json>) {
-        if pause::is_dormant(object, self.was_inert()) {
+        if pause::is_dormant(object, self.detect_inert_settings()) {
             members.insert(PAUSED_EVENTS.to_owned(), json!(names::once_unsent(&object.doc["properties"])));
         }
     }
 
-    fn extras(&self) -> &'static [Extra] {
+    fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }
 

@@ -63,19 +63,19 @@ impl PlatformType for WebhookDelivery {
     }
 
     /// Queues the same payload as a new delivery.
-    fn act(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
+    fn run_action(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
         representation(act.entry, &events::redeliver(tx, &act.object)?)
     }
 
-    fn depart(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
+    fn clean_up_after_delete(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
         queue::remove(tx, &object.id)
     }
 
-    fn filter(&self, name: &str, value: &str) -> Result<Filter, Refusal> {
+    fn parse_filter(&self, name: &str, value: &str) -> Result<Filter, Refusal> {
         queued::filter(name, value)
     }
 
-    fn extras(&self) -> &'static [Extra] {
+    fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }
 }

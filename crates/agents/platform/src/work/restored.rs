@@ -129,7 +129,7 @@ pub fn discard(
             actor_kind: CallerKind::User,
             body,
         };
-        return entry.kind().act(tx, cancel).map(drop);
+        return entry.kind().run_action(tx, cancel).map(drop);
     }
     queue::remove(tx, id)?;
     let now = iso(tx.now()?);

@@ -11,13 +11,15 @@ use serde_json::json;
 
 /// Whether an object, or a part of its settings, waits for an operator to resume it.
 pub fn is_paused(object: &StoredObject) -> bool {
-    pause::is_paused(object, registry::catalog().was_inert(&object.type_name))
+    pause::is_paused(object, registry::catalog().detect_inert_settings(&object.type_name))
 }
 
 /// The routes of the types that can be paused.
 pub fn pausable() -> impl Iterator<Item = &'static RestRoute> {
     let entries = registry::catalog().entries();
-    entries.filter(|entry| entry.kind().was_inert().is_some()).map(|entry| entry.definition().route)
+    entries
+        .filter(|entry| entry.kind().detect_inert_settings().is_some())
+        .map(|entry| entry.definition().route)
 }
 
 /// Resumes a paused object. Events and times that passed meanwhile are not made up for.

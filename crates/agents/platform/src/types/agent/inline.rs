@@ -60,7 +60,7 @@ pub(super) fn check(
 /// The paths of the credentials in an agent's inline tools.
 pub(super) fn sensitive(tool_type: &TypeEntry, agent: Node<'_>) -> Vec<Path> {
     let places = |(at, tool): (Path, Node<'_>)| {
-        tool_type.kind().sensitive(tool).into_iter().map(move |place| at.key("tool").join(&place))
+        tool_type.kind().find_credentials(tool).into_iter().map(move |place| at.key("tool").join(&place))
     };
     tools(agent).flat_map(places).collect()
 }
@@ -69,7 +69,7 @@ pub(super) fn sensitive(tool_type: &TypeEntry, agent: Node<'_>) -> Vec<Path> {
 pub(super) fn references(tool_type: &TypeEntry, agent: &Json, found: &mut Vec<Reference>) {
     let mut own = Vec::new();
     for tool in tools(Node::Plain(agent)).filter_map(|(_, tool)| tool.json()) {
-        tool_type.kind().references(tool, &mut own);
+        tool_type.kind().collect_references(tool, &mut own);
     }
     found.extend(
         own.into_iter().map(|reference| Reference { field: format!("{BINDINGS}.tool"), ..reference }),

@@ -99,7 +99,7 @@ impl PlatformType for Agent {
         }
     }
 
-    fn restricts(&self, property: &str, value: &Json) -> bool {
+    fn imposes_limit(&self, property: &str, value: &Json) -> bool {
         match property {
             "guardrail_ids" | "active_tool_ids" => super::has_items(value),
             "trace_content_mode" => value == "none",
@@ -124,7 +124,7 @@ impl PlatformType for Agent {
         inline::refuse(properties, findings);
     }
 
-    fn sensitive(&self, properties: Node<'_>) -> Vec<Path> {
+    fn find_credentials(&self, properties: Node<'_>) -> Vec<Path> {
         inline::sensitive((self.tool)(), properties)
     }
 
@@ -132,7 +132,7 @@ impl PlatformType for Agent {
         if property == "output_schema" { WireCode::InvalidOutputSchema } else { WireCode::ValidationFailed }
     }
 
-    fn references(&self, properties: &Json, found: &mut Vec<Reference>) {
+    fn collect_references(&self, properties: &Json, found: &mut Vec<Reference>) {
         let nested: [(&[&str], RefKind); 6] = [
             (&["tool_bindings", "tool_id"], RefKind::Tool),
             (&["step_rules", "active_tool_ids"], RefKind::Tool),
@@ -147,7 +147,7 @@ impl PlatformType for Agent {
         inline::references((self.tool)(), properties, found);
     }
 
-    fn admit(
+    fn check_against_store(
         &self,
         tx: &mut dyn DomainTx,
         project: &ProjectId,
@@ -161,11 +161,11 @@ impl PlatformType for Agent {
         &["ai_provider_id", "model_route_id"]
     }
 
-    fn versioned(&self) -> Option<&'static Versions> {
+    fn describe_versions(&self) -> Option<&'static Versions> {
         Some(&version::AGENT)
     }
 
-    fn extras(&self) -> &'static [Extra] {
+    fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }
 }

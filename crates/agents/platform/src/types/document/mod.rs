@@ -136,7 +136,7 @@ impl PlatformType for Document {
         }
     }
 
-    fn act(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
+    fn run_action(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
         tags::act(tx, &act)
     }
 
@@ -145,11 +145,11 @@ impl PlatformType for Document {
         check_chunks(properties, findings);
     }
 
-    fn names(&self) -> &'static [&'static str] {
+    fn list_name_properties(&self) -> &'static [&'static str] {
         &["path", "filename", "title"]
     }
 
-    fn public(&self) -> &'static [&'static str] {
+    fn list_non_secret_properties(&self) -> &'static [&'static str] {
         &["path", "chunk_strategy", "chunk_size", "chunk_overlap"]
     }
 
@@ -158,11 +158,15 @@ impl PlatformType for Document {
         file.map(|to| Link { field: FILE_ID.to_owned(), to: to.to_owned() }).into_iter().collect()
     }
 
-    fn owned(&self) -> &'static [&'static str] {
+    fn list_owned_members(&self) -> &'static [&'static str] {
         &[FILE_ID]
     }
 
-    fn accompany(&self, tx: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
+    fn prepare_write(
+        &self,
+        tx: &mut dyn DomainTx,
+        context: &mut WriteContext<'_>,
+    ) -> Result<(), DomainError> {
         match Ingestion::within(context.system) {
             Some(state) => follow_edit(tx, context, state)?,
             // Such a document was not created from a text, so its file must not be overwritten with one.
@@ -185,11 +189,11 @@ impl PlatformType for Document {
         Ok(())
     }
 
-    fn extras(&self) -> &'static [Extra] {
+    fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }
 
-    fn filter(&self, _name: &str, value: &str) -> Result<Filter, Refusal> {
+    fn parse_filter(&self, _name: &str, value: &str) -> Result<Filter, Refusal> {
         let prefix = value.to_owned();
         Ok(Filter::Test(Box::new(move |document| {
             let path = document.properties.get("path").and_then(Json::as_str);

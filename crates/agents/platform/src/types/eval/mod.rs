@@ -76,16 +76,16 @@ impl PlatformType for Eval {
         scorers::check(properties, findings);
     }
 
-    fn public(&self) -> &'static [&'static str] {
+    fn list_non_secret_properties(&self) -> &'static [&'static str] {
         &["name"]
     }
 
-    fn references(&self, properties: &Json, found: &mut Vec<Reference>) {
+    fn collect_references(&self, properties: &Json, found: &mut Vec<Reference>) {
         references::at(properties, &["scorers", "tool_id"], RefKind::Tool, found);
         references::at(properties, &["scorers", "ai_provider_id"], RefKind::AiProvider, found);
     }
 
-    fn missing(&self, reference: &Reference) -> Refusal {
+    fn refuse_missing_reference(&self, reference: &Reference) -> Refusal {
         match reference.kind {
             RefKind::Agent | RefKind::Dataset => {
                 let field = &reference.field;
@@ -98,11 +98,11 @@ impl PlatformType for Eval {
         }
     }
 
-    fn keys(&self, properties: &Json) -> Vec<UniqueKey> {
+    fn build_unique_keys(&self, properties: &Json) -> Vec<UniqueKey> {
         super::name_key(properties)
     }
 
-    fn admit(
+    fn check_against_store(
         &self,
         tx: &mut dyn DomainTx,
         project: &ProjectId,

@@ -106,13 +106,17 @@ impl PlatformType for EvalRun {
         Some("eval_id")
     }
 
-    fn act(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
+    fn run_action(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
         queued::cancel(tx, &act, &CANCELLING)
     }
 
     /// A run is of the cases that the dataset has, and of the version that the agent has, when it is
     /// asked for. One of no cases would say nothing.
-    fn accompany(&self, tx: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
+    fn prepare_write(
+        &self,
+        tx: &mut dyn DomainTx,
+        context: &mut WriteContext<'_>,
+    ) -> Result<(), DomainError> {
         queued::queue(context.system);
         let id = context.after.get("eval_id").and_then(Json::as_str).unwrap_or_default();
         let Some(eval) = tx.get(id)? else { return Err(DomainError::NotFound { id: id.to_owned() }) };
@@ -139,15 +143,15 @@ impl PlatformType for EvalRun {
         Ok(())
     }
 
-    fn depart(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
+    fn clean_up_after_delete(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
         queue::remove(tx, &object.id)
     }
 
-    fn filter(&self, name: &str, value: &str) -> Result<Filter, Refusal> {
+    fn parse_filter(&self, name: &str, value: &str) -> Result<Filter, Refusal> {
         queued::filter(name, value)
     }
 
-    fn extras(&self) -> &'static [Extra] {
+    fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }
 }

@@ -79,15 +79,15 @@ impl PlatformType for Orchestration {
         }
     }
 
-    fn versioned(&self) -> Option<&'static Versions> {
+    fn describe_versions(&self) -> Option<&'static Versions> {
         Some(&version::ORCHESTRATION)
     }
 
-    fn not_found(&self) -> WireCode {
+    fn not_found_code(&self) -> WireCode {
         WireCode::OrchestrationNotFound
     }
 
-    fn accompany(&self, _: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
+    fn prepare_write(&self, _: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
         context.system.insert(CHECKS_STATE.to_owned(), true.into());
         Ok(())
     }
@@ -107,7 +107,7 @@ impl PlatformType for Orchestration {
         flow::check(&graph, properties.member("state_schema"), findings);
     }
 
-    fn references(&self, properties: &Json, found: &mut Vec<Reference>) {
+    fn collect_references(&self, properties: &Json, found: &mut Vec<Reference>) {
         for (name, kind) in [
             ("agent_id", RefKind::Agent),
             ("tool_id", RefKind::Tool),

@@ -101,16 +101,20 @@ impl PlatformType for OrchestrationRun {
         Some("orchestration_id")
     }
 
-    fn not_found(&self) -> WireCode {
+    fn not_found_code(&self) -> WireCode {
         WireCode::OrchestrationRunNotFound
     }
 
-    fn act(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
+    fn run_action(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
         queued::cancel(tx, &act, &CANCELLING)
     }
 
     /// A run is of the version that the orchestration has when it is asked for.
-    fn accompany(&self, tx: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
+    fn prepare_write(
+        &self,
+        tx: &mut dyn DomainTx,
+        context: &mut WriteContext<'_>,
+    ) -> Result<(), DomainError> {
         queued::queue(context.system);
         let id = context.after.get("orchestration_id").and_then(Json::as_str).unwrap_or_default();
         if let Some(orchestration) = tx.get(id)? {
@@ -121,7 +125,7 @@ impl PlatformType for OrchestrationRun {
         Ok(())
     }
 
-    fn depart(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
+    fn clean_up_after_delete(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
         queue::remove(tx, &object.id)
     }
 
@@ -138,11 +142,11 @@ impl PlatformType for OrchestrationRun {
             .collect()
     }
 
-    fn filter(&self, name: &str, value: &str) -> Result<Filter, Refusal> {
+    fn parse_filter(&self, name: &str, value: &str) -> Result<Filter, Refusal> {
         queued::filter(name, value)
     }
 
-    fn extras(&self) -> &'static [Extra] {
+    fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }
 }

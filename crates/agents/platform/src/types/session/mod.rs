@@ -171,7 +171,7 @@ impl PlatformType for Session {
         check_tool_context(properties, findings);
     }
 
-    fn public(&self) -> &'static [&'static str] {
+    fn list_non_secret_properties(&self) -> &'static [&'static str] {
         &["agent_id", "actor_id", "inactivity_ttl_seconds", "status"]
     }
 
@@ -183,18 +183,22 @@ impl PlatformType for Session {
         [CONVERSATION_ID, fork::FROM].into_iter().filter_map(link).collect()
     }
 
-    fn act(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
+    fn run_action(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
         match act.operation {
             fork::FORK => fork::fork(tx, &act),
             _ => tags::act(tx, &act),
         }
     }
 
-    fn owned(&self) -> &'static [&'static str] {
+    fn list_owned_members(&self) -> &'static [&'static str] {
         &[CONVERSATION_ID]
     }
 
-    fn accompany(&self, tx: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
+    fn prepare_write(
+        &self,
+        tx: &mut dyn DomainTx,
+        context: &mut WriteContext<'_>,
+    ) -> Result<(), DomainError> {
         if context.changes("status") && context.after["status"] == "open" {
             refuse_second(tx, context)?;
         }
@@ -207,7 +211,7 @@ impl PlatformType for Session {
         Ok(())
     }
 
-    fn extras(&self) -> &'static [Extra] {
+    fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }
 }

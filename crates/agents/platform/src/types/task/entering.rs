@@ -210,7 +210,7 @@ pub(crate) fn cancel_run(
         actor_kind: CallerKind::User,
         body,
     };
-    entry.kind().act(tx, cancel).map(drop)
+    entry.kind().run_action(tx, cancel).map(drop)
 }
 
 /// The tasks that wait for a run or an approval.

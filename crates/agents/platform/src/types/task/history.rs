@@ -121,7 +121,7 @@ impl PlatformType for TaskTransition {
         }
     }
 
-    fn derive(&self, properties: &Json, members: &mut Map<String, Json>) {
+    fn add_derived_fields(&self, properties: &Json, members: &mut Map<String, Json>) {
         members.insert("note".to_owned(), properties["comment"].clone());
     }
 

@@ -123,15 +123,15 @@ impl PlatformType for Task {
         }
     }
 
-    fn not_found(&self) -> WireCode {
+    fn not_found_code(&self) -> WireCode {
         WireCode::TaskNotFound
     }
 
-    fn read_body(&self, members: &mut Map<String, Json>) -> Result<(), Refusal> {
+    fn rewrite_body(&self, members: &mut Map<String, Json>) -> Result<(), Refusal> {
         resolve_alias(members, "title", "name")
     }
 
-    fn derive(&self, properties: &Json, members: &mut Map<String, Json>) {
+    fn add_derived_fields(&self, properties: &Json, members: &mut Map<String, Json>) {
         members.insert("title".to_owned(), properties["name"].clone());
     }
 
@@ -140,12 +140,16 @@ impl PlatformType for Task {
         check_length(properties, "assignee", LONGEST_NAME, findings);
     }
 
-    fn act(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
+    fn run_action(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
         transition::act(tx, &act)
     }
 
     /// A task goes by its workflow as that is now.
-    fn accompany(&self, tx: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
+    fn prepare_write(
+        &self,
+        tx: &mut dyn DomainTx,
+        context: &mut WriteContext<'_>,
+    ) -> Result<(), DomainError> {
         // An approver decides on the payload that the task had when the approval was asked for.
         if let Some(approval) = queued::of(context.system, "gate")["approval_id"].as_str()
             && context.changes("payload")
@@ -176,11 +180,11 @@ impl PlatformType for Task {
         queued::links(system, &[OPEN_IN]).into_iter().chain(awaited).collect()
     }
 
-    fn filter(&self, name: &str, value: &str) -> Result<Filter, Refusal> {
+    fn parse_filter(&self, name: &str, value: &str) -> Result<Filter, Refusal> {
         queued::system_filter(&[STATE, STATUS], name, value)
     }
 
-    fn extras(&self) -> &'static [Extra] {
+    fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }
 }

@@ -102,7 +102,7 @@ impl PlatformType for Tool {
         }
     }
 
-    fn restricts(&self, property: &str, value: &Json) -> bool {
+    fn imposes_limit(&self, property: &str, value: &Json) -> bool {
         match property {
             "guardrail_ids" | "denied_actions" => super::has_items(value),
             other => matches!(other, "actions" | "context_keys"),
@@ -123,11 +123,11 @@ impl PlatformType for Tool {
         }
     }
 
-    fn sensitive(&self, properties: Node<'_>) -> Vec<Path> {
+    fn find_credentials(&self, properties: Node<'_>) -> Vec<Path> {
         sensitive::places(properties)
     }
 
-    fn references(&self, properties: &Json, found: &mut Vec<Reference>) {
+    fn collect_references(&self, properties: &Json, found: &mut Vec<Reference>) {
         references::at(properties, &["pipeline", "steps", "tool_id"], RefKind::Tool, found);
         for_each_tool(Node::Plain(properties), &mut |at, tool| {
             for part in ["execute", "mcp"] {
@@ -139,7 +139,7 @@ impl PlatformType for Tool {
         });
     }
 
-    fn admit(
+    fn check_against_store(
         &self,
         tx: &mut dyn DomainTx,
         project: &ProjectId,

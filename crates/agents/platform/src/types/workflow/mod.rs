@@ -95,19 +95,19 @@ impl PlatformType for Workflow {
         }
     }
 
-    fn versioned(&self) -> Option<&'static Versions> {
+    fn describe_versions(&self) -> Option<&'static Versions> {
         Some(&version::WORKFLOW)
     }
 
-    fn was_inert(&self) -> Option<fn(&Json) -> bool> {
+    fn detect_inert_settings(&self) -> Option<fn(&Json) -> bool> {
         Some(has_automation)
     }
 
-    fn extras(&self) -> &'static [Extra] {
+    fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }
 
-    fn not_found(&self) -> WireCode {
+    fn not_found_code(&self) -> WireCode {
         WireCode::WorkflowNotFound
     }
 
@@ -118,11 +118,11 @@ impl PlatformType for Workflow {
         }
     }
 
-    fn public(&self) -> &'static [&'static str] {
+    fn list_non_secret_properties(&self) -> &'static [&'static str] {
         &["name"]
     }
 
-    fn references(&self, properties: &Json, found: &mut Vec<Reference>) {
+    fn collect_references(&self, properties: &Json, found: &mut Vec<Reference>) {
         for (name, kind) in [
             ("agent_id", RefKind::Agent),
             ("orchestration_id", RefKind::Orchestration),
@@ -132,11 +132,11 @@ impl PlatformType for Workflow {
         }
     }
 
-    fn missing(&self, reference: &Reference) -> Refusal {
+    fn refuse_missing_reference(&self, reference: &Reference) -> Refusal {
         Refusal { code: INVALID, ..reference.missing() }
     }
 
-    fn keys(&self, properties: &Json) -> Vec<UniqueKey> {
+    fn build_unique_keys(&self, properties: &Json) -> Vec<UniqueKey> {
         name_key(properties)
     }
 }
