@@ -47,6 +47,7 @@ static DEPENDENTS: [Dependents; 3] = [
 ];
 
 impl PlatformType for Actor {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
@@ -76,14 +77,17 @@ impl PlatformType for Actor {
         }
     }
 
+    /// Reads, replaces or merges the tags.
     fn run_action(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
         tags::act(tx, &act)
     }
 
+    /// Adds `tags`, which the REST API accepts and templates cannot declare.
     fn rest_properties(&self) -> Vec<(&'static str, PropertySchema)> {
         vec![("tags", tags::property())]
     }
 
+    /// Checks the name and the tags, and that `agent_id` and `chat_id` are not both set.
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         if properties.member("name").and_then(Node::text).is_some_and(|name| name.trim().is_empty()) {
             let message = "Actor field 'name' must be a non-empty string";
@@ -100,10 +104,12 @@ impl PlatformType for Actor {
         tags::check(properties, findings);
     }
 
+    /// The external id is a unique key, so it cannot be secret.
     fn list_non_secret_properties(&self) -> &'static [&'static str] {
         &["external_id"]
     }
 
+    /// Makes the external id, if there is one, unique in the project.
     fn build_unique_keys(&self, properties: &Json) -> Vec<UniqueKey> {
         external_key(properties).into_iter().collect()
     }

@@ -70,6 +70,7 @@ static DEPENDENTS: [Dependents; 4] = [
 ];
 
 impl PlatformType for AiProvider {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         Definition {
             name: "ai_provider",
@@ -109,10 +110,12 @@ impl PlatformType for AiProvider {
         }
     }
 
+    /// Warns about keys of `config` that are reserved, or that this kind of provider ignores.
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         crate::models::check_config(properties, findings);
     }
 
+    /// Treats `config.apiKey` as a credential, which is stored encrypted.
     fn find_credentials(&self, properties: Node<'_>) -> Vec<Path> {
         let key = properties.member("config").and_then(|config| config.member("apiKey"));
         // A whole reference or parameter says for itself whether it is secret.

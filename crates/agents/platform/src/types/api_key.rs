@@ -86,6 +86,7 @@ pub fn credential_lifetime(text: &str) -> Result<u64, &'static str> {
 }
 
 impl PlatformType for ApiKey {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         Definition {
             name: NAME,
@@ -114,8 +115,9 @@ impl PlatformType for ApiKey {
         }
     }
 
-    /// Both are fixed, so a key can neither extend its life nor change its owner. The caller's right to use the
-    /// service account is checked before the request gets here.
+    /// Adds the lifetime and the service account, which templates cannot declare. Both are immutable, so a key can
+    /// neither extend its life nor change its owner. The caller's right to use the service account is checked before
+    /// the request gets here.
     fn rest_properties(&self) -> Vec<(&'static str, PropertySchema)> {
         let fixed = |doc: &str| PropertySchema::new(Kind::String, doc).nullable().create_only();
         vec![
@@ -127,10 +129,12 @@ impl PlatformType for ApiKey {
         ]
     }
 
+    /// A non-empty list of policies limits a key, so clearing it widens the key's permissions.
     fn imposes_limit(&self, property: &str, value: &Json) -> bool {
         property == "policy_ids" && super::has_items(value)
     }
 
+    /// Checks that the policy ids are strings, and that `expires_in` is a duration within range.
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         check_texts(properties.member("policy_ids"), &Path::of(["policy_ids"]), findings);
         if let Some(Err(message)) =
@@ -140,19 +144,23 @@ impl PlatformType for ApiKey {
         }
     }
 
+    /// Warns that a key which a template declares is unusable, because its value is never returned.
     fn warn_when_declared(&self, findings: &mut Findings) {
         let message = "No response or output shows the key of a declared `api_key`, so nothing can use it. Create a \
                        key with `create-api-key`";
         findings.warning(DiagnosticCode::InvalidValue, Path::root(), message);
     }
 
+    /// The policy ids cannot be secret.
     fn list_non_secret_properties(&self) -> &'static [&'static str] {
         // Whoever decides by them must be able to read them.
         &["policy_ids"]
     }
 
-    /// A new key is minted under whoever asks for it: what they may do is the most it can. Nobody
-    /// else may change what it may do: a limited key could lift its own limits.
+    /// On create, generates the key and stores its owner, expiry, prefix and digest. The owner is the service
+    /// account, or else the caller, and the key never has more permissions than its owner.
+    ///
+    /// On update, lets only the owner change the policies: otherwise a limited key could lift its own limits.
     fn prepare_write(
         &self,
         tx: &mut dyn DomainTx,
@@ -189,14 +197,17 @@ impl PlatformType for ApiKey {
         Ok(())
     }
 
+    /// Deletes the digest record by which authentication finds the key.
     fn clean_up_after_delete(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
         tx.delete(&digest_record_id(&object.id)).map(drop)
     }
 
+    /// The key itself is returned only in the response that creates it.
     fn list_revealed_fields(&self) -> &'static [&'static str] {
         &[KEY]
     }
 
+    /// The read-only fields that REST responses add to the properties.
     fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }

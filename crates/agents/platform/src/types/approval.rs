@@ -22,6 +22,7 @@ static ROUTE: RestRoute = RestRoute {
 };
 
 impl PlatformType for Approval {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         let object = |doc: &'static str| PropertySchema::new(Kind::Object, doc);
@@ -80,12 +81,14 @@ impl PlatformType for Approval {
         }
     }
 
+    /// Indexes the approval as waiting, if it is, and under its orchestration run.
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
         let run = system.get(RUN_OF_APPROVAL).and_then(Json::as_str);
         let run = run.map(|to| Link { field: RUN_OF_APPROVAL.to_owned(), to: to.to_owned() });
         marks(system, PAUSED).into_iter().chain(run).collect()
     }
 
+    /// Copies the id of the orchestration run to the system part, from which `system_links` indexes it.
     fn prepare_write(&self, _: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
         if let Some(run) = context.after.get(RUN_OF_APPROVAL).filter(|run| !run.is_null()) {
             context.system.insert(RUN_OF_APPROVAL.to_owned(), run.clone());

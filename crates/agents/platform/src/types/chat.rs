@@ -27,6 +27,7 @@ static DEPENDENTS: [Dependents; 1] =
     [Dependents { type_name: "actor", fields: &["chat_id"], rule: DependentRule::Detach }];
 
 impl PlatformType for Chat {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc).nullable().create_only();
         Definition {
@@ -51,6 +52,7 @@ impl PlatformType for Chat {
         }
     }
 
+    /// Rejects a model without a provider.
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         if properties.member("model").is_some() && properties.member("ai_provider_id").is_none() {
             let message = "model requires an ai_provider_id; a model is named within its provider.";
@@ -58,6 +60,7 @@ impl PlatformType for Chat {
         }
     }
 
+    /// Checks that the chat has a model: its own, its provider's default, or that of the project's default route.
     fn check_against_store(
         &self,
         tx: &mut dyn DomainTx,
@@ -67,6 +70,7 @@ impl PlatformType for Chat {
         model_choice::admit(tx, project, properties, "A chat", self.model_bindings())
     }
 
+    /// A chat without a provider uses its project's default model route.
     fn model_bindings(&self) -> &'static [&'static str] {
         &["ai_provider_id"]
     }

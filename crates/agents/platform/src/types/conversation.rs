@@ -66,6 +66,7 @@ static DEPENDENTS: [Dependents; 1] =
     [Dependents { type_name: "message", fields: &["conversation_id"], rule: DependentRule::Cascade }];
 
 impl PlatformType for Conversation {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
@@ -89,14 +90,17 @@ impl PlatformType for Conversation {
         }
     }
 
+    /// Adds a message, or reads, replaces or merges the tags.
     fn run_action(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
         if act.operation == ADD { add(tx, &act) } else { tags::act(tx, &act) }
     }
 
+    /// Adds `tags`, which the REST API accepts and templates cannot declare.
     fn rest_properties(&self) -> Vec<(&'static str, PropertySchema)> {
         vec![("tags", tags::property())]
     }
 
+    /// Checks the tags.
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         tags::check(properties, findings);
     }

@@ -28,6 +28,7 @@ static DEPENDENTS: [Dependents; 2] = [
 ];
 
 impl PlatformType for Dataset {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         Definition {
             name: "dataset",
@@ -47,10 +48,12 @@ impl PlatformType for Dataset {
         }
     }
 
+    /// The name is a unique key, so it cannot be secret.
     fn list_non_secret_properties(&self) -> &'static [&'static str] {
         &["name"]
     }
 
+    /// Makes the name unique in the project.
     fn build_unique_keys(&self, properties: &Json) -> Vec<UniqueKey> {
         super::name_key(properties)
     }

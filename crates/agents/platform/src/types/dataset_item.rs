@@ -41,6 +41,7 @@ static EXTRAS: [Extra; 1] = [Extra {
 }];
 
 impl PlatformType for DatasetItem {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         let of = |kind: Kind, doc: &'static str| PropertySchema::new(kind, doc);
         Definition {
@@ -76,10 +77,12 @@ impl PlatformType for DatasetItem {
         }
     }
 
+    /// Access policies address an item by the resource name (SRN) of its dataset.
     fn srn_parent(&self) -> Option<&'static str> {
         Some("dataset_id")
     }
 
+    /// Checks each message of `input`.
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         let messages = properties.member("input").map(Node::items).unwrap_or_default();
         for (index, message) in messages.into_iter().enumerate() {
@@ -87,6 +90,7 @@ impl PlatformType for DatasetItem {
         }
     }
 
+    /// The read-only fields that REST responses add to the properties.
     fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }

@@ -51,6 +51,7 @@ static EXTRAS: [Extra; 1] = [Extra {
 }];
 
 impl PlatformType for File {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc).nullable();
         Definition {
@@ -80,14 +81,17 @@ impl PlatformType for File {
         }
     }
 
+    /// Reads, replaces or merges the tags.
     fn run_action(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
         tags::act(tx, &act)
     }
 
+    /// Adds `tags`, which the REST API accepts and templates cannot declare.
     fn rest_properties(&self) -> Vec<(&'static str, PropertySchema)> {
         vec![("tags", tags::property())]
     }
 
+    /// Checks the file name, media type, size, metadata and tags.
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         if properties.member("filename").and_then(Node::text).is_some_and(|name| name.contains('/')) {
             let message = "`filename` must be a name without `/`: directories stand in `prefix`";
@@ -108,18 +112,22 @@ impl PlatformType for File {
         tags::check(properties, findings);
     }
 
+    /// These name the object, so they must not contain invisible characters.
     fn list_name_properties(&self) -> &'static [&'static str] {
         &["prefix", "filename"]
     }
 
+    /// Directory and name form a unique key, so they cannot be secret.
     fn list_non_secret_properties(&self) -> &'static [&'static str] {
         &["prefix", "filename"]
     }
 
+    /// Makes the path unique in the project.
     fn build_unique_keys(&self, properties: &Json) -> Vec<UniqueKey> {
         path_of(properties).map(path_key).into_iter().collect()
     }
 
+    /// Stores the full path. Refuses to move a file that backs a document, since the document sets its path.
     fn prepare_write(
         &self,
         _tx: &mut dyn DomainTx,
@@ -137,10 +145,12 @@ impl PlatformType for File {
         Ok(())
     }
 
+    /// Deletes the file's bytes.
     fn clean_up_after_delete(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
         delete_bytes(tx, object)
     }
 
+    /// The read-only fields that REST responses add to the properties.
     fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }

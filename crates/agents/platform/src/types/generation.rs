@@ -36,6 +36,7 @@ static EXTRAS: [Extra; 18] = [
 ];
 
 impl PlatformType for Generation {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         let object = |doc: &'static str| PropertySchema::new(Kind::Object, doc).nullable();
@@ -92,6 +93,7 @@ impl PlatformType for Generation {
         }
     }
 
+    /// Purges the content, or returns the transcript.
     fn run_action(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
         match act.operation {
             reported::PURGE_GENERATION => purge(tx, &act, CONTENT),
@@ -99,6 +101,7 @@ impl PlatformType for Generation {
         }
     }
 
+    /// Removes input, output and error before the write, if the project or the agent stores no content.
     fn drop_unretained_content(
         &self,
         tx: &mut dyn DomainTx,
@@ -108,6 +111,7 @@ impl PlatformType for Generation {
         reported::withhold(tx, project, properties, CONTENT)
     }
 
+    /// Marks the generation as purged if its content is not stored, and removes that mark if it has content.
     fn prepare_write(
         &self,
         tx: &mut dyn DomainTx,
@@ -116,6 +120,7 @@ impl PlatformType for Generation {
         reported::mark(tx, context, CONTENT)
     }
 
+    /// Indexes the generation as unpurged, running or paused, where each applies.
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
         reported::links(system)
             .into_iter()
@@ -124,6 +129,7 @@ impl PlatformType for Generation {
             .collect()
     }
 
+    /// The read-only fields that REST responses add to the properties.
     fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }

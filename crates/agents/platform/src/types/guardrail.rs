@@ -89,6 +89,7 @@ static EXTRAS: [Extra; 1] = [
 ];
 
 impl PlatformType for Guardrail {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
@@ -138,6 +139,7 @@ impl PlatformType for Guardrail {
         }
     }
 
+    /// Adds `expires_in`, which the REST API accepts and templates cannot declare.
     fn rest_properties(&self) -> Vec<(&'static str, PropertySchema)> {
         vec![(
             "expires_in",
@@ -145,7 +147,8 @@ impl PlatformType for Guardrail {
         )]
     }
 
-    /// A `document` in a body stands for all that it can hold: what it lacks is cleared.
+    /// Flattens the `document` of a request body into properties. It replaces all of `IN_DOCUMENT`, so a member that
+    /// it lacks is cleared.
     fn rewrite_body(&self, members: &mut Map<String, Json>) -> Result<(), Refusal> {
         let Some(document) = members.shift_remove(DOCUMENT) else { return Ok(()) };
         let Json::Object(document) = document else {
@@ -175,6 +178,7 @@ impl PlatformType for Guardrail {
         Ok(())
     }
 
+    /// Checks the classes, the guard expression and `expires_in`.
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         check_class(properties, findings);
         let default = properties.member("default_class").and_then(Node::text);
@@ -191,10 +195,12 @@ impl PlatformType for Guardrail {
         super::check_least(properties, "expires_in", 1, &Path::root(), findings);
     }
 
+    /// Each change to a guardrail's decision is recorded as a version.
     fn describe_versions(&self) -> Option<&'static Versions> {
         Some(&version::GUARDRAIL)
     }
 
+    /// Adds `document` to a response: those of the `IN_DOCUMENT` properties that are set.
     fn add_derived_fields(&self, properties: &Json, members: &mut Map<String, Json>) {
         let stated = |name: &&&str| properties.get(**name).is_some_and(|value| !value.is_null());
         let document =
@@ -202,6 +208,7 @@ impl PlatformType for Guardrail {
         members.insert(DOCUMENT.to_owned(), Json::Object(document.collect()));
     }
 
+    /// The read-only fields that REST responses add to the properties.
     fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }

@@ -32,6 +32,7 @@ static ROUTE: RestRoute = RestRoute {
 };
 
 impl PlatformType for IngestionRule {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc).nullable();
         let number = |doc: &'static str| PropertySchema::new(Kind::Integer, doc).nullable();
@@ -79,6 +80,7 @@ impl PlatformType for IngestionRule {
         }
     }
 
+    /// Checks the glob, the presets and the chunking, and that there is exactly one converter.
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         // Reported at the properties as a whole, as each message names what it is about.
         let mut report = |code: DiagnosticCode, message: &str| {
@@ -108,21 +110,25 @@ impl PlatformType for IngestionRule {
         document::check_chunks(properties, findings);
     }
 
+    /// The glob is a unique key, so it cannot be secret.
     fn list_non_secret_properties(&self) -> &'static [&'static str] {
         &[GLOB]
     }
 
+    /// Makes the glob unique in the project.
     fn build_unique_keys(&self, properties: &Json) -> Vec<UniqueKey> {
         let glob = properties.get(GLOB).and_then(Json::as_str);
         glob.map(|glob| UniqueKey { key: GLOB.to_owned(), value: glob.to_owned() }).into_iter().collect()
     }
 
+    /// The error for a second rule with the same glob.
     fn refuse_taken_key(&self, _key: &str, properties: &Json) -> Option<Refusal> {
         let glob = properties.get(GLOB).and_then(Json::as_str)?;
         let message = format!("An ingestion rule for '{glob}' already exists in this project.");
         Some(Refusal::new(WireCode::IngestionRuleGlobConflict, message))
     }
 
+    /// Rejects a `client` tool as the converter, and a `builtin` or `mcp` tool without an action.
     fn check_against_store(
         &self,
         tx: &mut dyn DomainTx,

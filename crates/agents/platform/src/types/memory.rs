@@ -29,6 +29,7 @@ static DEPENDENTS: [Dependents; 1] =
     [Dependents { type_name: "memory_entry", fields: &["memory_id"], rule: DependentRule::Cascade }];
 
 impl PlatformType for Memory {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         Definition {
             name: "memory",
@@ -49,11 +50,13 @@ impl PlatformType for Memory {
         }
     }
 
+    /// Checks that the tags are strings.
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         check_texts(properties.member("tags"), &Path::of(["tags"]), findings);
     }
 
-    /// `tags` holds patterns, separated by commas; a memory passes if one of its tags matches one.
+    /// Parses the list's `tags` filter: patterns, separated by commas. A memory passes if one of its tags matches
+    /// one.
     fn parse_filter(&self, _name: &str, value: &str) -> Result<Filter, Refusal> {
         let patterns: Vec<String> = value.split(',').map(|pattern| pattern.trim().to_owned()).collect();
         Ok(Filter::Test(Box::new(move |document| {

@@ -38,6 +38,7 @@ static EXTRAS: [Extra; 4] = [
 ];
 
 impl PlatformType for MemoryEntry {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         Definition {
             name: "memory_entry",
@@ -73,18 +74,22 @@ impl PlatformType for MemoryEntry {
         }
     }
 
+    /// Access policies address an entry by the resource name (SRN) of its memory.
     fn srn_parent(&self) -> Option<&'static str> {
         Some("memory_id")
     }
 
+    /// Checks that the tags are strings.
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         check_texts(properties.member("tags"), &Path::of(["tags"]), findings);
     }
 
+    /// The read-only fields that REST responses add to the properties.
     fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }
 
+    /// Parses the list's `include_invalidated` filter.
     fn parse_filter(&self, _name: &str, value: &str) -> Result<Filter, Refusal> {
         let include: bool = value.parse().map_err(|_| {
             Refusal::new(WireCode::ValidationFailed, "`include_invalidated` must be true or false")

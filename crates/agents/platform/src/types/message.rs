@@ -79,6 +79,7 @@ fn of_system(system: &Map<String, Json>, name: &str) -> Json {
 }
 
 impl PlatformType for Message {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
@@ -115,10 +116,12 @@ impl PlatformType for Message {
         }
     }
 
+    /// Access policies address a message by the resource name (SRN) of its session.
     fn srn_parent(&self) -> Option<&'static str> {
         Some("session_id")
     }
 
+    /// Requires exactly one of `message` and `document_id`, and checks the tool context.
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         if properties.member("message").is_some() == properties.member("document_id").is_some() {
             let message = "exactly one of message or document_id is required";
@@ -127,10 +130,12 @@ impl PlatformType for Message {
         session::check_tool_context(properties, findings);
     }
 
+    /// Makes the idempotency key, if there is one, unique in the session.
     fn build_unique_keys(&self, properties: &Json) -> Vec<UniqueKey> {
         idempotency(properties).into_iter().collect()
     }
 
+    /// Finds the message that was already sent with this idempotency key, which is returned in place of a new one.
     fn find_existing(
         &self,
         tx: &mut dyn DomainTx,
@@ -141,6 +146,7 @@ impl PlatformType for Message {
         tx.find(Some(project), "message", &key)
     }
 
+    /// Indexes the message under its conversation and its actor.
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
         let link = |field: &str| {
             let to = system.get(field)?.as_str()?;
@@ -149,6 +155,8 @@ impl PlatformType for Message {
         [CONVERSATION_ID, ACTOR_ID].into_iter().filter_map(link).collect()
     }
 
+    /// Places a new message at the end of its session's conversation, and updates the session's last activity. The
+    /// session must be open.
     fn prepare_write(
         &self,
         tx: &mut dyn DomainTx,
@@ -181,10 +189,12 @@ impl PlatformType for Message {
         .map(drop)
     }
 
+    /// The read-only fields that REST responses add to the properties.
     fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }
 
+    /// Adds `content` to a response, as an alias of `message`.
     fn add_derived_fields(&self, properties: &Json, members: &mut Map<String, Json>) {
         members.insert("content".to_owned(), json!(properties["message"].as_str()));
     }

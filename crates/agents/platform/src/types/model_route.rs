@@ -55,6 +55,7 @@ static DEPENDENTS: [Dependents; 2] = [
 ];
 
 impl PlatformType for ModelRoute {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         let number =
             |doc: &'static str, value: u64| PropertySchema::new(Kind::Integer, doc).nullable().default(value);
@@ -92,6 +93,7 @@ impl PlatformType for ModelRoute {
         }
     }
 
+    /// Checks the targets, `retry_on`, the failure threshold and the cooldown.
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         check_targets(properties.member("targets"), findings);
         check_retry_on(properties.member("retry_on"), findings);
@@ -99,14 +101,17 @@ impl PlatformType for ModelRoute {
         check_least(properties, "cooldown_seconds", 1, &Path::root(), findings);
     }
 
+    /// The name is a unique key, so it cannot be secret.
     fn list_non_secret_properties(&self) -> &'static [&'static str] {
         &["name"]
     }
 
+    /// Collects the ids of the targets' providers.
     fn collect_references(&self, properties: &Json, found: &mut Vec<Reference>) {
         references::at(properties, &["targets", "ai_provider_id"], RefKind::AiProvider, found);
     }
 
+    /// Makes the name unique in the project.
     fn build_unique_keys(&self, properties: &Json) -> Vec<UniqueKey> {
         name_key(properties)
     }

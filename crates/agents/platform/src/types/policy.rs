@@ -34,6 +34,7 @@ static DEPENDENTS: [Dependents; 1] = [Dependents {
 }];
 
 impl PlatformType for Policy {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc).nullable();
         Definition {
@@ -63,10 +64,12 @@ impl PlatformType for Policy {
         }
     }
 
+    /// A policy belongs to no project.
     fn scope(&self) -> Scope {
         Scope::Global
     }
 
+    /// Checks the statements of the document.
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         let Some(document) = properties.member("document").filter(|document| document.is_object()) else {
             return;
@@ -75,6 +78,7 @@ impl PlatformType for Policy {
         policy_document::check(document, &at, "Policy document is invalid: ", findings);
     }
 
+    /// The document cannot be secret.
     fn list_non_secret_properties(&self) -> &'static [&'static str] {
         // Whoever decides by it must be able to read it.
         &["document"]

@@ -41,6 +41,7 @@ static ROUTE: RestRoute = RestRoute {
 };
 
 impl PlatformType for ProjectPrice {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
@@ -73,6 +74,7 @@ impl PlatformType for ProjectPrice {
         }
     }
 
+    /// Checks that the price is not negative, and that `effective_from` is a time.
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         let price = properties.member("unit_price").and_then(Node::json).and_then(Json::as_f64);
         if price.is_some_and(|price| price < 0.0) {
@@ -86,6 +88,7 @@ impl PlatformType for ProjectPrice {
         }
     }
 
+    /// Sets `effective_from` to the present if it is absent, and writes it in UTC.
     fn complete_properties(&self, properties: &mut Map<String, Json>, now: Timestamp) {
         let moment = match properties.get(EFFECTIVE_FROM) {
             Some(given) => given.as_str().and_then(moment),
@@ -96,15 +99,18 @@ impl PlatformType for ProjectPrice {
         }
     }
 
+    /// The parts of the unique key cannot be secret.
     fn list_non_secret_properties(&self) -> &'static [&'static str] {
         &KEY
     }
 
+    /// Allows one price for each provider, model, component and start time.
     fn build_unique_keys(&self, properties: &Json) -> Vec<UniqueKey> {
         let parts: Vec<&Json> = KEY.iter().map(|name| &properties[*name]).collect();
         vec![UniqueKey { key: "price".to_owned(), value: json!(parts).to_string() }]
     }
 
+    /// The error for a second price with the same key.
     fn refuse_taken_key(&self, _key: &str, properties: &Json) -> Option<Refusal> {
         let [provider, model, component, from] =
             KEY.map(|name| properties[name].as_str().unwrap_or_default());

@@ -36,6 +36,7 @@ static EXTRAS: [Extra; 1] =
     [Extra { name: "current_usage", kind: "number", nullable: false, value: |_| json!(0) }];
 
 impl PlatformType for Quota {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
@@ -82,6 +83,7 @@ impl PlatformType for Quota {
         }
     }
 
+    /// Checks that the scope, the limit and `on_unpriced` suit the metric.
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         check_scope(properties, findings);
         check_limit(properties, findings);
@@ -92,16 +94,19 @@ impl PlatformType for Quota {
         }
     }
 
+    /// Sets `on_unpriced` of a cost quota to `block` if it is absent.
     fn complete_properties(&self, properties: &mut Map<String, Json>, _now: formwork_core_model::Timestamp) {
         if properties.get("metric").and_then(Json::as_str) == Some(COST) {
             properties.entry("on_unpriced").or_insert_with(|| json!("block"));
         }
     }
 
+    /// The parts of the unique key, and the limit, cannot be secret.
     fn list_non_secret_properties(&self) -> &'static [&'static str] {
         &["scope", "scope_ref", "metric", "window", "limit"]
     }
 
+    /// Collects `scope_ref`, as an id of the type that `scope` names.
     fn collect_references(&self, properties: &Json, found: &mut Vec<Reference>) {
         let kind = match properties.get("scope").and_then(Json::as_str) {
             Some("api_key") => RefKind::ApiKey,
@@ -112,6 +117,7 @@ impl PlatformType for Quota {
         references::at(properties, &["scope_ref"], kind, found);
     }
 
+    /// The error for a `scope_ref` that is not in the project.
     fn refuse_missing_reference(&self, reference: &Reference) -> Refusal {
         let noun = match reference.kind {
             RefKind::ApiKey => "API key",
@@ -122,6 +128,7 @@ impl PlatformType for Quota {
         Refusal::new(WireCode::ValidationFailed, message)
     }
 
+    /// Allows one quota for each scope, `scope_ref`, metric and window.
     fn build_unique_keys(&self, properties: &Json) -> Vec<UniqueKey> {
         let parts: Vec<&Json> = ["scope", "scope_ref", "metric", "window"]
             .iter()
@@ -130,6 +137,7 @@ impl PlatformType for Quota {
         vec![UniqueKey { key: "budget".to_owned(), value: json!(parts).to_string() }]
     }
 
+    /// The error for a second quota with the same key.
     fn refuse_taken_key(&self, _key: &str, properties: &Json) -> Option<Refusal> {
         let text = |name: &str| properties.get(name).and_then(Json::as_str);
         let scope = text("scope")?;
@@ -142,6 +150,7 @@ impl PlatformType for Quota {
         Some(Refusal::new(WireCode::QuotaConflict, message))
     }
 
+    /// The read-only fields that REST responses add to the properties.
     fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }

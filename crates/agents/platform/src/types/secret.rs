@@ -33,6 +33,7 @@ static EXTRAS: [Extra; 1] =
     [Extra { name: "has_value", kind: "boolean", nullable: false, value: |_| Json::Bool(true) }];
 
 impl PlatformType for Secret {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         Definition {
             name: "secret",
@@ -52,6 +53,7 @@ impl PlatformType for Secret {
         }
     }
 
+    /// The read-only fields that REST responses add to the properties.
     fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }

@@ -22,6 +22,7 @@ static EXTRAS: [Extra; 6] = [
 ];
 
 impl PlatformType for Trace {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
@@ -46,10 +47,12 @@ impl PlatformType for Trace {
         }
     }
 
+    /// Purges the content.
     fn run_action(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
         purge(tx, &act, CONTENT)
     }
 
+    /// Removes steps and error before the write, if the project or the agent stores no content.
     fn drop_unretained_content(
         &self,
         tx: &mut dyn DomainTx,
@@ -59,6 +62,7 @@ impl PlatformType for Trace {
         reported::withhold(tx, project, properties, CONTENT)
     }
 
+    /// Marks the trace as purged if its content is not stored, and removes that mark if it has content.
     fn prepare_write(
         &self,
         tx: &mut dyn DomainTx,
@@ -67,11 +71,13 @@ impl PlatformType for Trace {
         reported::mark(tx, context, CONTENT)
     }
 
+    /// Indexes the trace as unpurged, so that the retention sweep finds it.
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
         reported::links(system)
     }
 
-    /// A trace that was reported has no count of its own. Its file is no record: the download routes serve the steps.
+    /// Adds `file_id` to a response, and `step_count` if none is stored, as for a trace that another runtime
+    /// reported. No file has that id: the download routes serve the steps under it.
     fn add_derived_fields(&self, properties: &Json, members: &mut Map<String, Json>) {
         let id = if properties["steps"].is_array() { members.get("id").and_then(Json::as_str) } else { None };
         members.insert("file_id".to_owned(), id.map(|id| format!("file_{id}")).into());
@@ -81,6 +87,7 @@ impl PlatformType for Trace {
         }
     }
 
+    /// The read-only fields that REST responses add to the properties.
     fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }

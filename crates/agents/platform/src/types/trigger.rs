@@ -69,6 +69,7 @@ static EXTRAS: [Extra; 3] = [
 ];
 
 impl PlatformType for Trigger {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         Definition {
             name: "trigger",
@@ -86,10 +87,12 @@ impl PlatformType for Trigger {
         }
     }
 
+    /// Only a trigger of the type `webhook` gets a generated signing secret.
     fn needs_signing_secret(&self) -> Option<fn(&Json) -> bool> {
         Some(|properties| properties.get("type").and_then(Json::as_str) == Some("webhook"))
     }
 
+    /// Reads the signing secret, fires the trigger, or rotates the secret.
     fn run_action(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
         match act.operation {
             "GetTriggerSecret" => signing::read(&act),
@@ -98,10 +101,12 @@ impl PlatformType for Trigger {
         }
     }
 
+    /// `policy_id` limits what the trigger's firings may do, so clearing it widens their permissions.
     fn imposes_limit(&self, property: &str, _: &Json) -> bool {
         property == "policy_id"
     }
 
+    /// Checks that `action`, `cron` and `event_pattern` are valid, and suit the type and the target.
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         let target = properties.member("target_type").and_then(Node::text);
         if properties.member("action").is_some() && target.is_some_and(|target| target != "tool") {
@@ -134,14 +139,17 @@ impl PlatformType for Trigger {
         }
     }
 
+    /// The API error code for a change of `type`, the only immutable property.
     fn immutable_code(&self, _property: &str) -> WireCode {
         WireCode::TriggerTypeImmutable
     }
 
+    /// These cannot be given as secret values, so they are never stored encrypted.
     fn list_non_secret_properties(&self) -> &'static [&'static str] {
         &["name", "type", "target_type", "target_id", "cron"]
     }
 
+    /// Collects `target_id`, as an id of the type that `target_type` names.
     fn collect_references(&self, properties: &Json, found: &mut Vec<Reference>) {
         let kind = match properties.get("target_type").and_then(Json::as_str) {
             Some("agent") => RefKind::Agent,
@@ -153,6 +161,7 @@ impl PlatformType for Trigger {
         references::at(properties, &["target_id"], kind, found);
     }
 
+    /// The error for an id that is not in the project. A missing target has a code of its own.
     fn refuse_missing_reference(&self, reference: &Reference) -> Refusal {
         let refusal = reference.missing();
         if reference.property() == "target_id" {
@@ -161,10 +170,12 @@ impl PlatformType for Trigger {
         refusal
     }
 
+    /// Makes the name unique in the project.
     fn build_unique_keys(&self, properties: &Json) -> Vec<UniqueKey> {
         name_key(properties)
     }
 
+    /// Rejects a `client` tool as the target, and a `builtin` or `mcp` tool without an action.
     fn check_against_store(
         &self,
         tx: &mut dyn DomainTx,
@@ -185,8 +196,8 @@ impl PlatformType for Trigger {
         Err(Refusal::new(WireCode::ValidationFailed, message).into())
     }
 
-    /// A trigger's firings run as the caller who last set what it does, so nobody can use a trigger to act as someone
-    /// else.
+    /// Records whom the firings run as, and updates the schedule. They run as the caller who last set what the
+    /// trigger does, so nobody can use a trigger to act as someone else.
     fn prepare_write(
         &self,
         tx: &mut dyn DomainTx,
@@ -203,14 +214,18 @@ impl PlatformType for Trigger {
         Ok(())
     }
 
+    /// Removes the deleted trigger's schedule from the work queue.
     fn clean_up_after_delete(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
         queue::remove(tx, &object.id)
     }
 
+    /// Earlier releases stored event triggers without firing them. Such a trigger is paused after an upgrade, until
+    /// an operator resumes it.
     fn detect_inert_settings(&self) -> Option<fn(&Json) -> bool> {
         Some(|properties| properties["type"] == "event")
     }
 
+    /// The read-only fields that REST responses add to the properties.
     fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }

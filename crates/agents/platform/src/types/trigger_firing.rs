@@ -52,6 +52,7 @@ static ROUTE: RestRoute = RestRoute {
 };
 
 impl PlatformType for TriggerFiring {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
@@ -85,18 +86,22 @@ impl PlatformType for TriggerFiring {
         }
     }
 
+    /// Access policies address a firing by the resource name (SRN) of its trigger.
     fn srn_parent(&self) -> Option<&'static str> {
         Some("trigger_id")
     }
 
+    /// Removes the deleted firing from the work queue.
     fn clean_up_after_delete(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
         queue::remove(tx, &object.id)
     }
 
+    /// Indexes an event's firing under its trigger and minute, which the rate limit counts.
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
         super::queued::links(system, &[firings::MINUTE])
     }
 
+    /// The read-only fields that REST responses add to the properties.
     fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }

@@ -141,6 +141,7 @@ static EXTRAS: [Extra; 3] = [
 ];
 
 impl PlatformType for Versions {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         let parent = self.route.parent.map_or("", |parent| parent.type_name);
         Definition {
@@ -168,14 +169,17 @@ impl PlatformType for Versions {
         }
     }
 
+    /// Access policies address a version by the resource name (SRN) of its object.
     fn srn_parent(&self) -> Option<&'static str> {
         Some(self.of[0])
     }
 
+    /// The read-only fields that responses add. Only an agent's version has `eval_run_id`.
     fn list_extra_fields(&self) -> &'static [Extra] {
         if self.name == AGENT.name { &EXTRAS } else { &EXTRAS[..2] }
     }
 
+    /// Adds `config` and `label` to a response, as aliases of `properties` and `version_label`.
     fn add_derived_fields(&self, properties: &Json, members: &mut Map<String, Json>) {
         let mut config = properties[PROPERTIES].clone();
         // SOAT's clients read a guardrail's version as `config.document`.
@@ -188,6 +192,7 @@ impl PlatformType for Versions {
         members.insert("label".to_owned(), properties[LABEL].clone());
     }
 
+    /// Restores this version, and returns the restored object.
     fn run_action(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
         let of = act.object.doc["properties"][self.of[0]].as_str().unwrap_or_default();
         let object = tx.get(of)?.filter(|object| object.project == act.object.project);

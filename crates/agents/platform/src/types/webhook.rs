@@ -48,6 +48,7 @@ static EXTRAS: [Extra; 2] = [
 ];
 
 impl PlatformType for Webhook {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
@@ -79,20 +80,24 @@ impl PlatformType for Webhook {
         }
     }
 
+    /// Adds `active` and `policy_id`, which the REST API accepts and templates cannot declare.
     fn rest_properties(&self) -> Vec<(&'static str, PropertySchema)> {
         let active = PropertySchema::new(Kind::Boolean, "Whether events are sent.").default(true);
         let policy = PropertySchema::new(Kind::String, "The policy that filters its events.");
         vec![("active", active), ("policy_id", policy.nullable().refers_to("policy"))]
     }
 
+    /// Has the URL stored encrypted if it is a credential, as that of a Slack webhook is.
     fn find_credentials(&self, properties: Node<'_>) -> Vec<Path> {
         if webhook_url::is_secret(properties) { vec![Path::of(["url"])] } else { Vec::new() }
     }
 
+    /// Every webhook gets a generated signing secret.
     fn needs_signing_secret(&self) -> Option<fn(&Json) -> bool> {
         Some(|_| true)
     }
 
+    /// Reads or rotates the signing secret.
     fn run_action(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
         match act.operation {
             "GetWebhookSecret" => signing::read(&act),
@@ -100,6 +105,8 @@ impl PlatformType for Webhook {
         }
     }
 
+    /// Marks a new webhook as not paused, records whose permissions decide what it receives, and starts or ends its
+    /// feed of audit entries.
     fn prepare_write(
         &self,
         tx: &mut dyn DomainTx,
@@ -110,25 +117,31 @@ impl PlatformType for Webhook {
         audit_cursor::follow(tx, context.id, context.after, context.system)
     }
 
+    /// Removes the deleted webhook's audit feed from the work queue.
     fn clean_up_after_delete(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
         queue::remove(tx, &object.id)
     }
 
+    /// Earlier releases accepted some events without sending them. After an upgrade, those events are paused for a
+    /// webhook that asks for them, until an operator resumes it.
     fn detect_inert_settings(&self) -> Option<fn(&Json) -> bool> {
         Some(|properties| !names::once_unsent(properties).is_empty())
     }
 
-    /// `paused` is about the whole webhook, which may still get the events that it always got.
+    /// Adds the events that an upgrade has paused to a response. `paused` is left alone: it is about the whole
+    /// webhook, which may still get its other events.
     fn show_pause(&self, object: &StoredObject, members: &mut Map<String, Json>) {
         if pause::is_dormant(object, self.detect_inert_settings()) {
             members.insert(PAUSED_EVENTS.to_owned(), json!(names::once_unsent(&object.doc["properties"])));
         }
     }
 
+    /// The read-only fields that REST responses add to the properties.
     fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }
 
+    /// Checks the URL and the event patterns.
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         if let Some(problem) = properties.member("url").and_then(url_problem) {
             findings.error(DiagnosticCode::InvalidValue, Path::of(["url"]), format!("`url` {problem}"));

@@ -33,6 +33,7 @@ static EXTRAS: [Extra; 6] = [
 ];
 
 impl PlatformType for WebhookDelivery {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc).required();
         Definition {
@@ -54,10 +55,12 @@ impl PlatformType for WebhookDelivery {
         }
     }
 
+    /// Access policies address a delivery by the resource name (SRN) of its webhook.
     fn srn_parent(&self) -> Option<&'static str> {
         Some("webhook_id")
     }
 
+    /// Lists begin with the latest delivery.
     fn newest_first(&self) -> bool {
         true
     }
@@ -67,14 +70,17 @@ impl PlatformType for WebhookDelivery {
         representation(act.entry, &events::redeliver(tx, &act.object)?)
     }
 
+    /// Removes the deleted delivery from the work queue.
     fn clean_up_after_delete(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
         queue::remove(tx, &object.id)
     }
 
+    /// Parses the list's `status` filter.
     fn parse_filter(&self, name: &str, value: &str) -> Result<Filter, Refusal> {
         queued::filter(name, value)
     }
 
+    /// The read-only fields that REST responses add to the properties.
     fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }

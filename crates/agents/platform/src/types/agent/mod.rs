@@ -83,6 +83,7 @@ static DEPENDENTS: [Dependents; 7] = [
 static EXTRAS: [Extra; 1] = [super::queued::shown!("active_release", "object")];
 
 impl PlatformType for Agent {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         Definition {
             name: "agent",
@@ -99,6 +100,7 @@ impl PlatformType for Agent {
         }
     }
 
+    /// Guardrails, a list of active tools, a boundary policy and the trace mode `none` each limit an agent.
     fn imposes_limit(&self, property: &str, value: &Json) -> bool {
         match property {
             "guardrail_ids" | "active_tool_ids" => super::has_items(value),
@@ -107,6 +109,7 @@ impl PlatformType for Agent {
         }
     }
 
+    /// Checks the choice of model, the tools, the loop's settings, the boundary policy, knowledge and output schema.
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         check_binding(properties, findings);
         check_tool_bindings((self.tool)(), properties, findings);
@@ -120,18 +123,22 @@ impl PlatformType for Agent {
         check_least(properties, "max_context_messages", 1, &Path::root(), findings);
     }
 
+    /// Rejects inline tools, which only the REST API accepts.
     fn check_declared(&self, properties: Node<'_>, findings: &mut Findings) {
         inline::refuse(properties, findings);
     }
 
+    /// The paths of the credentials in inline tools, which are stored encrypted.
     fn find_credentials(&self, properties: Node<'_>) -> Vec<Path> {
         inline::sensitive((self.tool)(), properties)
     }
 
+    /// An `output_schema` of the wrong JSON type has an API error code of its own.
     fn wire_code(&self, property: &str) -> WireCode {
         if property == "output_schema" { WireCode::InvalidOutputSchema } else { WireCode::ValidationFailed }
     }
 
+    /// Collects the ids that are nested in tool bindings, step rules and `knowledge_config`.
     fn collect_references(&self, properties: &Json, found: &mut Vec<Reference>) {
         let nested: [(&[&str], RefKind); 6] = [
             (&["tool_bindings", "tool_id"], RefKind::Tool),
@@ -147,6 +154,7 @@ impl PlatformType for Agent {
         inline::references((self.tool)(), properties, found);
     }
 
+    /// Checks that the agent has a source for its model, and that the project allows its trace mode.
     fn check_against_store(
         &self,
         tx: &mut dyn DomainTx,
@@ -157,14 +165,17 @@ impl PlatformType for Agent {
         refuse_content(tx, project, properties)
     }
 
+    /// An agent that sets neither property uses its project's default model route.
     fn model_bindings(&self) -> &'static [&'static str] {
         &["ai_provider_id", "model_route_id"]
     }
 
+    /// Each change to an agent is recorded as a version.
     fn describe_versions(&self) -> Option<&'static Versions> {
         Some(&version::AGENT)
     }
 
+    /// The read-only fields that REST responses add to the properties.
     fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }

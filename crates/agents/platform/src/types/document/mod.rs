@@ -95,6 +95,7 @@ fn of_system(system: &Map<String, Json>, name: &str) -> Json {
 }
 
 impl PlatformType for Document {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
@@ -136,32 +137,39 @@ impl PlatformType for Document {
         }
     }
 
+    /// Reads, replaces or merges the tags.
     fn run_action(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
         tags::act(tx, &act)
     }
 
+    /// Checks the tags and the settings for chunking.
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         tags::check(properties, findings);
         check_chunks(properties, findings);
     }
 
+    /// These name the object, so they must not contain invisible characters.
     fn list_name_properties(&self) -> &'static [&'static str] {
         &["path", "filename", "title"]
     }
 
+    /// The path, which is a unique key of the backing file, and the settings for chunking cannot be secret.
     fn list_non_secret_properties(&self) -> &'static [&'static str] {
         &["path", "chunk_strategy", "chunk_size", "chunk_overlap"]
     }
 
+    /// Indexes the document under its backing file.
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
         let file = system.get(FILE_ID).and_then(Json::as_str);
         file.map(|to| Link { field: FILE_ID.to_owned(), to: to.to_owned() }).into_iter().collect()
     }
 
+    /// The backing file is deleted with the document.
     fn list_owned_members(&self) -> &'static [&'static str] {
         &[FILE_ID]
     }
 
+    /// Creates or updates the backing file, and rewrites the chunks if the text or its chunking changes.
     fn prepare_write(
         &self,
         tx: &mut dyn DomainTx,
@@ -189,10 +197,12 @@ impl PlatformType for Document {
         Ok(())
     }
 
+    /// The read-only fields that REST responses add to the properties.
     fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }
 
+    /// Parses the list's `path_prefix` filter.
     fn parse_filter(&self, _name: &str, value: &str) -> Result<Filter, Refusal> {
         let prefix = value.to_owned();
         Ok(Filter::Test(Box::new(move |document| {

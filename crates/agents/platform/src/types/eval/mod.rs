@@ -36,6 +36,7 @@ static DEPENDENTS: [Dependents; 1] =
     [Dependents { type_name: "eval_run", fields: &["eval_id"], rule: DependentRule::Cascade }];
 
 impl PlatformType for Eval {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
@@ -71,20 +72,24 @@ impl PlatformType for Eval {
         }
     }
 
+    /// Checks the pass threshold and the scorers.
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         scorers::check_share(properties, "pass_threshold", &Path::root(), findings);
         scorers::check(properties, findings);
     }
 
+    /// The name is a unique key, so it cannot be secret.
     fn list_non_secret_properties(&self) -> &'static [&'static str] {
         &["name"]
     }
 
+    /// Collects the ids of the tools and providers that scorers use.
     fn collect_references(&self, properties: &Json, found: &mut Vec<Reference>) {
         references::at(properties, &["scorers", "tool_id"], RefKind::Tool, found);
         references::at(properties, &["scorers", "ai_provider_id"], RefKind::AiProvider, found);
     }
 
+    /// The error for an id that is not in the project. For the agent and the dataset, it names the property.
     fn refuse_missing_reference(&self, reference: &Reference) -> Refusal {
         match reference.kind {
             RefKind::Agent | RefKind::Dataset => {
@@ -98,10 +103,12 @@ impl PlatformType for Eval {
         }
     }
 
+    /// Makes the name unique in the project.
     fn build_unique_keys(&self, properties: &Json) -> Vec<UniqueKey> {
         super::name_key(properties)
     }
 
+    /// Checks the scorers against the stored agent and tools.
     fn check_against_store(
         &self,
         tx: &mut dyn DomainTx,

@@ -20,6 +20,7 @@ static ROUTE: RestRoute = RestRoute {
 };
 
 impl PlatformType for EvalResult {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         let of = |kind: Kind, doc: &'static str| PropertySchema::new(kind, doc);
         Definition {
@@ -48,6 +49,7 @@ impl PlatformType for EvalResult {
         }
     }
 
+    /// Access policies address a result by the resource name (SRN) of its eval.
     fn srn_parent(&self) -> Option<&'static str> {
         Some("eval_id")
     }

@@ -65,6 +65,7 @@ static EXTRAS: [Extra; 11] = [
 ];
 
 impl PlatformType for EvalRun {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         let optional = |kind: Kind, doc: &'static str| PropertySchema::new(kind, doc).nullable();
         Definition {
@@ -102,16 +103,18 @@ impl PlatformType for EvalRun {
         }
     }
 
+    /// Access policies address a run by the resource name (SRN) of its eval.
     fn srn_parent(&self) -> Option<&'static str> {
         Some("eval_id")
     }
 
+    /// Cancels the run.
     fn run_action(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
         queued::cancel(tx, &act, &CANCELLING)
     }
 
-    /// A run is of the cases that the dataset has, and of the version that the agent has, when it is
-    /// asked for. One of no cases would say nothing.
+    /// Gives a new run the status `queued`, and records the number of cases and the agent's version at this moment.
+    /// Rejects an empty dataset, `wait` on a large one, and an invalid baseline.
     fn prepare_write(
         &self,
         tx: &mut dyn DomainTx,
@@ -143,14 +146,17 @@ impl PlatformType for EvalRun {
         Ok(())
     }
 
+    /// Removes the deleted run from the work queue.
     fn clean_up_after_delete(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
         queue::remove(tx, &object.id)
     }
 
+    /// Parses the list's `status` filter.
     fn parse_filter(&self, name: &str, value: &str) -> Result<Filter, Refusal> {
         queued::filter(name, value)
     }
 
+    /// The read-only fields that REST responses add to the properties.
     fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }

@@ -46,6 +46,7 @@ static DEPENDENTS: [Dependents; 1] = [Dependents {
 }];
 
 impl PlatformType for Orchestration {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         let list = |doc: &'static str| PropertySchema::new(Kind::Array, doc).required();
@@ -79,19 +80,23 @@ impl PlatformType for Orchestration {
         }
     }
 
+    /// Each change to an orchestration is recorded as a version.
     fn describe_versions(&self) -> Option<&'static Versions> {
         Some(&version::ORCHESTRATION)
     }
 
+    /// The API error code for an id that does not exist.
     fn not_found_code(&self) -> WireCode {
         WireCode::OrchestrationNotFound
     }
 
+    /// Marks the orchestration so that its runs enforce `state_schema`.
     fn prepare_write(&self, _: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
         context.system.insert(CHECKS_STATE.to_owned(), true.into());
         Ok(())
     }
 
+    /// Checks the schemas, each node, the edges, and then the data that the nodes read.
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         for name in ["state_schema", "input_schema"] {
             let schema = properties.member(name).and_then(Node::json).filter(|schema| schema.is_object());
@@ -107,6 +112,7 @@ impl PlatformType for Orchestration {
         flow::check(&graph, properties.member("state_schema"), findings);
     }
 
+    /// Collects the ids of the agents, tools, memories and orchestrations that nodes use.
     fn collect_references(&self, properties: &Json, found: &mut Vec<Reference>) {
         for (name, kind) in [
             ("agent_id", RefKind::Agent),

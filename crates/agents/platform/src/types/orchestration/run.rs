@@ -59,6 +59,7 @@ const CANCELLING: CancelSpelling = CancelSpelling {
 };
 
 impl PlatformType for OrchestrationRun {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         let object = |doc: &'static str| PropertySchema::new(Kind::Object, doc).nullable();
         Definition {
@@ -97,19 +98,22 @@ impl PlatformType for OrchestrationRun {
         }
     }
 
+    /// Access policies address a run by the resource name (SRN) of its orchestration.
     fn srn_parent(&self) -> Option<&'static str> {
         Some("orchestration_id")
     }
 
+    /// The API error code for an id that does not exist.
     fn not_found_code(&self) -> WireCode {
         WireCode::OrchestrationRunNotFound
     }
 
+    /// Cancels the run and its child runs.
     fn run_action(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
         queued::cancel(tx, &act, &CANCELLING)
     }
 
-    /// A run is of the version that the orchestration has when it is asked for.
+    /// Gives a new run the status `queued`, and pins it to the orchestration's current version.
     fn prepare_write(
         &self,
         tx: &mut dyn DomainTx,
@@ -125,10 +129,12 @@ impl PlatformType for OrchestrationRun {
         Ok(())
     }
 
+    /// Removes the deleted run from the work queue.
     fn clean_up_after_delete(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
         queue::remove(tx, &object.id)
     }
 
+    /// Indexes the run under its parent run, and as unfinished until it ends.
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
         let parent = system.get(PARENT).and_then(Json::as_str);
         let links = [
@@ -142,10 +148,12 @@ impl PlatformType for OrchestrationRun {
             .collect()
     }
 
+    /// Parses the list's `status` filter.
     fn parse_filter(&self, name: &str, value: &str) -> Result<Filter, Refusal> {
         queued::filter(name, value)
     }
 
+    /// The read-only fields that REST responses add to the properties.
     fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }

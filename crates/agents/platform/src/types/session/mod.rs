@@ -102,6 +102,7 @@ static EXTRAS: [Extra; 5] = [
 ];
 
 impl PlatformType for Session {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
@@ -148,6 +149,7 @@ impl PlatformType for Session {
         }
     }
 
+    /// Adds the properties that the REST API accepts and templates cannot declare.
     fn rest_properties(&self) -> Vec<(&'static str, PropertySchema)> {
         vec![
             (
@@ -164,6 +166,7 @@ impl PlatformType for Session {
         ]
     }
 
+    /// Checks the two durations, the tags and the tool context.
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         super::check_least(properties, "inactivity_ttl_seconds", 0, &Path::root(), findings);
         super::check_least(properties, "message_delay_seconds", 0, &Path::root(), findings);
@@ -171,10 +174,12 @@ impl PlatformType for Session {
         check_tool_context(properties, findings);
     }
 
+    /// These cannot be secret: the checks for an open session read them without decrypting.
     fn list_non_secret_properties(&self) -> &'static [&'static str] {
         &["agent_id", "actor_id", "inactivity_ttl_seconds", "status"]
     }
 
+    /// Indexes the session under its conversation, and under the session that it was forked from.
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
         let link = |field: &str| {
             let to = system.get(field)?.as_str()?.to_owned();
@@ -183,6 +188,7 @@ impl PlatformType for Session {
         [CONVERSATION_ID, fork::FROM].into_iter().filter_map(link).collect()
     }
 
+    /// Forks the session, or reads, replaces or merges its tags.
     fn run_action(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
         match act.operation {
             fork::FORK => fork::fork(tx, &act),
@@ -190,10 +196,13 @@ impl PlatformType for Session {
         }
     }
 
+    /// The conversation is deleted with the session.
     fn list_owned_members(&self) -> &'static [&'static str] {
         &[CONVERSATION_ID]
     }
 
+    /// Enforces the agent's `single_session_per_actor` when a session opens, and creates a new session's
+    /// conversation.
     fn prepare_write(
         &self,
         tx: &mut dyn DomainTx,
@@ -211,6 +220,7 @@ impl PlatformType for Session {
         Ok(())
     }
 
+    /// The read-only fields that REST responses add to the properties.
     fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }

@@ -91,6 +91,7 @@ static ROUTE: RestRoute = RestRoute {
 };
 
 impl PlatformType for TaskTransition {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
@@ -121,10 +122,12 @@ impl PlatformType for TaskTransition {
         }
     }
 
+    /// Adds `note` to a response, as an alias of `comment`.
     fn add_derived_fields(&self, properties: &Json, members: &mut Map<String, Json>) {
         members.insert("note".to_owned(), properties["comment"].clone());
     }
 
+    /// Access policies address a history entry by the resource name (SRN) of its task.
     fn srn_parent(&self) -> Option<&'static str> {
         Some("task_id")
     }

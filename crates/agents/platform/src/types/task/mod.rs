@@ -93,6 +93,7 @@ static EXTRAS: [Extra; 10] = [
 ];
 
 impl PlatformType for Task {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
@@ -123,28 +124,33 @@ impl PlatformType for Task {
         }
     }
 
+    /// The API error code for an id that does not exist.
     fn not_found_code(&self) -> WireCode {
         WireCode::TaskNotFound
     }
 
+    /// Accepts `title` in a request as an alias of `name`.
     fn rewrite_body(&self, members: &mut Map<String, Json>) -> Result<(), Refusal> {
         resolve_alias(members, "title", "name")
     }
 
+    /// Adds `title` to a response, as an alias of `name`.
     fn add_derived_fields(&self, properties: &Json, members: &mut Map<String, Json>) {
         members.insert("title".to_owned(), properties["name"].clone());
     }
 
+    /// Checks the lengths of the name and the assignee.
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         check_length(properties, "name", LONGEST_NAME, findings);
         check_length(properties, "assignee", LONGEST_NAME, findings);
     }
 
+    /// Takes a transition.
     fn run_action(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
         transition::act(tx, &act)
     }
 
-    /// A task goes by its workflow as that is now.
+    /// Pins a new task to its workflow's current version, and checks the payload against the pinned version.
     fn prepare_write(
         &self,
         tx: &mut dyn DomainTx,
@@ -171,6 +177,7 @@ impl PlatformType for Task {
         machine.admit(context.after.get("payload").unwrap_or(&Json::Null))
     }
 
+    /// Indexes an open task under its workflow, and under the run or approval that it waits for.
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
         let dispatch = queued::of(system, "active_dispatch");
         let gate = queued::of(system, "gate");
@@ -180,10 +187,12 @@ impl PlatformType for Task {
         queued::links(system, &[OPEN_IN]).into_iter().chain(awaited).collect()
     }
 
+    /// Parses the list's `state` and `status` filters.
     fn parse_filter(&self, name: &str, value: &str) -> Result<Filter, Refusal> {
         queued::system_filter(&[STATE, STATUS], name, value)
     }
 
+    /// The read-only fields that REST responses add to the properties.
     fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }

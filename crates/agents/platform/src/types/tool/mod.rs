@@ -66,6 +66,7 @@ pub(super) fn type_of(tx: &mut dyn DomainTx, id: &str) -> Result<Option<String>,
 }
 
 impl PlatformType for Tool {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         let object = |doc: &'static str| PropertySchema::new(Kind::Object, doc).nullable();
         let list =
@@ -102,6 +103,8 @@ impl PlatformType for Tool {
         }
     }
 
+    /// Guardrails, denied actions, and the allow lists `actions` and `context_keys` each limit a tool. An allow list
+    /// does so even when it is empty.
     fn imposes_limit(&self, property: &str, value: &Json) -> bool {
         match property {
             "guardrail_ids" | "denied_actions" => super::has_items(value),
@@ -109,6 +112,7 @@ impl PlatformType for Tool {
         }
     }
 
+    /// Checks the type, the requests, the lists, the pipeline and the output mapping.
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         check_type(properties, findings);
         check_request(properties, "execute", &Path::root(), findings);
@@ -123,10 +127,12 @@ impl PlatformType for Tool {
         }
     }
 
+    /// The paths of the header values and signing keys that are stored encrypted.
     fn find_credentials(&self, properties: Node<'_>) -> Vec<Path> {
         sensitive::places(properties)
     }
 
+    /// Collects the ids of the tools in pipeline steps, and of the secrets in `{{secret:…}}` tokens.
     fn collect_references(&self, properties: &Json, found: &mut Vec<Reference>) {
         references::at(properties, &["pipeline", "steps", "tool_id"], RefKind::Tool, found);
         for_each_tool(Node::Plain(properties), &mut |at, tool| {
@@ -139,6 +145,7 @@ impl PlatformType for Tool {
         });
     }
 
+    /// Rejects a pipeline step that refers to a `client` tool.
     fn check_against_store(
         &self,
         tx: &mut dyn DomainTx,

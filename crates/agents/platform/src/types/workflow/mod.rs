@@ -60,6 +60,7 @@ fn has_automation(properties: &Json) -> bool {
 }
 
 impl PlatformType for Workflow {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         let list = |doc: &'static str| PropertySchema::new(Kind::Array, doc).required();
@@ -95,22 +96,28 @@ impl PlatformType for Workflow {
         }
     }
 
+    /// Each change to a workflow is recorded as a version.
     fn describe_versions(&self) -> Option<&'static Versions> {
         Some(&version::WORKFLOW)
     }
 
+    /// Earlier releases stored actions, stalls and approvals without running them. They are paused after an upgrade,
+    /// until an operator resumes the workflow.
     fn detect_inert_settings(&self) -> Option<fn(&Json) -> bool> {
         Some(has_automation)
     }
 
+    /// The read-only fields that REST responses add to the properties.
     fn list_extra_fields(&self) -> &'static [Extra] {
         &EXTRAS
     }
 
+    /// The API error code for an id that does not exist.
     fn not_found_code(&self) -> WireCode {
         WireCode::WorkflowNotFound
     }
 
+    /// Checks the states, the transitions and the schema of the payload.
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         machine::check(properties, findings);
         if let Some(schema) = properties.member("payload_schema") {
@@ -118,10 +125,12 @@ impl PlatformType for Workflow {
         }
     }
 
+    /// The name is a unique key, so it cannot be secret.
     fn list_non_secret_properties(&self) -> &'static [&'static str] {
         &["name"]
     }
 
+    /// Collects the ids of the agents, orchestrations and tools that states dispatch.
     fn collect_references(&self, properties: &Json, found: &mut Vec<Reference>) {
         for (name, kind) in [
             ("agent_id", RefKind::Agent),
@@ -132,10 +141,12 @@ impl PlatformType for Workflow {
         }
     }
 
+    /// The error for an id that is not in the project, with the workflow's own validation code.
     fn refuse_missing_reference(&self, reference: &Reference) -> Refusal {
         Refusal { code: INVALID, ..reference.missing() }
     }
 
+    /// Makes the name unique in the project.
     fn build_unique_keys(&self, properties: &Json) -> Vec<UniqueKey> {
         name_key(properties)
     }
