@@ -1,12 +1,14 @@
 //! The static checks that follow from a type's schema: unknown and missing properties, JSON types and allowed values.
 //! The messages match those for templates. Each type checks its own list elements and object members.
+//!
+//! A *bag* is the JSON object that holds an object's properties.
 
 use crate::definition::{LABEL, TypeEntry};
 use crate::findings::Findings;
 use crate::node::Node;
 use formwork_core_model::{DiagnosticCode, Json, Kind, Path, PropertySchema, TypeRules, name_problem, same};
 
-/// Whether what is required must be there.
+/// Whether a write gives all properties, so that the required ones must be present.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Completeness {
     /// A create, or an update that replaces everything.
@@ -60,6 +62,7 @@ fn names(entry: &TypeEntry) -> String {
     entry.stored_schema().names().collect::<Vec<_>>().join(", ")
 }
 
+/// Checks one property's JSON type and allowed values. An expression passes, since its value is not known yet.
 fn check_property(
     entry: &TypeEntry,
     name: &str,

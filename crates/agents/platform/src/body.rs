@@ -11,13 +11,13 @@ use serde_json::{Map, json};
 
 const PROJECT: &str = "project_id";
 
-/// The properties that the body of a create brings.
+/// Validates the body of a create, and returns its properties. `home` is the request's project.
 ///
 /// # Errors
-/// A refusal that names what is unknown or missing.
+/// A refusal that names the unknown or missing fields.
 pub(crate) fn of_create(entry: &TypeEntry, home: Option<&ProjectId>, body: Json) -> Result<Json, Refusal> {
     let mut members = members(body)?;
-    // What is global has no project to name, so the field is unknown there.
+    // For a global type `project_id` stays in the body, and is rejected below as unknown.
     if let Some(home) = home
         && let Some(named) = members.shift_remove(PROJECT)
         && named.as_str() != Some(home.as_str())
@@ -55,8 +55,8 @@ pub(crate) fn of_update(entry: &TypeEntry, body: Json) -> Result<(Json, Vec<Stri
     Ok((body, cleared))
 }
 
-/// Refuses a body with fields that it does not have, or without some that it must have. What else is
-/// wrong with it is told along with that: nobody should have to send it once for each mistake.
+/// Refuses a body with unknown or missing fields. The refusal lists the body's other errors too, so that the caller
+/// can correct all of them at once.
 fn refuse_misshapen(
     entry: &TypeEntry,
     body: &Json,
@@ -80,6 +80,7 @@ fn refuse_misshapen(
     if let Some(facts) = facts.as_object_mut() {
         facts.extend(findings.facts());
     }
+    // Messages may quote values.
     let secrets = entry.secret_places(node).into_iter().collect();
     Err(without_secrets(refusal, body, &secrets))
 }

@@ -3,7 +3,7 @@
 use formwork_core_model::ActorId;
 use serde::Serialize;
 
-/// Who calls. Authorisation has happened by then; this is who the change is by.
+/// The caller to whom a change is attributed. The call has been authorised already.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Caller {
     /// The user or key.

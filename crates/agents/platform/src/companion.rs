@@ -12,14 +12,13 @@ pub trait Companion: Send + Sync {
         Vec::new()
     }
 
-    /// Checks what must hold.
+    /// Checks the call's preconditions, before it has any effect.
     ///
     /// # Errors
     /// A refusal of the call.
     fn before(&self, tx: &mut dyn DomainTx) -> Result<(), DomainError>;
 
-    /// Checks that what was decided holds for the object as it is now, before it is changed, deleted
-    /// or acted on.
+    /// Checks that the access decision still holds for the stored object, before it is changed, deleted or acted on.
     ///
     /// # Errors
     /// A conflict, or a refusal of the call.
@@ -28,7 +27,7 @@ pub trait Companion: Send + Sync {
         Ok(())
     }
 
-    /// Checks that what was decided holds for the object as a change or an action leaves it.
+    /// Checks that the access decision also holds for the object after a change or an action.
     ///
     /// # Errors
     /// A refusal of the call.
@@ -37,7 +36,7 @@ pub trait Companion: Send + Sync {
         Ok(())
     }
 
-    /// Checks that all these may be deleted, which go along with the object.
+    /// Checks that the caller may delete these objects, to which the delete cascades.
     ///
     /// # Errors
     /// A refusal of the call.
@@ -46,8 +45,8 @@ pub trait Companion: Send + Sync {
         Ok(())
     }
 
-    /// Writes what belongs to the effect, whose answer this is: a create's [`Made`](crate::Made), an
-    /// update's object, whatever an action says, null for a delete.
+    /// Writes the records that go with the call's effect. `answer` is the call's result: a create's
+    /// [`Made`](crate::Made), an update's object, an action's response, or null for a delete.
     ///
     /// # Errors
     /// A fault of the store.
@@ -57,7 +56,7 @@ pub trait Companion: Send + Sync {
 /// The hooks of a call, if it has any.
 pub(crate) type OptionalCompanion = Option<Arc<dyn Companion>>;
 
-/// The job with its companion around it.
+/// Wraps a job so that the companion's `before` and `after` hooks run in its transaction.
 pub(crate) fn accompanied(job: DomainJob, companion: OptionalCompanion) -> DomainJob {
     let Some(companion) = companion else { return job };
     Box::new(move |tx| {

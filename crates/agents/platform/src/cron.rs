@@ -30,7 +30,7 @@ pub(crate) struct Cron {
     weekdays: Values,
 }
 
-/// The values of a field, and whether it says anything at all.
+/// The values that a field selects, as a bit set, and whether its text begins with `*`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Values {
     bits: u64,
@@ -52,6 +52,7 @@ impl Values {
 }
 
 impl Field {
+    /// Parses a field: parts that are separated by commas.
     fn parse(&self, text: &str) -> Option<Values> {
         let mut bits = 0;
         for part in text.split(',') {
@@ -60,7 +61,7 @@ impl Field {
         Some(Values { bits, starts_with_star: text.starts_with('*') })
     }
 
-    /// `*`, `a`, `a-b`, and `*` or `a-b` with `/step`.
+    /// Parses one part into a bit set: `*`, `a`, `a-b`, or `*` or `a-b` with `/step`.
     fn part(&self, text: &str) -> Option<u64> {
         let (range, step) = match text.split_once('/') {
             Some((range, step)) => (range, Some(number(step).filter(|step| *step > 0)?)),
@@ -79,6 +80,7 @@ impl Field {
         Some((from..=to).step_by(step).fold(0, |bits, value| bits | (1_u64 << value)))
     }
 
+    /// Parses a number or a name within the field's range.
     fn value(&self, text: &str) -> Option<u8> {
         let named = self.names.iter().position(|name| name.eq_ignore_ascii_case(text));
         let value = match named {
@@ -116,6 +118,7 @@ impl Cron {
             })
         };
         let cron = cron().ok_or(CronError::Invalid)?;
+        // Rejects a date that never comes, such as 30 February.
         cron.next_after(Timestamp(0)).ok_or(CronError::Invalid)?;
         Ok(cron)
     }
@@ -126,6 +129,7 @@ impl Cron {
         let mut date = now.date();
         for _ in 0..MOST_DAYS {
             if self.is_day(date) {
+                // Today only later times count.
                 let after = (date == now.date()).then(|| (now.hour(), now.minute()));
                 if let Some((hour, minute)) = self.first_time(after) {
                     let due = Offset::UTC.to_timestamp(date.at(hour, minute, 0, 0)).ok()?;
@@ -137,9 +141,11 @@ impl Cron {
         None
     }
 
+    /// Whether the expression selects a date.
     fn is_day(&self, date: civil::Date) -> bool {
         let by_date = self.days.has(date.day());
         let by_weekday = self.weekdays.has(date.weekday().to_sunday_zero_offset());
+        // If both day fields are restricted, a match of either is enough.
         let is_either = if self.days.starts_with_star || self.weekdays.starts_with_star {
             by_date && by_weekday
         } else {

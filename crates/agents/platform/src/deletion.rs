@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// How many dependents are looked at in one go.
 const PAGE: usize = 200;
 
-/// Deletes an object with what goes with it.
+/// Deletes an object, and deletes or detaches its dependents.
 ///
 /// # Errors
 /// A refusal if something blocks it or unfinished work needs it, or a fault of the store.
@@ -36,6 +36,7 @@ pub(crate) fn delete(
     if let Some(refusal) = blocked(tx, entry, object, force, &BTreeSet::new())? {
         return Err(refusal.into());
     }
+    // Unfinished work, such as a run, also blocks the delete unless it is forced.
     if !force && in_use::can_be_needed(&object.type_name) {
         in_use::index(tx, key)?;
         in_use::ensure_unused(tx, object)?;
@@ -43,19 +44,20 @@ pub(crate) fn delete(
     for dependents in entry.dependents() {
         match dependents.rule {
             DependentRule::Detach => detach_all(tx, key, dependents, object)?,
+            // Blocking dependents are left at this point only if `force` overrides them.
             DependentRule::Cascade | DependentRule::Block { .. } => {
                 delete_all(tx, key, dependents, object, force)?;
             }
         }
     }
-    // What it owns may name it as its user, so it goes first.
+    // The object goes before those that it owns, because it may block their deletion as a dependent.
     tx.delete(&object.id)?;
     entry.kind().clean_up_after_delete(tx, object)?;
     crate::observer::deleted(tx, registry::catalog(), key, object)?;
     delete_owned(tx, key, entry, object, force)
 }
 
-/// Deletes the objects whose ids an object holds in the system members that its type calls `owned`.
+/// Deletes the objects that an object owns, such as a document's file. Its system part holds their ids.
 fn delete_owned(
     tx: &mut dyn DomainTx,
     key: &InstanceKey,
@@ -144,7 +146,7 @@ pub(crate) fn reached(
     Ok(&deleted | &detached)
 }
 
-/// Whether deleting objects of a type takes a permission of its own.
+/// Whether deleting objects of a type needs a permission of its own.
 fn needs_own_permission(type_name: &str) -> bool {
     let entry = registry::catalog().entry(type_name);
     entry.is_some_and(|entry| entry.srn_parent().is_none() && entry.definition().route.delete.is_some())
@@ -172,8 +174,9 @@ fn all_of(
     Ok(all)
 }
 
-/// Why deleting the object would be refused. Dependents that are `leaving` do not count. What can be
-/// overridden is told even where there is none of it, so that whoever decides knows the whole.
+/// The refusal that deleting the object would get, if any. Dependents that are `leaving` (being deleted too) do not
+/// count. Counts that `force` can override are reported even if they are zero, so the caller sees all that it would
+/// delete.
 ///
 /// # Errors
 /// A fault of the store.
@@ -202,6 +205,7 @@ pub(crate) fn blocked(
             refusal_code = Some(code);
         }
     }
+    // An agent can also need the object through its `tool_choice` or its release.
     if refusal_code.is_none()
         && let Some(refusal) = needed_by_agent(tx, registry::catalog(), object, leaving)?
     {
@@ -218,7 +222,7 @@ fn title_of(type_name: &'static str) -> &'static str {
     registry::catalog().entry(type_name).map_or(type_name, |entry| entry.definition().title)
 }
 
-/// `3 dependent generation(s) and 1 trace(s)`.
+/// Formats counts for a message: `3 dependent generation(s) and 1 trace(s)`.
 fn in_words(counts: &[(usize, &str)]) -> String {
     let mut words: Vec<String> =
         counts.iter().map(|(number, title)| format!("{number} {title}(s)")).collect();
@@ -231,12 +235,14 @@ fn in_words(counts: &[(usize, &str)]) -> String {
     }
 }
 
+/// Counts the dependents of one kind that would remain after the `leaving` objects are deleted.
 fn remaining_dependents(
     tx: &mut dyn DomainTx,
     dependents: &Dependents,
     object: &StoredObject,
     leaving: &BTreeSet<&str>,
 ) -> Result<usize, DomainError> {
+    // With nothing to exclude and no duplicates across fields, the store's total is the answer.
     if leaving.is_empty() && dependents.fields.len() == 1 {
         return Ok(tx.list(&query(dependents, dependents.fields[0], object, 0, 1))?.total);
     }
@@ -249,7 +255,7 @@ fn remaining_dependents(
             offset += page.items.len();
             let last = page.items.is_empty() || offset >= page.total;
             for dependent in page.items {
-                if !leave.takes(tx, &dependent)? {
+                if !leave.includes(tx, &dependent)? {
                     remaining.insert(dependent.id);
                 }
             }
@@ -269,9 +275,9 @@ struct LeavingObjects<'a> {
 }
 
 impl LeavingObjects<'_> {
-    /// Whether the object leaves, by itself or with one that takes it along. The types that take
-    /// each other along form a short chain, so this goes a few calls deep whatever is stored.
-    fn takes(&mut self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<bool, DomainError> {
+    /// Whether the object is deleted, directly or by a cascade. Cascades between types form a short chain, so the
+    /// recursion is a few calls deep whatever is stored.
+    fn includes(&mut self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<bool, DomainError> {
         if self.named.is_empty() || self.named.contains(object.id.as_str()) {
             return Ok(!self.named.is_empty());
         }
@@ -280,7 +286,7 @@ impl LeavingObjects<'_> {
         }
         let mut leaves = false;
         for holder in holders(tx, object)? {
-            if self.takes(tx, &holder)? {
+            if self.includes(tx, &holder)? {
                 leaves = true;
                 break;
             }
@@ -290,7 +296,7 @@ impl LeavingObjects<'_> {
     }
 }
 
-/// The objects that take this one along when they are deleted.
+/// The objects whose deletion cascades to this one.
 fn holders(tx: &mut dyn DomainTx, object: &StoredObject) -> Result<Vec<StoredObject>, DomainError> {
     if registry::catalog().entry(&object.type_name).is_none() {
         return Ok(Vec::new());
@@ -310,6 +316,7 @@ fn holders(tx: &mut dyn DomainTx, object: &StoredObject) -> Result<Vec<StoredObj
                 holders.extend(holder.filter(|holder| holder.type_name == entry.name()));
             }
         }
+        // An owner links to the object, so it is found by a query.
         for name in entry.kind().list_owned_members() {
             let owners = Dependents { type_name: entry.name(), fields: &[], rule: DependentRule::Cascade };
             holders.extend(tx.list(&query(&owners, name, object, 0, 1))?.items);
@@ -318,6 +325,7 @@ fn holders(tx: &mut dyn DomainTx, object: &StoredObject) -> Result<Vec<StoredObj
     Ok(holders)
 }
 
+/// Deletes an object's dependents of one kind.
 fn delete_all(
     tx: &mut dyn DomainTx,
     key: &InstanceKey,
@@ -328,6 +336,7 @@ fn delete_all(
     for_each(tx, dependents, object, &mut |tx, _, dependent| delete(tx, key, dependent, force))
 }
 
+/// Clears the references to an object in its dependents of one kind.
 fn detach_all(
     tx: &mut dyn DomainTx,
     key: &InstanceKey,
@@ -340,7 +349,7 @@ fn detach_all(
 /// Deletes or detaches one dependent, which names the object in this field.
 type TakeAway<'a> = dyn FnMut(&mut dyn DomainTx, &'static str, &StoredObject) -> Result<(), DomainError> + 'a;
 
-/// Each round takes away what it finds, so the next one starts at the front again.
+/// Calls `take_away` for each dependent. That removes it from the query's result, so every page is read at offset 0.
 fn for_each(
     tx: &mut dyn DomainTx,
     dependents: &Dependents,

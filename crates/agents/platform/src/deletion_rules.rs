@@ -1,4 +1,4 @@
-//! The platform's answers to those who delete or prune its objects without knowing their types.
+//! Tells planning and pruning, which do not know the platform's types, what deleting an object would affect.
 
 use crate::deletion;
 use crate::history;
@@ -43,6 +43,7 @@ impl PlatformDeletionRules {
 
 #[async_trait]
 impl DeletionRules for PlatformDeletionRules {
+    /// The `deleted` objects that unfinished work needs. The current references of `changing` objects do not count.
     async fn in_use(
         &self,
         store: &dyn Store,
@@ -56,6 +57,7 @@ impl DeletionRules for PlatformDeletionRules {
         read(store, move |tx| in_use::among(tx, &project, &deleted, &changing)).await
     }
 
+    /// The `deleted` objects whose history, such as an agent's generations, blocks their deletion.
     async fn kept_by_history(
         &self,
         store: &dyn Store,
@@ -65,6 +67,7 @@ impl DeletionRules for PlatformDeletionRules {
         of_each(store, project, deleted, history::refusal).await
     }
 
+    /// For each `deleted` object with history that would be deleted too, a description of that history.
     async fn histories(
         &self,
         store: &dyn Store,
@@ -74,6 +77,7 @@ impl DeletionRules for PlatformDeletionRules {
         of_each(store, project, deleted, history::first_history).await
     }
 
+    /// A description of the history that deleting one object would delete too, if any.
     async fn history_of(
         &self,
         store: &dyn Store,
@@ -91,6 +95,7 @@ impl DeletionRules for PlatformDeletionRules {
         .await
     }
 
+    /// The further objects that the deletes cascade to, each with the index in `deleted` of its cause.
     async fn cascade(
         &self,
         store: &dyn Store,
@@ -120,6 +125,7 @@ impl DeletionRules for PlatformDeletionRules {
         &pruning::TYPES
     }
 
+    /// The ids of the `old` records that nothing needs any more.
     fn prunable(&self, tx: &mut dyn DomainTx, old: Vec<StoredObject>) -> Result<Vec<String>, DomainError> {
         pruning::prunable(tx, old)
     }
@@ -155,7 +161,7 @@ fn id_set(ids: &[NativeId]) -> BTreeSet<String> {
     ids.iter().map(|id| id.as_str().to_owned()).collect()
 }
 
-/// Runs a job that only reads. Its answer is no JSON, so it goes past the job's outcome.
+/// Runs a job that only reads. A job can return only JSON, so the result comes back through a channel.
 async fn read<T: Send + 'static>(
     store: &dyn Store,
     job: impl FnOnce(&mut dyn DomainTx) -> Result<T, DomainError> + Send + 'static,

@@ -50,6 +50,7 @@ impl Document {
         object.decode()
     }
 
+    /// The stored JSON form. Empty parts are left out.
     pub(crate) fn to_json(&self) -> Json {
         let mut members = Map::new();
         members.insert("properties".to_owned(), self.properties.clone());
@@ -63,7 +64,7 @@ impl Document {
         Json::Object(members)
     }
 
-    /// Seals what stands at these paths, which are those of [`effective`].
+    /// Builds a document in which the values at `secrets` are encrypted. The paths must come from [`effective`].
     pub(crate) fn seal(
         key: &InstanceKey,
         id: &str,
@@ -78,6 +79,7 @@ impl Document {
             let plaintext = Secret::new(canonical_bytes(value));
             let sealed_value = key.seal(&associated_data(id, path), plaintext.expose());
             let taken = std::mem::replace(value, json!({ SEALED: sealed_value.as_str() }));
+            // Dropped as a `Secret`, which wipes the plaintext.
             drop(Secret::new(taken));
             sealed.push(path.clone());
         }
@@ -102,7 +104,7 @@ impl Document {
         String::from_utf8(plaintext.into_exposed()).ok().map(Secret::new)
     }
 
-    /// The properties in the clear.
+    /// Decrypts the properties. A value that this key cannot decrypt stays encrypted, and is listed in `shut`.
     pub(crate) fn open(&self, key: &InstanceKey, id: &str) -> OpenedDocument {
         let mut properties = self.properties.clone();
         let mut secrets = BTreeSet::new();
@@ -161,7 +163,7 @@ impl Document {
     }
 }
 
-/// The refusal of what takes a stored secret that cannot be opened.
+/// The refusal for a call that needs a stored secret which cannot be decrypted.
 pub(crate) fn cannot_be_opened(path: &Path) -> Refusal {
     let message = format!("The stored secret at `{path}` cannot be opened with this instance's key");
     Refusal::new(WireCode::SecretNotDecryptable, message)
@@ -174,7 +176,7 @@ fn segment_json(segment: &Segment) -> Json {
     }
 }
 
-/// The paths at which something stands, without those that lie below another of them.
+/// Keeps the paths that have a non-null value and do not lie below another of the paths.
 pub(crate) fn effective(properties: &Json, paths: BTreeSet<Path>) -> BTreeSet<Path> {
     let mut effective: Vec<Path> = Vec::new();
     // In their order a path comes right before all that lie below it.
@@ -187,19 +189,20 @@ pub(crate) fn effective(properties: &Json, paths: BTreeSet<Path>) -> BTreeSet<Pa
     effective.into_iter().collect()
 }
 
+/// Decrypts one sealed value; `None` if it is malformed or the key does not fit.
 fn open_leaf(key: &InstanceKey, id: &str, path: &Path, leaf: &Json) -> Option<Secret<Json>> {
     let sealed = Sealed::parse(leaf.get(SEALED)?.as_str()?).ok()?;
     let plaintext = key.open(&associated_data(id, path), &sealed).ok()?;
     serde_json::from_slice(plaintext.expose()).ok().map(Secret::new)
 }
 
-/// Binds a sealed value to its object and place: moved elsewhere it does not open.
+/// The associated data of the encryption. It binds a value to its object and path, so a moved one cannot be decrypted.
 fn associated_data(id: &str, path: &Path) -> Vec<u8> {
     format!("platform-object:{id}:{}", path.pointer()).into_bytes()
 }
 
-/// The same for what stands in the system part. A pointer is empty or begins with a slash, so that
-/// no place in the properties has this form.
+/// The associated data for a value in the system part. A JSON pointer is empty or begins with a slash, so no property
+/// has the same.
 fn system_data(id: &str, name: &str) -> Vec<u8> {
     format!("platform-object:{id}:system:{name}").into_bytes()
 }

@@ -1,7 +1,7 @@
 //! An object as it would be after a write: merged, checked, and written.
 //!
 //! Create and update, from a formation and over REST, all pass through here, so that what one
-//! refuses the other refuses.
+//! refuses the other refuses. A formation is a deployed template, and a refusal is an error that changed nothing.
 
 use crate::bag::{Completeness, check_bag};
 use crate::definition::{LABEL, PlatformCatalog, RevealedSecrets, TypeEntry, WriteContext};
@@ -65,13 +65,13 @@ struct Draft<'a> {
     secrets: BTreeSet<Path>,
 }
 
-/// A new object, and what its maker is told once.
+/// A new object, and the secrets that are returned once to its creator.
 pub(crate) struct CreatedObject {
     pub(crate) object: StoredObject,
     pub(crate) revealed: RevealedSecrets,
 }
 
-/// Makes an object with this id. A global type has no home, any other has one.
+/// Creates an object with this id, and emits its events. `home` is its project, and `None` for a global type.
 ///
 /// # Errors
 /// A refusal, a taken key, or a fault of the store.
@@ -105,6 +105,7 @@ pub(crate) fn insert(
     let properties = completed(tx, entry, home, given.properties.expose().clone())?;
     let secrets = expanded(given.properties.expose(), &given.secret_paths);
     let draft = Draft::new(catalog, entry, key, id, home, properties, secrets)?;
+    // A new object has no earlier properties, hence `None` here and below.
     draft.validate(tx, given, None)?;
     let mut system = Map::new();
     let mut revealed = RevealedSecrets::new();
@@ -151,12 +152,13 @@ pub(crate) fn update_without(
     removed: &[String],
 ) -> Result<StoredObject, DomainError> {
     let home = object.project.clone();
+    // An object has a project exactly if its type is not global.
     if home.is_none() != entry.is_global() {
         return Err(DomainError::NotFound { id: object.id });
     }
     let stored = Document::of(&object)?;
     refuse_masks(entry, &stored, given)?;
-    // What is missing shows once the stored properties are merged in.
+    // Required properties are checked later, once the stored ones are merged in.
     check_given(entry, given, Completeness::Partial)?;
     let before = stored.open(key, &object.id);
     let (properties, secrets) = merged(tx, entry, home.as_ref(), &stored, &before, given, removed)?;
@@ -180,6 +182,7 @@ pub(crate) fn update_without(
     let change = ObjectChange {
         id: object.id.clone(),
         expected_version: Some(object.version),
+        // Stored members that this release does not know are kept.
         doc: encode_over(&doc, &object.doc),
         keys,
         links,
@@ -189,8 +192,8 @@ pub(crate) fn update_without(
     Ok(changed)
 }
 
-/// Checks what came in, by itself. Of a whole bag that is not right, all is told that the type has to
-/// say of it; of a part, the rules hold only once it is merged in.
+/// Checks the input against the schema. If a complete input fails, the type's own errors are reported too. For a
+/// partial input those rules apply only after the merge.
 fn check_given(entry: &TypeEntry, given: &WriteInput, completeness: Completeness) -> Result<(), Refusal> {
     let properties = given.properties.expose();
     let node = Node::Plain(properties);
@@ -233,10 +236,12 @@ fn merged(
     let mut members = carried_over(entry, before.properties.expose(), given);
     members.retain(|name, _| !removed.contains(name));
     let mut secrets = expanded(given.properties.expose(), &given.secret_paths);
+    // A stored secret stays secret if its property is carried over.
     let carried = |path: &&Path| top_level(path).is_some_and(|name| members.contains_key(name));
     secrets.extend(before.secrets.iter().filter(carried).cloned());
     members.extend(members_of(given.properties.expose()));
     let mut properties = Json::Object(members);
+    // Kept secrets are put back in path order, so that list elements are inserted at the right indexes.
     let mut kept: Vec<&Path> = given.kept_paths.iter().collect();
     kept.sort_unstable();
     for path in kept {
@@ -249,16 +254,16 @@ fn merged(
         secrets.insert(path.clone());
     }
     let properties = completed(tx, entry, home, properties)?;
-    let properties = unlabelled(entry, properties, before.properties.expose(), given);
+    let properties = without_old_label(entry, properties, before.properties.expose(), given);
     if let Some(path) = undecryptable_path(stored, before, &secrets) {
         return Err(cannot_be_opened(path).into());
     }
     Ok((properties, secrets))
 }
 
-/// The properties without the label of the version before: it named that one, not what this write
-/// makes.
-fn unlabelled(
+/// Removes a `version_label` that was carried over, if the write changes anything else: the label named the previous
+/// version.
+fn without_old_label(
     entry: &TypeEntry,
     properties: Secret<Json>,
     before: &Json,
@@ -279,8 +284,7 @@ fn unlabelled(
     Secret::new(Json::Object(members))
 }
 
-/// The stored properties that the write leaves as they are. One that replaces everything need not
-/// restate what can't change.
+/// The stored properties that the write keeps. A write that replaces everything keeps only the immutable ones.
 fn carried_over(entry: &TypeEntry, before: &Json, given: &WriteInput) -> Map<String, Json> {
     let whole = given.completeness == Completeness::Whole;
     let is_fixed =
@@ -312,8 +316,8 @@ fn top_level(path: &Path) -> Option<&str> {
     }
 }
 
-/// Puts a value where it was: objects on the way are made, and a list that lacks it is parted.
-/// Answers whether there is such a place.
+/// Inserts a value at a path, creating missing objects on the way and shifting later list elements. Returns whether
+/// the path could be reached.
 fn place(properties: &mut Json, path: &Path, value: Json) -> bool {
     let Some((last, parents)) = path.segments().split_last() else { return false };
     let mut here = properties;
@@ -341,7 +345,7 @@ fn place(properties: &mut Json, path: &Path, value: Json) -> bool {
     }
 }
 
-/// The normal form, with what the type fills in from the moment of the write.
+/// Normalises properties, lets the type fill in its computed defaults, and drops content that must not be stored.
 fn completed(
     tx: &mut dyn DomainTx,
     entry: &TypeEntry,
@@ -356,8 +360,7 @@ fn completed(
     Ok(Secret::new(Json::Object(members)))
 }
 
-/// Without nulls, and with the defaults of the schema: a property that was cleared reads like one
-/// that was never set.
+/// Drops nulls and adds the schema's defaults, so that a cleared property reads like one that was never set.
 fn normalised(entry: &TypeEntry, properties: Json) -> Map<String, Json> {
     let given = members_of(&properties);
     drop(Secret::new(properties));
@@ -371,7 +374,7 @@ fn normalised(entry: &TypeEntry, properties: Json) -> Map<String, Json> {
     normal
 }
 
-/// The paths, a secret bag of properties being each of its members.
+/// The paths of secrets as a set. The root path is replaced by the path of each top-level property.
 fn expanded(properties: &Json, paths: &[Path]) -> BTreeSet<Path> {
     let mut expanded = BTreeSet::new();
     for path in paths {
@@ -385,7 +388,8 @@ fn expanded(properties: &Json, paths: &[Path]) -> BTreeSet<Path> {
 }
 
 impl<'a> Draft<'a> {
-    /// A draft that knows all its secrets: those it was told of, and those by their place.
+    /// Builds a draft whose secrets are the given paths and the type's own credentials. Refuses a secret in a property
+    /// that must stay unencrypted.
     fn new(
         catalog: &'a PlatformCatalog,
         entry: &'a TypeEntry,
@@ -406,7 +410,7 @@ impl<'a> Draft<'a> {
         Ok(Self { catalog, entry, key, id, home, properties, secrets })
     }
 
-    /// Refuses what is not right. Messages quote values, so the secrets are taken out of them.
+    /// Validates the draft. Messages quote values, so secrets are redacted from a refusal.
     fn validate(
         &self,
         tx: &mut dyn DomainTx,
@@ -417,6 +421,7 @@ impl<'a> Draft<'a> {
             .map_err(|error| redacted(error, self.properties.expose(), &self.secrets))
     }
 
+    /// Checks immutable and required properties, the type's rules, and then references.
     fn validate_unredacted(
         &self,
         tx: &mut dyn DomainTx,
@@ -433,10 +438,11 @@ impl<'a> Draft<'a> {
         }
         self.entry.kind().check(Node::Plain(self.properties.expose()), &mut findings);
         findings.refuse()?;
+        // A create checks all references, and an update only those in the properties that it sets.
         self.resolve(tx, |property| before.is_none() || names(given, property))
     }
 
-    /// A changed property that cannot change is refused, never passed over.
+    /// Reports each immutable property that the write changes. Such a change is never silently ignored.
     fn check_immutable(&self, before: &OpenedDocument, findings: &mut Findings) {
         let fixed =
             self.entry.stored_schema().properties.iter().filter(|(_, property)| property.hint.create_only);
@@ -467,8 +473,8 @@ impl<'a> Draft<'a> {
             .replace("{declared}", &in_words(becomes))
     }
 
-    /// Resolves the ids in the properties that the write names. Those it does not name may dangle:
-    /// a tool can be deleted under an agent.
+    /// Checks that the ids in the properties which the write sets exist, and runs the type's checks against the store.
+    /// Other ids may dangle: a tool can be deleted while an agent refers to it.
     fn resolve(&self, tx: &mut dyn DomainTx, is_named: impl Fn(&str) -> bool) -> Result<(), DomainError> {
         for reference in self.entry.references(self.properties.expose()) {
             let is_global =
@@ -486,6 +492,8 @@ impl<'a> Draft<'a> {
         self.secrets == before.secrets && same(self.properties.expose(), before.properties.expose())
     }
 
+    /// Does the bookkeeping before the write: records a version, generates a missing signing secret, marks the object
+    /// as not paused by an upgrade, and calls the type's own hook.
     fn prepare_write(
         &self,
         tx: &mut dyn DomainTx,
@@ -528,7 +536,8 @@ impl<'a> Draft<'a> {
         self.entry.kind().prepare_write(tx, &mut context)
     }
 
-    /// Words a taken key as the type does. Keys are never secret, so their values may be told.
+    /// Returns a function that replaces a `KeyTaken` error by the type's own refusal. Keys are never secret, so the
+    /// message may quote them.
     fn conflicts(&self) -> impl FnOnce(DomainError) -> DomainError + use<> {
         let kind = self.entry.kind();
         let public = kind.list_non_secret_properties().iter();
@@ -540,6 +549,7 @@ impl<'a> Draft<'a> {
         }
     }
 
+    /// The document to store, with its secrets encrypted, and its unique keys and links.
     fn into_parts(self, system: Map<String, Json>) -> (Document, Vec<UniqueKey>, Vec<Link>) {
         let keys = self.entry.kind().build_unique_keys(self.properties.expose());
         let links = self.entry.links(self.properties.expose(), &system);

@@ -1,4 +1,4 @@
-//! From a failed job over objects to an answer.
+//! Classifies the failure of a job, which is one transaction over the platform's objects.
 
 use crate::definition::TypeEntry;
 use crate::findings::Refusal;
@@ -20,7 +20,7 @@ pub(crate) enum JobFailure {
 }
 
 impl JobFailure {
-    /// Reads a failure of a job on objects of a type, or of any.
+    /// Classifies a failure. `entry` is the type whose wording the messages use, if it is known.
     pub(crate) fn of(failure: DomainFailure, entry: Option<&TypeEntry>) -> Self {
         match failure {
             DomainFailure::Job(error) => Self::of_job(error, entry),
@@ -29,6 +29,7 @@ impl JobFailure {
         }
     }
 
+    /// Classifies an error that the job itself returned, and gives it a code and a message.
     fn of_job(error: DomainError, entry: Option<&TypeEntry>) -> Self {
         let noun = entry.map_or("Object", |entry| entry.definition().noun);
         match error {
@@ -63,7 +64,7 @@ impl JobFailure {
     }
 }
 
-/// The refusal of an id that is not there and that no type of its own speaks for.
+/// The refusal for a missing id whose type is not known.
 pub(crate) fn not_found(noun: &str, id: &str) -> Refusal {
     Refusal::new(WireCode::ResourceNotFound, format!("{noun} not found: {id}"))
 }

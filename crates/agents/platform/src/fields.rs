@@ -15,7 +15,7 @@ pub(crate) fn members(body: Json) -> Result<Map<String, Json>, Refusal> {
     }
 }
 
-/// Refuses fields that the body does not have, by name.
+/// Refuses a body with members that are not known, and names them.
 pub(crate) fn refuse_unknown(
     members: &Map<String, Json>,
     is_known: impl Fn(&str) -> bool,
@@ -30,7 +30,8 @@ pub(crate) fn refuse_missing(missing: &[&str]) -> Result<(), Refusal> {
     refuse_fields(&[], missing)
 }
 
-/// The message speaks of what is unknown first: a field that is missing may be one that is misspelt.
+/// Refuses a body with unknown or missing fields. The message prefers the unknown ones, because a missing field may
+/// just be misspelt.
 pub(crate) fn refuse_fields(unknown: &[&str], missing: &[&str]) -> Result<(), Refusal> {
     let message = match (unknown, missing) {
         ([], []) => return Ok(()),

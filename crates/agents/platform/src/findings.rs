@@ -52,7 +52,7 @@ impl Findings {
         self.add(wire, Diagnostic::error(code, path, message));
     }
 
-    /// A property that must be there and is not.
+    /// Reports a required property that is absent.
     pub(crate) fn missing(&mut self, name: &str) {
         self.error(DiagnosticCode::MissingProperty, Path::of([name]), format!("`{name}` is required"));
     }
@@ -62,7 +62,7 @@ impl Findings {
         self.list.push((wire, diagnostic));
     }
 
-    /// Adds what was found in the value at `at`.
+    /// Adds the findings about a nested value, with `at` put before their paths and messages.
     pub(crate) fn nest(&mut self, at: &Path, inner: Self) {
         for (wire, mut found) in inner.list {
             found.path = at.join(&found.path);
@@ -83,8 +83,7 @@ impl Findings {
         self.list.iter().any(|(_, found)| found.severity == Severity::Error)
     }
 
-    /// The refusal that the errors amount to: the first one's code and message, and all as details, as
-    /// far as anybody would read them.
+    /// Fails if there are errors. The refusal has the first error's code and message, and the errors as its details.
     pub(crate) fn refuse(self) -> Result<(), Refusal> {
         let mut errors = self.list.iter().filter(|(_, found)| found.severity == Severity::Error);
         let Some((code, first)) = errors.next() else { return Ok(()) };
@@ -92,7 +91,7 @@ impl Findings {
         Err(refusal.meta(Json::Object(self.facts())))
     }
 
-    /// The errors as the facts of a refusal.
+    /// The errors as a refusal's `meta`: `details`, and `left_out` for the number beyond the limit.
     pub(crate) fn facts(self) -> Map<String, Json> {
         let mut errors = Diagnostics::default();
         errors.extend(self.into_diagnostics().filter(|found| found.severity == Severity::Error));

@@ -1,4 +1,5 @@
-//! The history that deleting an object takes along. No source declares it, so a new object cannot get it back.
+//! Finds the history (messages, runs, deliveries…) that is deleted with an object, or that blocks its deletion. No
+//! source file declares history, so recreating the object does not bring it back.
 
 use crate::definition::DependentRule;
 use crate::registry;
@@ -17,7 +18,8 @@ const HISTORY: [&str; 7] = [
     "memory_entry",
 ];
 
-/// The refusal to delete an object that its history keeps, given the ids of all that are deleted with it.
+/// The reason and the remedy if an object's history blocks its deletion. `deleted` has the ids of all objects that are
+/// deleted with it.
 pub(crate) fn refusal(
     tx: &mut dyn DomainTx,
     object: &StoredObject,
@@ -86,6 +88,7 @@ pub(crate) fn first_history(
             along.extend(page.items);
         }
     }
+    // Owned objects are deleted too, and may have history of their own.
     for id in entry.kind().list_owned_members().iter().filter_map(|name| object.doc["system"][*name].as_str())
     {
         along.extend(tx.get(id)?);

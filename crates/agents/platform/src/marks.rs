@@ -17,7 +17,7 @@ pub const UNFINISHED: &str = "unfinished_reply";
 /// The mark by which orchestration runs that have not ended are listed.
 pub(crate) const UNFINISHED_RUN: &str = "unfinished";
 
-/// The link by which objects with this member in their system part are listed.
+/// The link (index entry) that lists an object under a mark, if its system part has that member.
 pub(crate) fn marks(system: &Map<String, Json>, member: &str) -> Option<Link> {
     system.contains_key(member).then(|| mark(member))
 }

@@ -16,12 +16,13 @@ pub(crate) enum Node<'a> {
 }
 
 impl<'a> Node<'a> {
+    /// The view of a declared value.
     pub(crate) fn of(expression: &'a Expr) -> Self {
         let mut tree = expression;
         loop {
             match tree {
                 Expr::Plain(value) => return Self::Plain(value),
-                // What is evaluated once is checked like what is evaluated each time.
+                // A value that is evaluated only once is checked like any other.
                 Expr::Leaf(ExprLeaf::Once(inner)) => tree = inner,
                 other => return Self::Tree(other),
             }

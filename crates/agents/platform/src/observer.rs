@@ -9,6 +9,7 @@ use formwork_store_core::{DomainError, DomainTx, StoredObject};
 pub(crate) struct Observer;
 
 impl WriteObserver for Observer {
+    /// Puts a new task into its workflow's initial state. For any other object, emits its creation events.
     fn created(
         &self,
         tx: &mut dyn DomainTx,
@@ -24,6 +25,7 @@ impl WriteObserver for Observer {
         Ok(object)
     }
 
+    /// Wakes the task that waits for an orchestration run that has ended. For any other change, emits its events.
     fn changed(
         &self,
         tx: &mut dyn DomainTx,
@@ -42,7 +44,7 @@ impl WriteObserver for Observer {
     }
 }
 
-/// Follows the deletion of an object.
+/// Ends a deleted task's work, wakes the task that waited for a deleted run, or emits the deletion event.
 pub(crate) fn deleted(
     tx: &mut dyn DomainTx,
     catalog: &PlatformCatalog,

@@ -1,9 +1,9 @@
 //! The marks that keep an object from acting after an upgrade or a restore.
 //!
 //! A write marks an object in its system part, and objects without the mark wait for `resume-automation`.
-//! There are two marks, because webhooks and schedules began to run one version before the other settings. To
-//! pause a setting of another type, implement `PlatformType::detect_inert_settings`, and ask [`is_paused`] before acting
-//! on it.
+//! There are two marks, because webhooks and schedules began to run one version before the other settings. An *inert*
+//! setting is one that earlier releases stored and did not run. To pause such a setting of another type, implement
+//! `PlatformType::detect_inert_settings`, and ask [`is_paused`] before acting on it.
 
 use crate::document::VERSION;
 use formwork_core_model::Json;
@@ -45,7 +45,7 @@ pub(crate) fn mark_unless_inert(before: Option<&Json>, system: &mut Map<String, 
     }
 }
 
-/// Whether a webhook or schedule does nothing at all.
+/// Whether an object is a webhook or a schedule that is paused as a whole.
 pub(crate) fn is_silent(object: &StoredObject) -> bool {
     let acts_alone = match object.type_name.as_str() {
         "webhook" => true,

@@ -25,7 +25,7 @@ impl Platform {
         Arc::new(Self { store, key, companion: None })
     }
 
-    /// The same platform for one call over REST, whose transaction has this companion.
+    /// The same platform for one REST call, whose transaction also runs the hooks of `companion`.
     #[must_use]
     pub fn accompanied(&self, companion: Arc<dyn Companion>) -> Self {
         Self { store: self.store.clone(), key: self.key.clone(), companion: Some(companion) }
@@ -36,13 +36,12 @@ impl Platform {
         Arc::clone(registry::catalog())
     }
 
-    /// The type as resource names spell it, for a type that has routes.
+    /// The type's name in the resource names (SRNs) that access policies match.
     pub fn srn_type(name: &TypeName) -> Option<&'static str> {
         registry::catalog().entry(name.as_str()).map(|entry| entry.definition().srn_type)
     }
 
-    /// For a type whose objects go by the name of what they are part of: the property that holds
-    /// its id.
+    /// The property that holds the parent's id, for a type that access policies address by its parent's SRN.
     pub fn srn_parent(name: &TypeName) -> Option<&'static str> {
         registry::catalog().entry(name.as_str()).and_then(|entry| entry.srn_parent())
     }
@@ -100,6 +99,7 @@ impl Platform {
         api_key::find(&*reader, &self.key, plain).await
     }
 
+    /// The entry of a type, if templates may declare it.
     pub(crate) fn declarable(name: &TypeName) -> Option<Arc<TypeEntry>> {
         registry::catalog().declarable(name.as_str()).cloned()
     }

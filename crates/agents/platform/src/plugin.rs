@@ -1,4 +1,6 @@
-//! The platform as a plugin: each call is one transaction under the caller's fence and token.
+//! The platform as a resource plugin, through which deploys manage its objects. Each call is one transaction. The
+//! *fence* rejects a caller that has lost its stack's lease, and the idempotency *token* makes a repeated call return
+//! the first one's outcome.
 
 use crate::bag::Completeness;
 use crate::definition::TypeEntry;
@@ -42,6 +44,7 @@ impl ResourcePlugin for Platform {
         CallLimits::default().with_orphan_millis(0)
     }
 
+    /// Creates an object with a new id, and returns its view.
     async fn create(
         &self,
         context: &CallContext,
@@ -64,13 +67,14 @@ impl ResourcePlugin for Platform {
         let job: DomainJob = Box::new(move |tx| {
             let id = new_id(job_entry.definition().id_prefix);
             let home = job_entry.home(&project);
-            // What is told once is told over REST only.
+            // Secrets that are returned once, in `made.revealed`, are dropped: only REST returns them.
             let made = draft::create(tx, registry::catalog(), &job_entry, &key, &id, home, &given)?;
             Ok(json!(View::of(&job_entry, &key, &made.object)?))
         });
         self.call(context, operation, &entry, job).await
     }
 
+    /// Reads an object's properties and the digests of its secrets. One of another type or project is absent.
     async fn read(&self, context: &CallContext, request: ReadRequest) -> Result<ReadResult, PluginError> {
         let found =
             self.store.reader().object(request.native_id.as_str()).await.map_err(|error| lost(&error))?;
@@ -83,6 +87,7 @@ impl ResourcePlugin for Platform {
                 secret_digests: view.digests,
                 ..ReadResult::present(resource_type, native_id, view.properties)
             }),
+            // A stored secret cannot be decrypted.
             Err(DomainError::Refused { message, .. }) => {
                 let code = OperationErrorCode::InternalFailure;
                 Ok(ReadResult::failure(resource_type, native_id, code, message))
@@ -91,6 +96,7 @@ impl ResourcePlugin for Platform {
         }
     }
 
+    /// Sets the declared properties, clears the removed ones, and returns the object's view.
     async fn update(
         &self,
         context: &CallContext,
@@ -123,6 +129,7 @@ impl ResourcePlugin for Platform {
         self.call(context, operation, &entry, job).await
     }
 
+    /// Deletes an object with its cascade, never by force.
     async fn delete(
         &self,
         context: &CallContext,
@@ -150,6 +157,7 @@ impl ResourcePlugin for Platform {
         }
     }
 
+    /// Lists a page of ids. The page token is an offset.
     async fn list(&self, context: &CallContext, request: ListRequest) -> Result<ListResult, PluginError> {
         let Some(entry) = Self::declarable(&request.resource_type) else { return Ok(ListResult::default()) };
         let offset = request.page_token.as_deref().and_then(|token| token.parse().ok()).unwrap_or(0);
@@ -170,6 +178,7 @@ impl ResourcePlugin for Platform {
         Ok(ListResult::page(native_ids, more.then(|| end.to_string())))
     }
 
+    /// Finds the objects whose deletion would be refused, even if all of `objects` were deleted together.
     async fn delete_blockers(
         &self,
         context: &CallContext,
@@ -221,6 +230,7 @@ impl Platform {
         }
     }
 
+    /// Runs a job in one transaction, under the call's fence and token.
     async fn run(
         &self,
         context: &CallContext,
@@ -286,7 +296,7 @@ fn lost(error: &StoreError) -> PluginError {
     PluginError::Lost { namespace: NAMESPACE.to_owned(), reason }
 }
 
-/// A stored outcome that is not of this call's kind: the token was used for something else.
+/// The error for a stored outcome that does not decode, because its token was used for another kind of call.
 fn nonsense(error: &serde_json::Error) -> PluginError {
     PluginError::Nonsense {
         namespace: NAMESPACE.to_owned(),

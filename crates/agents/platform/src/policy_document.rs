@@ -6,10 +6,10 @@ use crate::node::Node;
 use formwork_core_model::{Diagnostic, DiagnosticCode, Path, WireCode};
 use formwork_iam::{Look, ViolationKind, check_document};
 
-/// Checks the document that stands at a path. What no document may look like begins with `prefix`.
+/// Checks the policy document at a path. Messages about an invalid structure begin with `prefix`.
 pub(crate) fn check(document: Node<'_>, at: &Path, prefix: &str, findings: &mut Findings) {
     let mut found = check_document(document);
-    // What makes it no document at all comes first: a refusal is in the words of its first finding.
+    // Unknown actions go last, because a refusal takes the message of its first finding.
     found.sort_by_key(|violation| violation.kind == ViolationKind::UnknownAction);
     for violation in found {
         let prefix = if violation.kind == ViolationKind::Invalid { prefix } else { "" };
@@ -21,6 +21,7 @@ pub(crate) fn check(document: Node<'_>, at: &Path, prefix: &str, findings: &mut 
 }
 
 impl<'a> Look<'a> for Node<'a> {
+    /// Whether the value is an expression, which is not known before the deploy.
     fn is_unknown(self) -> bool {
         self.is_expression()
     }
@@ -37,6 +38,7 @@ impl<'a> Look<'a> for Node<'a> {
         Node::text(self)
     }
 
+    /// The value as a message quotes it.
     fn quoted(self) -> String {
         self.json().map_or_else(|| "a value".to_owned(), Look::quoted)
     }

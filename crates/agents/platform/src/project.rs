@@ -80,6 +80,7 @@ impl ProjectSettings {
         Ok(found.as_ref().map(Self::of).transpose()?.unwrap_or_default())
     }
 
+    /// The index entries from the project to its default route and guardrails, which block their deletion.
     fn links(&self) -> Vec<Link> {
         let link = |field: &str, to: &String| Link { field: field.to_owned(), to: to.clone() };
         let route = self.default_model_route_id.iter().map(|id| link(DEFAULT_ROUTE, id));
@@ -132,8 +133,8 @@ impl ProjectChange {
         self.members.keys().map(String::as_str)
     }
 
-    /// Changes a project. Ids are resolved within it, and what agents and chats inherit is not taken
-    /// from them.
+    /// Changes a project. Ids must exist within it, and a default route that agents or chats inherit cannot be
+    /// cleared.
     ///
     /// # Errors
     /// `MODEL_ROUTE_NOT_FOUND`, `GUARDRAIL_NOT_FOUND`, `PROJECT_DEFAULT_ROUTE_INHERITED`, a taken name,
@@ -157,6 +158,7 @@ impl ProjectChange {
         if before.default_model_route_id.is_some() && after.default_model_route_id.is_none() {
             refuse_inherited(tx, project)?;
         }
+        // An unchanged project is not written.
         if doc == object.doc {
             return Ok(object);
         }
@@ -223,13 +225,13 @@ fn problem(name: &str, value: &Json) -> Option<String> {
     }
 }
 
-/// The link of everything that takes its model from its project. Links count within a project, so it
-/// need not say which.
+/// The link (index entry) of each object that uses its project's default route. Queries are limited to a project, so
+/// the link need not name it.
 pub(crate) fn inheriting() -> Link {
     Link { field: "inherits".to_owned(), to: DEFAULT_ROUTE.to_owned() }
 }
 
-/// Refuses to take a default route away from those that take their model from it.
+/// Fails if any agent or chat uses the project's default route.
 fn refuse_inherited(tx: &mut dyn DomainTx, project: &ProjectId) -> Result<(), DomainError> {
     let mut count = |type_name: &str| {
         let query = ListQuery {

@@ -42,6 +42,7 @@ pub(crate) fn prunable(tx: &mut dyn DomainTx, old: Vec<StoredObject>) -> Result<
     for object in old {
         let age = now.since(object.created_at);
         let is_needed = if object.type_name == USAGE_EVENT {
+            // A usage event is needed while a guardrail may sum it, or while its run has not ended.
             let is_summed = object.project.as_ref().is_some_and(|project| guarded.contains(project));
             (is_summed && age <= GUARDRAIL_WINDOW) || may_be_of_open_run(tx, &object)?
         } else {
@@ -73,7 +74,8 @@ fn guarded_by_usage(tx: &mut dyn DomainTx) -> Result<BTreeSet<ProjectId>, Domain
     Ok(projects)
 }
 
-/// An event is kept if it or its run is damaged: one such record must not stop the pruning of all others.
+/// Whether a usage event belongs to a run that has not ended. A damaged event or run counts as such and is no error, so
+/// that one record does not stop the pruning of all others.
 fn may_be_of_open_run(tx: &mut dyn DomainTx, event: &StoredObject) -> Result<bool, DomainError> {
     let Ok(event) = event.decode::<UsageEvent>() else { return Ok(true) };
     let Some(id) = event.orchestration_run_id else { return Ok(false) };

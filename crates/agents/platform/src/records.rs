@@ -102,7 +102,7 @@ pub fn seal_credentials(tx: &mut dyn DomainTx, key: &InstanceKey, id: &str) -> R
     .map(drop)
 }
 
-/// Deletes an object with what its type takes along.
+/// Deletes an object, and deletes or detaches its dependents.
 pub fn delete(
     tx: &mut dyn DomainTx,
     key: &InstanceKey,

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 /// or a key, never words of a page of text.
 const LONGEST_IN_WORDS: usize = 4096;
 
-/// The refusal without what stands at these paths, in whole or word by word.
+/// Removes from a refusal the values at these paths, and each of their words. Other errors pass unchanged.
 pub(crate) fn redacted(error: DomainError, properties: &Json, secrets: &BTreeSet<Path>) -> DomainError {
     let DomainError::Refused { code, message, meta } = error else { return error };
     let redactor = redactor(properties, secrets);
@@ -35,6 +35,7 @@ fn redactor(properties: &Json, secrets: &BTreeSet<Path>) -> Redactor {
     redactor
 }
 
+/// Adds each word of a value's strings to the redactor.
 fn add_words(redactor: &mut Redactor, value: &Json) {
     let mut pending = vec![value];
     while let Some(value) = pending.pop() {

@@ -148,12 +148,13 @@ impl Reference {
         self.kind.missing(&self.to)
     }
 
+    /// The reference as an entry of the store's index.
     pub(crate) fn link(&self) -> Link {
         Link { field: self.field.clone(), to: self.to.clone() }
     }
 }
 
-/// The ids at `path`, where a list on the way stands for each of its elements.
+/// Collects the ids at `path` into `found`. A list on the way stands for each of its elements.
 pub(crate) fn at(properties: &Json, path: &[&str], kind: RefKind, found: &mut Vec<Reference>) {
     let mut here = vec![properties];
     for name in path {

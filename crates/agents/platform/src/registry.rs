@@ -70,6 +70,7 @@ pub(crate) fn catalog() -> &'static Arc<PlatformCatalog> {
     &CATALOG
 }
 
+/// The catalogue's entry for `tool`. It is looked up on use, because `Agent` is itself part of the catalogue.
 fn tool_entry() -> &'static TypeEntry {
     catalog().entry("tool").expect("`DECLARABLE` lists the type `tool`")
 }

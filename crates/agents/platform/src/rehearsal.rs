@@ -97,6 +97,7 @@ impl Platform {
         script: impl FnOnce(&mut Rehearsal<'_>) -> Result<T, DomainFailure> + Send + 'static,
     ) -> Result<T, DomainFailure> {
         let key = self.key.clone();
+        // The job always fails, to force the rollback, so the script's result comes back through a channel.
         let (sender, receiver) = mpsc::channel();
         let job = move |tx: &mut dyn DomainTx| {
             let tx = WatchedTx { inner: tx, key_holder: None };
@@ -110,6 +111,7 @@ impl Platform {
         let ended = self.store.domain(None, None, Box::new(job)).await;
         match receiver.try_recv() {
             Ok(result) => result,
+            // The store failed before the script ran.
             Err(error) => Err(ended.err().unwrap_or_else(|| DomainError::Fault(Box::new(error)).into())),
         }
     }
@@ -183,15 +185,18 @@ impl Rehearsal<'_> {
         Err(RehearsalError::Refused(Objection { referrers, ..objection }))
     }
 
+    /// Converts a rehearsed write to the input of a real one.
     fn given(&self, write: RehearsedWrite, completeness: Completeness) -> WriteInput {
         let RehearsedWrite { properties, secret_paths, kept_paths, .. } = write;
         WriteInput { properties, secret_paths, kept_paths, completeness, actor: self.actor.clone() }
     }
 
+    /// The object with this id, if it is of this type and in the rehearsal's project.
     fn own_object(&mut self, entry: &TypeEntry, id: &str) -> Result<Option<StoredObject>, DomainError> {
         Ok(self.tx.get(id)?.filter(|object| entry.owns(object, self.project)))
     }
 
+    /// Converts the result of a write. For a taken unique key, the objection names the objects that hold it.
     fn written(
         &mut self,
         entry: &TypeEntry,
@@ -248,6 +253,7 @@ impl From<DomainError> for RehearsalError {
     }
 }
 
+/// The entry of a type that templates may declare, or an objection.
 fn entry_of(type_name: &TypeName) -> Result<Arc<TypeEntry>, RehearsalError> {
     Platform::declarable(type_name).ok_or_else(|| {
         RehearsalError::Refused(Objection {
@@ -278,6 +284,7 @@ struct WatchedTx<'a> {
 }
 
 impl WatchedTx<'_> {
+    /// Passes on a write's result, and notes the holder if a key was taken.
     fn watch(&mut self, written: Result<StoredObject, DomainError>) -> Result<StoredObject, DomainError> {
         if let Err(DomainError::KeyTaken { by, .. }) = &written {
             self.key_holder = Some(by.clone());
@@ -322,7 +329,7 @@ impl DomainTx for WatchedTx<'_> {
         self.inner.links_to(id, most)
     }
 
-    /// An entry would be rolled back, but could leave a gap in the log's numbers.
+    /// Writes nothing: an entry would be rolled back, but could leave a gap in the log's numbers.
     fn audit(&mut self, _: AuditRecord) -> Result<(), DomainError> {
         Ok(())
     }

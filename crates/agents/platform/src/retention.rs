@@ -1,4 +1,4 @@
-//! Purging the content of what is older than its project keeps it.
+//! Purges the content of generations and traces that are older than their project's retention period.
 
 use crate::failure::JobFailure;
 use crate::platform::Platform;
@@ -47,6 +47,7 @@ impl Platform {
         }
     }
 
+    /// Purges a project's records from before a time, one batch for each transaction. Returns their number.
     async fn purge_project(&self, project: &ProjectId, before: Timestamp) -> Result<usize, PlatformError> {
         let mut purged = 0;
         for (type_name, content) in REPORTED {

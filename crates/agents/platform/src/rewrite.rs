@@ -1,5 +1,4 @@
-//! Changes that the platform makes to an object by itself. They touch nothing that the type's rules
-//! speak of, so none of them is asked again.
+//! Internal updates of an object, which skip its type's validation. They change nothing that those rules cover.
 
 use crate::definition::PlatformCatalog;
 use crate::document::Document;
@@ -19,6 +18,7 @@ pub(crate) fn rewrite(
 ) -> Result<StoredObject, DomainError> {
     let mut document = Document::of(object)?;
     change(&mut document);
+    // Keys and links are derived from the decrypted properties.
     let opened = document.open(key, &object.id);
     let properties = opened.properties.expose();
     let entry = catalog.entry(&object.type_name);

@@ -138,33 +138,34 @@ pub struct ActionField {
 }
 
 impl RestAction {
-    /// One that shows something.
+    /// A `GET` action.
     pub(crate) const fn get(path: &'static str, operation: &'static str) -> Self {
         Self::of(ActionMethod::Get, path, operation)
     }
 
-    /// One that shows a credential.
+    /// A `GET` action that returns a credential, and is audited.
     pub(crate) const fn reveal(path: &'static str, operation: &'static str) -> Self {
         Self::of(ActionMethod::Reveal, path, operation)
     }
 
-    /// One that changes something.
+    /// A `POST` action.
     pub(crate) const fn post(path: &'static str, operation: &'static str) -> Self {
         Self::of(ActionMethod::Post, path, operation)
     }
 
-    /// One that takes something away.
+    /// A `DELETE` action.
     pub(crate) const fn delete(path: &'static str, operation: &'static str) -> Self {
         Self::of(ActionMethod::Delete, path, operation)
     }
 
-    /// One that shows a page of the items of a type that name the item.
+    /// A `GET` action that returns a page of the objects which refer to the item.
     pub(crate) const fn list(path: &'static str, operation: &'static str, listed: Listed) -> Self {
         let mut action = Self::of(ActionMethod::Get, path, operation);
         action.lists = Some(listed);
         action
     }
 
+    /// An action without a body, which responds with 200.
     pub(crate) const fn of(method: ActionMethod, path: &'static str, operation: &'static str) -> Self {
         let takes = ActionBody::Nothing;
         Self { method, path, operation, takes, status: 200, lists: None, reads: false }
@@ -182,7 +183,7 @@ impl RestAction {
         self
     }
 
-    /// The same, for one that takes reading the item too.
+    /// The same action, which also requires the permission to read the item.
     pub(crate) const fn reading(mut self) -> Self {
         self.reads = true;
         self

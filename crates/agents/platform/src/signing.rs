@@ -14,7 +14,7 @@ use serde_json::json;
 /// Where the system part holds it, sealed.
 pub(crate) const SEALED: &str = "signing_secret";
 
-/// Gives a new object its secret.
+/// Generates an object's signing secret, stores it encrypted, and adds it to the response.
 pub(crate) fn mint(context: &mut WriteContext<'_>) {
     let secret = generate();
     context.system.insert(SEALED.to_owned(), Document::seal_text(context.key, context.id, SEALED, &secret));

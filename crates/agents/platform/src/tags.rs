@@ -47,8 +47,8 @@ pub fn tags_body() -> Json {
     })
 }
 
-/// Reports tags that are certainly not as they may be: too many, too long, or no texts. It holds for
-/// what a write comes to, so that tags can't grow beyond it one by one.
+/// Reports tags that are too many, too long or not strings. It checks the result of a write, so that merges cannot
+/// exceed the limit one tag at a time.
 pub(crate) fn check(properties: Node<'_>, findings: &mut Findings) {
     let Some(tags) = properties.member(TAGS) else { return };
     let at = Path::of([TAGS]);
@@ -80,10 +80,10 @@ pub(crate) const fn actions([show, replace, merge]: [&'static str; 3]) -> [RestA
     ]
 }
 
-/// Carries out one of them, and answers the tags as they are then.
+/// Reads (`GET`), replaces (`PUT`) or merges (`PATCH`) an object's tags, and returns the resulting tags.
 ///
 /// # Errors
-/// Those of a change of the object.
+/// Those of an update of the object.
 pub(crate) fn act(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainError> {
     let stored = of(&Document::of(&act.object)?);
     if act.body.keys().any(|name| !is_name(name)) {
@@ -98,6 +98,7 @@ pub(crate) fn act(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainEr
         }
         _ => return Ok(Json::Object(stored)),
     };
+    // Null removes a tag.
     let tags: Map<_, _> = tags.into_iter().filter(|(_, value)| !value.is_null()).collect();
     let given = WriteInput {
         properties: Secret::new(json!({ TAGS: tags })),

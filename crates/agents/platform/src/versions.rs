@@ -50,7 +50,7 @@ pub(crate) struct VersionedWrite<'a> {
     pub(crate) secrets: &'a BTreeSet<Path>,
 }
 
-/// Counts a write in the object's system part and keeps what it wrote.
+/// Raises the version in the object's system part, and stores a record of the written properties.
 ///
 /// # Errors
 /// A fault of the store.
@@ -67,7 +67,7 @@ pub(crate) fn add(
     system.insert(VERSION.to_owned(), json!(number));
     let id = new_id(versions.id_prefix);
     let mut properties = written.properties.expose().clone();
-    // It names this version, so writing it again must not name that one too.
+    // The label is stored beside the properties, so that restoring this version does not reuse it.
     let label = properties.as_object_mut().and_then(|members| members.shift_remove(LABEL));
     let mut record = json!({
         versions.of[0]: written.id,
@@ -79,6 +79,7 @@ pub(crate) fn add(
         record[LABEL] = label;
     }
     let plain = Secret::new(record);
+    // Secrets stay encrypted in the record, where they lie one level deeper.
     let at = Path::of([PROPERTIES]);
     let secrets = written.secrets.iter().map(|path| at.join(path)).collect();
     tx.insert(NewObject {

@@ -33,6 +33,7 @@ impl View {
         object: &StoredObject,
     ) -> Result<Self, DomainError> {
         let mut document = Document::of(object)?;
+        // Credentials that an earlier release stored in the clear are treated as secrets too.
         entry.seal_unsealed(&mut document, key, &object.id);
         let digests = document.digests(key, &object.id).ok_or_else(|| {
             let message = format!("A secret of '{}' cannot be opened with this instance's key", object.id);
@@ -47,6 +48,7 @@ impl View {
                 && !ADDED.contains(&(entry.name(), &**name))
                 && !document.sealed.contains(&Path::root().key(name.clone()))
             {
+                // An unset property reads as null. A secret one is left out, since its digest stands for it.
                 properties.insert(name.to_string(), Json::Null);
             }
         }
@@ -58,6 +60,7 @@ impl View {
 pub(crate) fn representation(entry: &TypeEntry, object: &StoredObject) -> Result<Json, DomainError> {
     let document = Document::of(object)?;
     let mut shown = document.masked();
+    // Credentials that an earlier release stored in the clear are masked too.
     for place in entry.unsealed(&document) {
         if let Some(value) = place.get_mut(&mut shown) {
             *value = formwork_core_model::mask();
@@ -80,6 +83,7 @@ pub(crate) fn representation(entry: &TypeEntry, object: &StoredObject) -> Result
     for extra in entry.kind().list_extra_fields() {
         members.insert(extra.name.to_owned(), (extra.value)(&document.system));
     }
+    // These two hooks overwrite the placeholders of some extra fields.
     entry.kind().add_derived_fields(&shown, &mut members);
     entry.kind().show_pause(object, &mut members);
     members.insert("created_at".to_owned(), json!(iso(object.created_at)));

@@ -40,7 +40,7 @@ impl Cursor {
     }
 }
 
-/// An entry as the audit log's route shows it.
+/// An audit entry in the JSON form that the audit log's route returns.
 pub(crate) fn shown(record: &AuditRecord) -> Json {
     let AuditRecord { at, actor, project, action, subject, allowed, detail } = record;
     json!({
@@ -50,17 +50,19 @@ pub(crate) fn shown(record: &AuditRecord) -> Json {
 }
 
 /// Starts or ends the feed of a webhook, as its properties ask.
-pub(crate) fn follow(
+pub(crate) fn update_feed(
     tx: &mut dyn DomainTx,
     id: &str,
     properties: &Json,
     system: &mut Map<String, Json>,
 ) -> Result<(), DomainError> {
+    // A webhook that is inactive, or paused after an upgrade, has no feed.
     let is_live = !lacks_mark(system) && acts_at(system, 0) && properties["active"] != false;
     if !is_live || !asks_for(properties, AUDIT_ENTRY, AUDIT) {
         system.shift_remove(CURSOR);
         return queue::remove(tx, id);
     }
+    // A running feed keeps its position.
     if system.contains_key(CURSOR) {
         return Ok(());
     }

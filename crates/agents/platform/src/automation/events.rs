@@ -67,6 +67,7 @@ pub(crate) fn emit_lazily(
         let projects = vec![event.project.clone()];
         ListQuery { type_name, projects, linked: None, limit: usize::MAX, offset: 0 }
     };
+    // Listeners are found first, so that `data` is not computed for an event that has none.
     let mut webhooks = Vec::new();
     let mut triggers = Vec::new();
     for webhook in tx.list(&all("webhook"))?.items {
@@ -103,6 +104,7 @@ fn subscribes(
     webhook: &StoredObject,
     event: &Event<'_>,
 ) -> Result<bool, DomainError> {
+    // With the empty prefix any pattern counts, even `*`.
     let Some(listener) = listens(catalog, key, webhook, event.name, "")? else { return Ok(false) };
     let Some(id) = listener.policy_id else { return Ok(true) };
     Ok(is_allowed(&id, tx.get(&id)?.as_ref(), event))
@@ -124,6 +126,7 @@ pub(crate) fn listens(
     let opened = Document::of(webhook)?.open(key, &webhook.id);
     let properties = opened.properties.expose();
     let is_asked_for = names::asks_for(properties, name, start);
+    // An upgrade may have paused the whole webhook, or only the events that earlier releases did not send.
     let is_paused = pause::is_silent(webhook)
         || (names::was_unsent(name)
             && pause::is_dormant(webhook, catalog.detect_inert_settings(&webhook.type_name)));
@@ -140,6 +143,7 @@ pub(crate) fn is_allowed(id: &str, policy: Option<&StoredObject>, event: &Event<
         None
     });
     let document = document.and_then(|document| PolicyDocument::parse(&document).ok()).map(Arc::new);
+    // The event is judged as a request: its name is the action, and its object is the resource.
     let subject = Subject::new(Layer::Policies(vec![Policy { id: id.to_owned(), document }]));
     let srn = Srn::new(event.project, event.resource_type, event.resource_id);
     decide(&subject, event.name, &srn, &Context::new()).allowed
@@ -157,7 +161,7 @@ pub(crate) fn payload(event: &Event<'_>, now: Timestamp) -> Json {
     })
 }
 
-/// A new delivery.
+/// Builds the record of a pending delivery of a payload to a webhook.
 pub(crate) fn delivery(project: &ProjectId, webhook: &str, payload: &Json, now: Timestamp) -> NewObject {
     let mut system = Map::new();
     system.insert("status".to_owned(), json!("pending"));
@@ -189,6 +193,7 @@ pub(crate) fn redeliver(tx: &mut dyn DomainTx, earlier: &StoredObject) -> Result
         return Err(DomainError::NotFound { id: earlier.id.clone() });
     };
     let mut again = delivery(project, webhook, &properties["payload"], tx.now()?);
+    // A stack event keeps its real body and its intended reader in the system part.
     for name in [SUBSCRIBER, BODY] {
         if let Some(value) = earlier.doc["system"].get(name) {
             again.doc["system"][name] = value.clone();

@@ -61,6 +61,7 @@ impl NewFiring<'_> {
             return Err(DomainError::NotFound { id: object.id.clone() });
         };
         let members = |value: &Json| value.as_object().cloned().unwrap_or_default();
+        // The firing's own input overrides the trigger's, member by member.
         let mut input: Map<String, Json> = members(&properties["input"]);
         input.extend(members(self.input));
         let given = WriteInput {
@@ -116,15 +117,18 @@ pub(super) fn fire(
 ) -> Result<(), DomainError> {
     let now = tx.now()?;
     let mut chain = causes::current();
+    // Each firing links to its trigger and minute, so counting those links gives the rate.
     let minute = format!("{}:{}", trigger.id, now.0 / 60_000);
     // The dropped events of a minute share one firing, so that a flood cannot fill the store either.
     let id = (tx.links_to(&minute, EVENTS_PER_MINUTE)?.len() >= EVENTS_PER_MINUTE).then(|| {
         format!("trg_fire_{}", formwork_secret::hex(&key.token(&[b"flood", minute.as_bytes()])[..12]))
     });
+    // `id` is set only beyond the rate limit. If that minute's failed firing exists, only its count rises.
     if let Some(earlier) = id.as_ref().map(|id| tx.get(id)).transpose()?.flatten() {
         let dropped = earlier.doc["system"]["error"]["meta"]["dropped"].as_u64().unwrap_or(0) + 1;
-        let count =
-            |document: &mut Document| drop(document.system.insert("error".to_owned(), flood(dropped)));
+        let count = |document: &mut Document| {
+            drop(document.system.insert("error".to_owned(), rate_limit_error(dropped)))
+        };
         return rewrite(tx, catalog, key, &earlier, count).map(drop);
     }
     let mut input = payload.clone();
@@ -136,7 +140,8 @@ pub(super) fn fire(
         Err(DomainError::Refused { .. }) => return Ok(()),
         other => other?,
     };
-    let Some(error) = id.map(|_| flood(1)).or_else(|| looping(trigger, &chain)) else {
+    // The firing is queued, unless the rate limit or a loop of triggers stops it.
+    let Some(error) = id.map(|_| rate_limit_error(1)).or_else(|| loop_error(trigger, &chain)) else {
         chain.push(trigger.id.clone());
         let name = &payload["resource_type"];
         let id = &payload["resource_id"];
@@ -156,7 +161,7 @@ pub(super) fn fire(
 }
 
 /// The error of the firing that stands for the events dropped in one minute.
-fn flood(dropped: u64) -> Json {
+fn rate_limit_error(dropped: u64) -> Json {
     let message = format!(
         "The trigger had {EVENTS_PER_MINUTE} events in this minute, so {dropped} more did not fire it. Narrow its \
          `event_pattern`, and check that its target does not cause the event."
@@ -165,7 +170,7 @@ fn flood(dropped: u64) -> Json {
 }
 
 /// The error of a firing that would repeat a trigger of its chain, or make the chain too long.
-fn looping(trigger: &StoredObject, chain: &[String]) -> Option<Json> {
+fn loop_error(trigger: &StoredObject, chain: &[String]) -> Option<Json> {
     let (reason, problem) = if chain.contains(&trigger.id) {
         ("repeat", "An earlier firing of this trigger caused the event".to_owned())
     } else if chain.len() >= LONGEST_CHAIN {

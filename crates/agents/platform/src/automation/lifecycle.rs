@@ -69,7 +69,7 @@ pub(crate) fn created(
     Ok(())
 }
 
-/// A new message. The copies that a fork makes are not announced.
+/// Emits the events of a new message. It is not called for the copies that a fork makes.
 pub(crate) fn message_created(
     tx: &mut dyn DomainTx,
     catalog: &PlatformCatalog,
@@ -82,6 +82,7 @@ pub(crate) fn message_created(
         data["conversationId"] = system["conversation_id"].clone();
         Ok(data)
     })?;
+    // The other two events are only for a message that an agent generated.
     let (Some(id), Some(project)) = (system["generation_id"].as_str(), &message.project) else {
         return Ok(());
     };
@@ -117,6 +118,7 @@ pub(crate) fn changed(
             return Ok(());
         }
         "session" => {
+            // A generation has started if none was running, or if another has replaced it.
             let is_next =
                 before.doc["system"]["generating_at"].is_null() || differs("system", "generation_id");
             if is_next && !after.doc["system"]["generating_at"].is_null() {
@@ -130,6 +132,7 @@ pub(crate) fn changed(
         }
         _ => {}
     }
+    // A purge has an event of its own. `updated` is emitted only if properties have changed.
     if matches!(&*after.type_name, "generation" | "trace") && before.doc["system"][PURGED].is_null() {
         if !after.doc["system"][PURGED].is_null() {
             announce(tx, catalog, key, after, &format!("{}s.content_purged", after.type_name), || {

@@ -23,6 +23,7 @@ pub(crate) fn matches(pattern: &str, name: &str) -> bool {
     Wildcards::TrailingStar.matches(pattern, name)
 }
 
+/// Whether earlier releases accepted this event in a webhook without sending it.
 pub(crate) fn was_unsent(name: &str) -> bool {
     ONCE_UNSENT.split(' ').any(|unsent| unsent == name)
 }

@@ -55,6 +55,7 @@ impl Kind {
         Self::DeliveryRetry,
     ];
 
+    /// The name that entries of this kind link to, by which they are listed.
     fn lane(self) -> &'static str {
         match self {
             Self::Schedule => "queue:schedules",
@@ -88,18 +89,22 @@ pub struct Entry {
     pub paused: bool,
 }
 
+/// The unique key that allows one entry for each record.
 fn key_of(record: &str) -> UniqueKey {
     UniqueKey { key: "record".to_owned(), value: record.to_owned() }
 }
 
+/// The name that a project's claimed runs link to, by which they are counted.
 fn running_in(project: &ProjectId) -> String {
     format!("queue:running:{project}")
 }
 
+/// The id of an entry. The time is padded with zeros, so that ids sort by it.
 fn id_of(due: Timestamp, record: &str) -> String {
     format!("queue_{:019}_{record}", due.0.max(0))
 }
 
+/// The due time and the record in an entry's id.
 fn parse_id(id: &str) -> Option<(Timestamp, &str)> {
     let (due, record) = id.strip_prefix("queue_")?.split_once('_')?;
     Some((Timestamp(due.parse().ok()?), record))
@@ -112,6 +117,7 @@ impl Record for Entry {
         vec![key_of(&self.record)]
     }
 
+    /// Links the entry to its lane, or to the paused entries, and to its project's running runs.
     fn links(&self) -> Vec<Link> {
         let lane = if self.paused { PAUSED } else { self.kind.lane() };
         let lanes = [lane.to_owned()].into_iter().chain(self.counts_in.as_ref().map(running_in));

@@ -25,6 +25,7 @@ pub(crate) fn wake(
     let Some(run) = tx.get(id)?.filter(|run| run.doc["system"]["status"] == "awaiting_input") else {
         return Ok(());
     };
+    // A claim means that a process is working on the run.
     if queue::get(tx, id)?.is_some_and(|entry| entry.claim.is_some()) {
         return Ok(());
     }
@@ -57,7 +58,7 @@ pub(crate) fn withdraw_approvals(
             document.properties["resolution_reason"] = json!(format!("Run '{}' has ended.", run.id));
             document.system.retain(|name, _| name != PAUSED && name != pause::RESTORED);
         })?;
-        // The original of a restored approval may have been decided otherwise.
+        // No event for an approval from a restored backup: the original may have been decided otherwise.
         if !pause::is_restored(approval) {
             let name = "approvals.expired";
             let data = &json!({ "approval": view::shown(catalog, &expired)? });

@@ -22,6 +22,7 @@ pub(crate) fn schedule(
     let now = tx.now()?;
     let next = cron.and_then(|text| Cron::parse(text).ok()).and_then(|cron| cron.next_after(now));
     system.insert(NEXT_FIRE_AT.to_owned(), json!(next.map(iso)));
+    // A trigger without the mark is paused, after an upgrade or a restore.
     match next {
         Some(due) if !lacks_mark(system) => queue::put(tx, Kind::Schedule, id, due),
         _ => queue::remove(tx, id),

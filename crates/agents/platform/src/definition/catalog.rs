@@ -41,6 +41,7 @@ pub struct PlatformCatalog {
 }
 
 impl PlatformCatalog {
+    /// Builds the catalogue from the types that templates can declare, and the record types, which they cannot.
     pub(crate) fn new(
         declarable: &[&'static dyn PlatformType],
         records: &[&'static dyn PlatformType],
@@ -61,7 +62,7 @@ impl PlatformCatalog {
         entry.ok_or_else(|| DomainError::Fault(format!("`{name}` is not a type of the platform").into()))
     }
 
-    /// The type that a template may declare.
+    /// The entry of a type, if templates may declare it.
     pub(crate) fn declarable(&self, name: &str) -> Option<&Arc<TypeEntry>> {
         let (index, _, entry) = self.entries.get_full(name)?;
         (index < self.declarable_count).then_some(entry)
@@ -82,11 +83,13 @@ impl PlatformCatalog {
 }
 
 impl Catalog for PlatformCatalog {
+    /// The rules of a type that templates may declare.
     fn get(&self, name: &TypeName) -> Option<Arc<dyn TypeRules>> {
         let entry = self.declarable(name.as_str())?;
         Some(Arc::clone(entry) as Arc<dyn TypeRules>)
     }
 
+    /// The names of the types that templates may declare.
     fn names(&self) -> Vec<TypeName> {
         self.entries.keys().take(self.declarable_count).map(|name| TypeName::from(*name)).collect()
     }

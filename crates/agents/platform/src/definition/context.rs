@@ -35,8 +35,8 @@ impl WriteContext<'_> {
         self.secrets.iter().any(|secret| path.contains(secret))
     }
 
-    /// Tells whoever makes the object a secret. It is told over REST only: a formation is readable
-    /// by too many.
+    /// Adds a secret to the response that creates the object. Only REST returns it, because too many people can read
+    /// a formation (a deployed template).
     pub(crate) fn reveal(&mut self, name: &'static str, secret: Secret<String>) {
         self.revealed.push((name, secret));
     }

@@ -1,5 +1,9 @@
 //! The trait that each built-in platform type (agent, tool, webhook…) implements, and its entry in the catalogue.
 //! An object has properties, which users set, and a system part, which only the server writes.
+//!
+//! A *link* is an index entry from an object to an id or a name. A *wire code* is an error code of the API, and a
+//! *refusal* is an error that changed nothing. A *sealed* value is an encrypted one. Templates and formae are the two
+//! kinds of source file that declare objects, and a formation is a deployed template.
 
 mod catalog;
 mod context;
@@ -59,7 +63,7 @@ pub(crate) struct Dependents {
 
 /// How a delete treats the objects that refer to the deleted one.
 pub(crate) enum DependentRule {
-    /// They go too.
+    /// They are deleted too.
     Cascade,
     /// They stay, and the fields that name the object are cleared.
     Detach,
@@ -83,13 +87,13 @@ pub(crate) struct Versions {
     pub(crate) srn_type: &'static str,
     /// The one property by which a record names what it is a version of.
     pub(crate) of: &'static [&'static str; 1],
-    /// The properties whose change makes a version; none is all.
+    /// The properties whose change makes a version. An empty list stands for all.
     pub(crate) watched: &'static [&'static str],
     pub(crate) route: &'static RestRoute,
 }
 
 impl Versions {
-    /// The versions as what goes when the object goes.
+    /// The rule that deletes an object's versions with it.
     fn dependents(&'static self) -> Dependents {
         Dependents { type_name: self.name, fields: self.of, rule: DependentRule::Cascade }
     }
@@ -114,14 +118,16 @@ pub(crate) enum Scope {
 
 /// One type: the rules that its schema cannot express.
 pub(crate) trait PlatformType: Send + Sync + 'static {
+    /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition;
 
+    /// Whether the type's objects belong to a project or are global.
     fn scope(&self) -> Scope {
         Scope::Project
     }
 
-    /// For a type that resource names do not know, whose objects go by the name of what they are
-    /// part of: the property that holds its id.
+    /// The property that holds the parent's id, for a type that access policies address by its parent's resource
+    /// name (SRN).
     fn srn_parent(&self) -> Option<&'static str> {
         None
     }
@@ -131,18 +137,18 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
         WireCode::ResourceNotFound
     }
 
-    /// The versions that changing writes leave, for a type that keeps them.
+    /// Describes the version records, for a type that keeps one for each change.
     fn describe_versions(&self) -> Option<&'static Versions> {
         None
     }
 
-    /// For a type with generated signing secrets: which of its objects have one.
+    /// Returns the test for the objects that get a generated signing secret; `None` if the type has no such secrets.
     fn needs_signing_secret(&self) -> Option<fn(&Json) -> bool> {
         None
     }
 
-    /// For a type with settings that earlier versions stored and did not run: whether properties have any. Such an object
-    /// is paused after an upgrade. The properties may have encrypted values.
+    /// Returns the test for inert settings, which earlier releases stored and did not run; `None` if the type had none.
+    /// An object with such settings is paused after an upgrade. The tested properties may have encrypted values.
     fn detect_inert_settings(&self) -> Option<InertTest> {
         None
     }
@@ -157,10 +163,10 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
         Vec::new()
     }
 
-    /// Turns the body of a request into properties, where the routes spell some otherwise.
+    /// Rewrites the body of a request into properties, where the REST API has other names or shapes for them.
     ///
     /// # Errors
-    /// A refusal of a body that makes no sense.
+    /// A refusal of an invalid body.
     fn rewrite_body(&self, members: &mut serde_json::Map<String, Json>) -> Result<(), Refusal> {
         let _ = members;
         Ok(())
@@ -176,7 +182,7 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
         let _ = (properties, findings);
     }
 
-    /// Warns of what declaring the type in a template cannot give.
+    /// Adds the warnings that every declaration of this type gets, whatever its properties.
     fn warn_when_declared(&self, findings: &mut Findings) {
         let _ = findings;
     }
@@ -193,13 +199,13 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
         WireCode::ValidationFailed
     }
 
-    /// Fills in what depends on the moment or on other properties, and spells in one way what can
-    /// be spelled in several. What is not valid is left as it is.
+    /// Fills in defaults that depend on the time or on other properties, and normalises values that have several
+    /// spellings. Invalid values are left as they are.
     fn complete_properties(&self, properties: &mut serde_json::Map<String, Json>, now: Timestamp) {
         let _ = (properties, now);
     }
 
-    /// Takes out what is not to be kept, by the settings of the project. A global type is not asked.
+    /// Removes the content that the project's settings forbid storing. It is not called for a global type.
     ///
     /// # Errors
     /// A fault of the store.
@@ -213,7 +219,8 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
         Ok(())
     }
 
-    /// Where credentials stand, beyond the opaque properties.
+    /// Finds the paths of credentials, which are stored encrypted. Properties that the schema marks as opaque are
+    /// encrypted in any case.
     fn find_credentials(&self, properties: Node<'_>) -> Vec<Path> {
         let _ = properties;
         Vec::new()
@@ -224,7 +231,7 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
         &["name"]
     }
 
-    /// Properties that can't be secret, because they are keys.
+    /// The properties that must not be given as secrets, because unique keys or checks need them unencrypted.
     fn list_non_secret_properties(&self) -> &'static [&'static str] {
         &[]
     }
@@ -235,7 +242,7 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
         false
     }
 
-    /// Ids in the properties, beyond those the schema names.
+    /// Collects the ids of other objects that the schema's `refers_to` does not cover, such as nested ones.
     fn collect_references(&self, properties: &Json, found: &mut Vec<Reference>) {
         let _ = (properties, found);
     }
@@ -251,18 +258,18 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
         &[]
     }
 
-    /// The references in the object's system part.
+    /// The links (index entries) that follow from the object's system part.
     fn system_links(&self, system: &serde_json::Map<String, Json>) -> Vec<Link> {
         let _ = system;
         Vec::new()
     }
 
-    /// The members of the system part that hold ids of objects that go when this one goes.
+    /// The members of the system part that hold the ids of objects which are deleted with this one.
     fn list_owned_members(&self) -> &'static [&'static str] {
         &[]
     }
 
-    /// The object that a `POST` with these properties means, if that is there already.
+    /// Finds the existing object that a `POST` with these properties returns, in place of creating one.
     ///
     /// # Errors
     /// A fault of the store.
@@ -288,8 +295,8 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
         None
     }
 
-    /// Checks the whole object where that takes more than its properties. A global type has no
-    /// project to look around in and is not asked.
+    /// Checks the properties against other stored objects and the project's settings. It is not called for a global
+    /// type.
     ///
     /// # Errors
     /// A refusal.
@@ -303,8 +310,8 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
         Ok(())
     }
 
-    /// Writes what belongs to the object beside itself, just before it is written. A global type
-    /// is not asked.
+    /// Runs just before a validated object is created or updated. It updates the system part and related records,
+    /// and may still refuse the write. It is not called for a global type.
     ///
     /// # Errors
     /// A refusal, or a fault of the store.
@@ -317,7 +324,7 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
         Ok(())
     }
 
-    /// Deletes what stands beside the object and is neither owned nor a dependent.
+    /// Runs after an object is deleted. It deletes related records that are neither owned nor dependents.
     ///
     /// # Errors
     /// A fault of the store.
@@ -351,13 +358,14 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
         false
     }
 
-    /// Adds what REST shows that follows from the properties, which come with their secrets masked.
-    /// Each member is one of the extras too.
+    /// Adds the fields of a REST response that are computed from the properties, whose secrets are masked. Each must
+    /// be listed in `list_extra_fields` too.
     fn add_derived_fields(&self, properties: &Json, members: &mut serde_json::Map<String, Json>) {
         let _ = (properties, members);
     }
 
-    /// Adds what REST shows of a pause after an upgrade. Each member is one of the extras too.
+    /// Adds to a REST response whether an upgrade has paused the object. Each field must be listed in
+    /// `list_extra_fields` too.
     fn show_pause(&self, object: &StoredObject, members: &mut serde_json::Map<String, Json>) {
         if self.detect_inert_settings().is_some() {
             members
@@ -388,7 +396,7 @@ pub(crate) struct Act<'a> {
     pub(crate) body: &'a serde_json::Map<String, Json>,
 }
 
-/// A member of a representation that cannot be declared.
+/// A read-only field of a REST response.
 pub(crate) struct Extra {
     pub(crate) name: &'static str,
     pub(crate) kind: &'static str,
@@ -411,6 +419,7 @@ pub(crate) struct TypeEntry {
 }
 
 impl TypeEntry {
+    /// Builds the schemas and capabilities of a type.
     pub(crate) fn new(kind: &'static dyn PlatformType) -> Self {
         let mut definition = kind.define();
         let mut properties: IndexMap<Arc<str>, PropertySchema> =
@@ -418,6 +427,7 @@ impl TypeEntry {
         let of =
             |properties| Schema { type_name: definition.name.into(), doc: definition.doc.into(), properties };
         let schema = Arc::new(of(properties.clone()));
+        // The stored schema also has the properties that only the REST API can set.
         properties.extend(kind.rest_properties().into_iter().map(|(name, property)| (name.into(), property)));
         if kind.describe_versions().is_some() {
             let doc = "A label for the version that this write creates.";
@@ -449,12 +459,12 @@ impl TypeEntry {
         self.kind.scope() == Scope::Global
     }
 
-    /// The project that an object belongs to, if it is made in this one.
+    /// The project of an object that is created in `project`: that one, or `None` for a global type.
     pub(crate) fn home<'p>(&self, project: &'p ProjectId) -> Option<&'p ProjectId> {
         (!self.is_global()).then_some(project)
     }
 
-    /// Whether this is one of the type's objects, in the project or outside all.
+    /// Whether an object is of this type, and is in this project or global.
     pub(crate) fn owns(&self, object: &StoredObject, project: &ProjectId) -> bool {
         object.type_name == self.name() && object.project.as_ref() == self.home(project)
     }
@@ -464,7 +474,7 @@ impl TypeEntry {
         self.definition.dependents.iter().chain(&self.versions)
     }
 
-    /// The refusal of an id that is not there, or not for the caller: both in the same words.
+    /// The refusal for an id that does not exist or that the caller may not see. Both get the same message.
     pub(crate) fn not_found(&self, id: &str) -> Refusal {
         Refusal::new(self.kind.not_found_code(), format!("{} not found: {id}", self.definition.noun))
     }
@@ -474,7 +484,7 @@ impl TypeEntry {
         &self.stored
     }
 
-    /// Where secrets stand in these properties by the type's own rules.
+    /// The paths that the type always treats as secret: its opaque properties and its credentials.
     pub(crate) fn secret_places(&self, properties: Node<'_>) -> Vec<Path> {
         let opaque = self.stored.properties.iter().filter(|(_, property)| property.hint.opaque);
         let mut paths: Vec<Path> = opaque
@@ -551,6 +561,7 @@ impl TypeRules for TypeEntry {
         self.definition.title
     }
 
+    /// Runs all static checks of a declared object, and adds their diagnostics under the object's path.
     fn check(&self, properties: &Expr, context: &mut CheckContext<'_>) {
         let mut findings = Findings::default();
         self.kind.check_declared(Node::of(properties), &mut findings);
@@ -563,11 +574,13 @@ impl TypeRules for TypeEntry {
         }
     }
 
+    /// The paths of the credentials in a declared object.
     fn sensitive(&self, properties: &Expr) -> Vec<Path> {
         self.kind.find_credentials(Node::of(properties))
     }
 }
 
+/// Describes a type to the planner and the engine: its permissions, and how calls for it behave.
 fn capabilities(kind: &dyn PlatformType, definition: &Definition) -> TypeCapabilities {
     let route = definition.route;
     let action = |operation: &str| -> Arc<str> { route.permission(operation).into() };

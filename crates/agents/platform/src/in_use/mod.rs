@@ -74,7 +74,8 @@ pub(crate) fn can_be_needed(type_name: &str) -> bool {
     NEEDED.contains(&type_name)
 }
 
-/// Those of a project's `doomed` objects that work needs. What an object in `changing` refers to now does not count.
+/// The `doomed` (to be deleted) objects that unfinished work needs. The current references of objects in `changing` do
+/// not count.
 fn find(
     tx: &mut dyn DomainTx,
     project: &ProjectId,
@@ -83,6 +84,7 @@ fn find(
 ) -> Result<Vec<InUse>, DomainError> {
     let work = unfinished::all(tx, project)?;
     let mut needs = Needs::new(changing);
+    // For each doomed object, the records of work that need it.
     let mut users = vec![Vec::new(); doomed.len()];
     for record in &work {
         let needed = needs.of(tx, record)?;

@@ -52,7 +52,7 @@ impl<'c> Needs<'c> {
         Self { changing, references: BTreeMap::new() }
     }
 
-    /// The ids of what a record needs, directly or through other objects.
+    /// The ids of the objects that a record of work needs, directly or through other objects.
     pub(super) fn of(
         &mut self,
         tx: &mut dyn DomainTx,
@@ -60,7 +60,7 @@ impl<'c> Needs<'c> {
     ) -> Result<BTreeSet<String>, DomainError> {
         let own = named(&work.doc["properties"])?;
         let system = named(&work.doc["system"])?;
-        // `pinned` is used at one version, and all in `open` as it is at that time.
+        // The work uses `pinned` at a fixed version, and the objects in `open` as they currently are.
         let (pinned, version, mut open) = match work.type_name.as_str() {
             "orchestration_run" => (own.orchestration_id, system.orchestration_version, Vec::new()),
             "eval_run" => (system.agent_id, system.agent_version, Vec::from_iter(own.eval_id)),
@@ -79,9 +79,11 @@ impl<'c> Needs<'c> {
             let properties = found
                 .as_ref()
                 .map_or(&object.doc["properties"], |stored| &stored.doc["properties"][PROPERTIES]);
+            // A run does not need what only its finished nodes refer to.
             let left = system.open_nodes.map(|open| nodes_left(properties, &open));
             open.extend(references(tx, &object, left.as_ref().unwrap_or(properties))?);
         }
+        // References are followed transitively, except from objects that the plan is about to change.
         let mut needed = BTreeSet::new();
         while let Some(id) = open.pop() {
             if needed.insert(id.clone()) && !self.changing.contains(&id) {
@@ -92,6 +94,7 @@ impl<'c> Needs<'c> {
         Ok(needed)
     }
 
+    /// The ids that an object refers to, cached.
     fn references_of(&mut self, tx: &mut dyn DomainTx, id: String) -> Result<&[String], DomainError> {
         use std::collections::btree_map::Entry::{Occupied, Vacant};
         Ok(match self.references.entry(id) {

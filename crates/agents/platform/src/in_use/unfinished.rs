@@ -1,4 +1,5 @@
-//! Lists the unfinished work of a project without reading its history.
+//! Lists the unfinished work of a project without reading its history. Unfinished records have a *mark*: a link in the
+//! store's index, by which they can be listed.
 
 use crate::automation::queue::{self, Kind};
 use crate::marks::{PAUSED, UNFINISHED_RUN, marked};
@@ -45,8 +46,8 @@ fn select(
     }
 }
 
-/// Marks the records of earlier releases, once. Until then [`all`] reads every run and generation of a project, so this
-/// waits until there are many.
+/// Adds the marks to records that earlier releases stored, once. It does nothing while they fit one page, since
+/// [`all`] can then read every run and generation cheaply.
 pub(crate) fn index(tx: &mut dyn DomainTx, key: &InstanceKey) -> Result<(), DomainError> {
     if tx.get(INDEXED)?.is_some() {
         return Ok(());
@@ -77,6 +78,7 @@ pub(super) fn all(tx: &mut dyn DomainTx, project: &ProjectId) -> Result<Vec<Stor
     let is_indexed = tx.get(INDEXED)?.is_some();
     let mut all = Vec::new();
     for (type_name, member, is_unfinished) in MARKED {
+        // Until old records have their marks, all records are scanned.
         let link = if is_indexed { mark(member) } else { None };
         all.extend(select(tx, within(type_name, link), is_unfinished)?);
     }

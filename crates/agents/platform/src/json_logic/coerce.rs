@@ -8,7 +8,7 @@ use std::cmp::Ordering;
 /// 2^53: up to here every integer is a float.
 const EXACT: f64 = 9_007_199_254_740_992.0;
 
-/// Null, false, 0 and whatever is empty are false.
+/// Whether a value is truthy. Null, false, 0, and empty strings, lists and objects are not.
 pub(crate) fn is_true(value: &Json) -> bool {
     match value {
         Json::Null => false,
@@ -119,6 +119,7 @@ pub(super) fn compares(operator: &str, one: &Json, other: &Json) -> Result<bool,
     if let Some(equal) = equal {
         return Ok(equal == operator.starts_with('='));
     }
+    // Two strings compare by UTF-16 units, and other values as numbers. Without an order every operator is false.
     let order = match (one, other, number(one), number(other)) {
         (Json::String(one), Json::String(other), ..) => Some(one.encode_utf16().cmp(other.encode_utf16())),
         (.., Some(one), Some(other)) => one.partial_cmp(&other),

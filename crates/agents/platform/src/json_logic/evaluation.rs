@@ -1,4 +1,5 @@
-//! The evaluator. It counts what it reads and copies, so that no expression takes unbounded time or memory.
+//! The evaluator of JSON Logic. It counts what it reads and copies, so that no expression takes unbounded time or
+//! memory.
 
 use super::coerce::{calculated, compares, is_same, is_true, number, text};
 use super::paths::{Scope, split};
@@ -41,6 +42,7 @@ fn list(arguments: &Json) -> Result<&[Json], Fault> {
     arguments.as_array().map(Vec::as_slice).ok_or(Fault::InvalidArguments)
 }
 
+/// The arguments as a list. A value that is not a list is the only argument.
 fn one_or_more(arguments: &Json) -> &[Json] {
     list(arguments).unwrap_or(std::slice::from_ref(arguments))
 }
@@ -60,7 +62,7 @@ impl<'l> Evaluation<'l> {
         Ok(())
     }
 
-    /// Pays for going through a whole value, at a price for each value in it.
+    /// Charges the budget for traversing a value: `price` for each value in it, and 1 for each byte of text.
     fn weigh(&mut self, value: &Json, price: usize, depth: usize) -> Result<(), Fault> {
         self.spend(price)?;
         match value {
@@ -74,11 +76,12 @@ impl<'l> Evaluation<'l> {
         }
     }
 
+    /// Clones a value, and charges the budget for it.
     fn copy(&mut self, value: &Json) -> Result<Json, Fault> {
         self.weigh(value, STEP_COST, 0).map(|()| value.clone())
     }
 
-    /// The value of an expression, as a value of its own.
+    /// Evaluates an expression to an owned value.
     pub(super) fn whole(&mut self, logic: &'l Json, scope: Scope<'_>) -> Result<Json, Fault> {
         match self.value(logic, scope)? {
             Cow::Borrowed(value) => self.copy(value),
@@ -103,11 +106,12 @@ impl<'l> Evaluation<'l> {
         }
     }
 
+    /// Evaluates an expression, and returns whether its value is truthy.
     fn holds(&mut self, logic: &'l Json, scope: Scope<'_>) -> Result<bool, Fault> {
         self.value(logic, scope).map(|value| is_true(&value))
     }
 
-    /// The recursion ends with the depth of stored JSON, which is bounded.
+    /// Evaluates an expression, borrowing the result where possible. The depth of stored JSON bounds the recursion.
     fn value<'a>(&mut self, logic: &'l Json, scope: Scope<'a>) -> Value<'a>
     where
         'l: 'a,
@@ -128,6 +132,7 @@ impl<'l> Evaluation<'l> {
         }
     }
 
+    /// Applies an operator. Those that control the evaluation of their arguments are handled here, the rest in `eager`.
     fn operation<'a>(&mut self, operator: &str, arguments: &'l Json, scope: Scope<'a>) -> Value<'a>
     where
         'l: 'a,
@@ -137,6 +142,7 @@ impl<'l> Evaluation<'l> {
             "preserve" => Ok(Cow::Borrowed(arguments)),
             "!" | "not" | "!!" => Ok(owned(self.holds(first(), scope)? == (operator == "!!"))),
             "if" | "?:" => {
+                // The arguments are pairs of a condition and a value. A single one at the end is the else.
                 for branch in list(arguments)?.chunks(2) {
                     if branch.len() == 1 || self.holds(&branch[0], scope)? {
                         return self.value(&branch[branch.len() - 1], scope);
@@ -204,6 +210,7 @@ impl<'l> Evaluation<'l> {
         Ok(true)
     }
 
+    /// Evaluates `map`, `filter`, `all`, `every`, `some` or `none` over a list.
     fn each(&mut self, operator: &str, arguments: &'l [Json], scope: Scope<'_>) -> Result<Json, Fault> {
         let [source, body, ..] = arguments else { return Err(Fault::InvalidArguments) };
         let source = self.value(source, scope)?;
@@ -217,15 +224,18 @@ impl<'l> Evaluation<'l> {
             if operator == "map" {
                 kept.push(self.whole(body, inner)?);
             } else if self.holds(body, inner)? != needs_all {
+                // This item decides: `some` has found a match, or `all` or `none` has a counterexample.
                 if !collects {
                     return Ok(json!(operator == "some"));
                 }
                 kept.push(self.copy(item)?);
             }
         }
+        // No item decided. `all` of an empty list is false.
         Ok(if collects { kept.into() } else { json!(operator == "none" || (needs_all && !all.is_empty())) })
     }
 
+    /// Evaluates `reduce`. Without an initial value it starts from the first item, or from the identity of `+` or `*`.
     fn reduce(&mut self, arguments: &'l [Json], scope: Scope<'_>) -> Result<Json, Fault> {
         let [source, body, rest @ ..] = arguments else { return Err(Fault::InvalidArguments) };
         let source = self.value(source, scope)?;
@@ -247,7 +257,7 @@ impl<'l> Evaluation<'l> {
         Ok(accumulator)
     }
 
-    /// Each step reads the value of the one before.
+    /// Evaluates `pipe`, in which each step reads the value of the one before.
     fn pipe(&mut self, steps: &'l [Json], scope: Scope<'_>) -> Result<Json, Fault> {
         let (first, rest) = steps.split_first().ok_or(Fault::InvalidArguments)?;
         let around = scope.with(&Json::Null, None);
@@ -258,7 +268,7 @@ impl<'l> Evaluation<'l> {
         Ok(value)
     }
 
-    /// The first argument that has a value. Each later one reads the `type` of the failure before it.
+    /// Evaluates `try`: the first argument that succeeds. Each later one reads the `type` of the failure before it.
     fn attempt(&mut self, arguments: &'l [Json], scope: Scope<'_>) -> Result<Json, Fault> {
         let (first, rest) = arguments.split_first().ok_or(Fault::InvalidArguments)?;
         let mut outcome = self.whole(first, scope);
@@ -318,6 +328,7 @@ impl<'l> Evaluation<'l> {
             }
             _ => owned(calculate(operator, &values)?),
         };
+        // Charges for the strings that the paths above have scanned.
         self.spend(scope.scanned.take()).map(|()| value)
     }
 }
@@ -360,6 +371,7 @@ fn calculate(operator: &str, values: &[&Json]) -> Result<Json, Fault> {
     })
 }
 
+/// Applies `+`, `-`, `*`, `/` or `%` from left to right. A single argument of `-` is negated, and of `/` inverted.
 fn arithmetic(operator: &str, values: &[&Json]) -> Result<Json, Fault> {
     let numbers: Option<Vec<f64>> = values.iter().map(|value| number(value)).collect();
     calculated(match (operator, &numbers.ok_or(Fault::NotANumber)?[..]) {

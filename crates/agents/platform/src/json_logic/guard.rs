@@ -1,4 +1,4 @@
-//! The evaluation of an expression within bounds, and the stricter rules for one that guards something.
+//! Evaluates JSON Logic within a budget. A guard, which is a condition that permits something, has stricter rules.
 
 use super::evaluation::{Evaluation, Fault};
 use super::paths::Scope;
@@ -29,7 +29,7 @@ pub(crate) enum Unevaluated {
 /// Whether an expression that was checked holds for data.
 ///
 /// # Errors
-/// [`Unevaluated`]: what guards something must not let it through by failing.
+/// [`Unevaluated`]. The caller must not treat that as a pass.
 pub(crate) fn holds(logic: &Json, data: &Json) -> Result<bool, Unevaluated> {
     if let Some(path) = inexact_that_is_read(logic, data) {
         return Err(Unevaluated::Inexact(path));
@@ -77,7 +77,7 @@ fn within<'l>(
     }))
 }
 
-/// The first integer of an expression that would be compared as another.
+/// The first integer literal beyond 2^53. Numbers compare as floats, so it would equal its neighbours.
 pub(crate) fn inexact_literal(logic: Node<'_>) -> Option<&Json> {
     let mut pending = vec![logic];
     while let Some(node) = pending.pop() {
@@ -94,16 +94,17 @@ fn is_inexact(value: &Json) -> bool {
     value.as_i64().map(i64::unsigned_abs).or(value.as_u64()).is_some_and(|number| number > LARGEST_EXACT)
 }
 
-/// The path of the first integer that an expression may read and that would be compared as another.
+/// The path of the first integer beyond 2^53 in the data that the expression may read.
 fn inexact_that_is_read(logic: &Json, data: &Json) -> Option<String> {
     let mut path = String::new();
+    // The expression is analysed only once such an integer turns up.
     let mut read = None;
     let mut is_read = |path: &str| read.get_or_insert_with(|| Reads::of(Node::Plain(logic))).covers(path);
     leads_to_inexact(data, &mut path, &mut is_read).then_some(path)
 }
 
-/// Whether a value is such an integer or holds one, whose path is then left behind. There is one text for
-/// all paths, since names may be long. The recursion ends with the depth of what comes in, which is bounded.
+/// Searches a value for such an integer at a path that `is_read`, and leaves that path in `path`. One buffer serves all
+/// paths, since names may be long. The input's depth, which is bounded, limits the recursion.
 fn leads_to_inexact(value: &Json, path: &mut String, is_read: &mut dyn FnMut(&str) -> bool) -> bool {
     let mut below = |name: &str, value: &Json| {
         let length = path.len();
@@ -131,6 +132,7 @@ enum Reads<'l> {
 }
 
 impl<'l> Reads<'l> {
+    /// Collects the literal paths of `var`. Any `val`, and a computed, escaped or empty path, may read anything.
     fn of(logic: Node<'l>) -> Self {
         let mut paths = Vec::new();
         let mut pending = vec![(logic, false)];
@@ -158,6 +160,7 @@ impl<'l> Reads<'l> {
         Self::Paths(paths)
     }
 
+    /// Whether a path is one that is read, or lies below one.
     fn covers(&self, path: &str) -> bool {
         match self {
             Self::Anything => true,

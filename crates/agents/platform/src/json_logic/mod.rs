@@ -37,7 +37,7 @@ pub(crate) fn check(expression: Node<'_>, at: &Path, findings: &mut Findings) {
         findings.error(DiagnosticCode::InvalidValue, at.clone(), message);
         return;
     }
-    // A stack of our own, since a caller decides how deep the value is.
+    // An explicit stack in place of recursion, since the input decides the depth.
     let mut pending = vec![(at.clone(), 0, expression)];
     while let Some((path, depth, node)) = pending.pop() {
         if depth > DEEPEST {
@@ -57,6 +57,7 @@ pub(crate) fn check(expression: Node<'_>, at: &Path, findings: &mut Findings) {
             };
             match problem {
                 Some(message) => findings.error(DiagnosticCode::InvalidValue, path, message),
+                // The argument of `preserve` is data. That of `eachKey` is an object whose members are expressions.
                 None if name == "preserve" => {}
                 None if name == "eachKey" => {
                     let members = argument.members().into_iter();
@@ -79,6 +80,7 @@ pub(crate) fn check_mapping(mapping: Node<'_>, at: &Path, findings: &mut Finding
             continue;
         }
         let members = node.members();
+        // An unknown key whose list holds operations is probably a misspelt operator.
         if let [(name, arguments)] = members[..]
             && arguments.items().into_iter().any(is_operation)
         {
@@ -126,6 +128,7 @@ fn path_arguments<'a>(operator: &str, arguments: Node<'a>) -> Vec<&'a str> {
     paths.into_iter().filter_map(Node::text).collect()
 }
 
+/// Collects the literal paths that these operators read from the outer data, in order.
 fn named_by<'a>(logic: Node<'a>, operators: &[&str]) -> Vec<&'a str> {
     let mut found = Vec::new();
     let mut pending = vec![logic];
@@ -146,6 +149,7 @@ fn named_by<'a>(logic: Node<'a>, operators: &[&str]) -> Vec<&'a str> {
                 // The later arguments read the value or the failure of the one before.
                 below.push(first_argument(member));
             } else if is_operation && PER_ELEMENT.contains(&name) && member.is_array() {
+                // The second argument reads the element, not the outer data.
                 let arguments = member.items().into_iter().enumerate();
                 below.extend(arguments.filter(|(index, _)| *index != 1).map(|(_, argument)| argument));
             } else {
@@ -158,7 +162,7 @@ fn named_by<'a>(logic: Node<'a>, operators: &[&str]) -> Vec<&'a str> {
     found
 }
 
-/// Whether an object stands anywhere in an expression as data.
+/// Whether an expression contains an object literal, outside `preserve` and `eachKey`.
 pub(crate) fn holds_object(logic: Node<'_>) -> bool {
     let mut pending = vec![logic];
     while let Some(node) = pending.pop() {

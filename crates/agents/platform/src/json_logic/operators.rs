@@ -18,10 +18,12 @@ const fn takes(name: &'static str, least: usize, most: usize) -> Operator {
     Operator { name, least, most, listed: false, spread: false }
 }
 
+/// An operator whose whole list of arguments may also come from one expression.
 const fn spreads(name: &'static str, least: usize, most: usize) -> Operator {
     Operator { spread: true, ..takes(name, least, most) }
 }
 
+/// An operator that takes one or more arguments, always in a list.
 const fn takes_list(name: &'static str) -> Operator {
     Operator { listed: true, ..takes(name, 1, MANY) }
 }

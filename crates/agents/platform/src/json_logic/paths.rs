@@ -1,4 +1,4 @@
-//! Reading data by path, also from the scopes around an iteration.
+//! Reads the data of a JSON Logic expression by path, also from the scopes around an iteration.
 
 use super::{MOST_COST, coerce};
 use formwork_core_model::Json;
@@ -19,10 +19,12 @@ pub(super) struct Scope<'a> {
 }
 
 impl<'a> Scope<'a> {
+    /// A new scope inside this one.
     pub(super) fn with<'b>(&'b self, data: &'b Json, index: Option<usize>) -> Scope<'b> {
         Scope { data, index, outer: Some(self), ..*self }
     }
 
+    /// The scope that is `levels` further out.
     pub(super) fn up(self, levels: usize) -> Option<Self> {
         (0..levels).try_fold(self, |scope, _| scope.outer.copied())
     }
@@ -33,6 +35,7 @@ impl<'a> Scope<'a> {
         self.up((path.len() - rest.len()) / 3)?.read(&split(rest))
     }
 
+    /// The value at a path within this scope, if there is one.
     pub(super) fn read(self, names: &[String]) -> Option<Cow<'a, Json>> {
         let names = match (self.index, names) {
             (None, _) => names,
@@ -56,6 +59,7 @@ impl<'a> Scope<'a> {
                 Json::String(text) => self.of_text(text, name)?,
                 _ => return None,
             };
+            // A computed value, such as a length, must be the end of the path.
             return (at + 1 == names.len()).then_some(Cow::Owned(derived));
         }
         Some(Cow::Borrowed(here))
@@ -85,7 +89,7 @@ impl<'a> Scope<'a> {
     }
 }
 
-/// `1` is a position, and `01` is not.
+/// Parses a list index in its canonical form: `1`, but not `01`.
 fn position(name: &str) -> Option<usize> {
     name.parse().ok().filter(|position: &usize| position.to_string() == name)
 }
@@ -102,6 +106,7 @@ pub(super) fn split(path: &str) -> Vec<String> {
             other => name.push(other),
         }
     }
+    // A path that is empty or has only dots gets no last name.
     if names.len() != path.len() {
         names.push(name);
     }

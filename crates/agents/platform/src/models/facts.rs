@@ -36,12 +36,14 @@ impl ModelFacts {
         Some((numbers.next()??, numbers.next().flatten().unwrap_or(0)))
     }
 
+    /// The version, if it is a Claude model.
     fn claude(&self) -> Option<Version> {
         self.0.contains("claude-").then(|| self.version_after("claude-").unwrap_or(FUTURE))
     }
 
     /// Whether it is one of OpenAI's reasoning models.
     pub fn is_openai_reasoner(&self) -> bool {
+        // Strips a gateway's prefix, such as `openai/` or `openai.`.
         let name = self.0.rsplit('/').next().unwrap_or_default();
         let name = name.rsplit("openai.").next().unwrap_or_default();
         let is_new_gpt = matches!(name.as_bytes(), [b'g', b'p', b't', b'-', b'5'..=b'9', ..]);
@@ -78,6 +80,7 @@ impl ModelFacts {
         self.claude().is_none_or(|version| version < (4, 6))
     }
 
+    /// The version, if it is a Gemini model.
     fn gemini(&self) -> Option<Version> {
         self.0.contains("gemini-").then(|| self.version_after("gemini-").unwrap_or(FUTURE))
     }
@@ -101,6 +104,7 @@ impl ModelFacts {
         if version < (2, 5) {
             return None;
         }
+        // Gemini 2.5 takes a budget of tokens, and later versions take a level.
         if version < (3, 0) {
             return Some(match effort {
                 "none" if is_pro => Thinking::Budget(128),

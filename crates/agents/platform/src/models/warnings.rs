@@ -62,6 +62,7 @@ pub fn ignored_temperatures(desired: &Desired) -> Vec<Diagnostic> {
             let properties = Node::of(&agent.properties);
             let Some(temperature) = properties.member("temperature") else { continue };
             let route = routes.named_by(properties, "model_route_id");
+            // Without a route, the agent itself names the provider and the model.
             let targets =
                 route.and_then(|route| route.member("targets")).map_or(vec![properties], Node::items);
             let problem = targets.into_iter().find_map(|target| {
@@ -83,6 +84,7 @@ pub fn ignored_temperatures(desired: &Desired) -> Vec<Diagnostic> {
 struct ResourcesByLabel<'a>(BTreeMap<&'a str, Node<'a>>);
 
 impl<'a> ResourcesByLabel<'a> {
+    /// The properties of the resource that the property `name` refers to.
     fn named_by(&self, properties: Node<'_>, name: &str) -> Option<Node<'a>> {
         let Node::Tree(Expr::Leaf(ExprLeaf::Ref(reference))) = properties.member(name)? else { return None };
         let RefTarget::Resource { label, .. } = &reference.to else { return None };
@@ -90,6 +92,7 @@ impl<'a> ResourcesByLabel<'a> {
     }
 }
 
+/// The warning if a model ignores or caps this temperature. Without `model`, the provider's default is checked.
 fn problem<'a>(temperature: Node<'_>, model: Option<Node<'a>>, provider: Option<Node<'a>>) -> Option<String> {
     let setting = |path: &[&str]| path.iter().try_fold(provider?, |node, name| node.member(name));
     let text = |path: &[&str]| setting(path).and_then(Node::text);

@@ -47,6 +47,7 @@ impl Platform {
                 let found = tx.get(&id)?.filter(|object| is_visible(object, &job_entry, projects.as_deref()));
                 let object = found.ok_or_else(|| DomainError::NotFound { id: id.clone() })?;
                 if let Some(companion) = &companion {
+                    // The access decision is checked again in the transaction, against the stored object.
                     companion.found(&object)?;
                 }
                 let act = Act {
@@ -81,6 +82,7 @@ fn members(takes: ActionBody, body: Json) -> Result<Map<String, Json>, Refusal> 
     }
     let members = fields::members(body)?;
     let fields = match takes {
+        // Any names are allowed here, so only the values are checked.
         ActionBody::Texts => {
             let wrong = members.iter().find(|(_, value)| !value.is_string() && !value.is_null());
             return match wrong {

@@ -1,4 +1,4 @@
-//! The bytes of files: kept beside the file's record, bounded, and gone with it.
+//! Uploads and downloads files. A file's bytes are limited in size, stored in a separate object, and deleted with it.
 
 use super::handlers::{is_visible, served};
 use crate::bag::Completeness;
@@ -98,6 +98,7 @@ impl Platform {
         let file = Document::of(&found.ok_or_else(|| entry.not_found(id))?)?;
         let text = |name: &str| file.masked().get(name).and_then(Json::as_str).map(str::to_owned);
         let document = file.system.get(FILE_DOCUMENT).and_then(Json::as_str);
+        // Uploaded bytes come first. A file that only backs a document has the document's text.
         let bytes = match (reader.object(&content_id(id)).await?, document) {
             (Some(content), _) => Some(decoded(&content)?),
             (None, Some(document)) => reader.object(document).await?.as_ref().map_or(Ok(None), text_of)?,
@@ -112,7 +113,7 @@ impl Platform {
     }
 }
 
-/// The bytes in a body, and the rest of it with their number.
+/// Decodes `content` from an upload's body. Returns the bytes, and the other members with `size` added.
 fn split(mut members: Map<String, Json>) -> Result<(Vec<u8>, Map<String, Json>), Refusal> {
     let invalid = |message: String| Refusal::new(WireCode::ValidationFailed, message);
     if members.contains_key("size") {
@@ -131,11 +132,13 @@ fn split(mut members: Map<String, Json>) -> Result<(Vec<u8>, Map<String, Json>),
     Ok((bytes, members))
 }
 
+/// A document's text as bytes, with secrets masked.
 fn text_of(document: &StoredObject) -> Result<Option<Vec<u8>>, UnreadableRecord> {
     let shown = Document::of(document)?.masked();
     Ok(shown[CONTENT].as_str().map(|text| text.as_bytes().to_vec()))
 }
 
+/// The bytes in a file's content object.
 fn decoded(content: &StoredObject) -> Result<Vec<u8>, UnreadableRecord> {
     let bytes = content.doc[BASE64].as_str().and_then(|text| BASE64_STANDARD.decode(text).ok());
     bytes.ok_or_else(|| UnreadableRecord::at(content, BASE64))

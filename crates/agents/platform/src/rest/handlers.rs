@@ -1,4 +1,5 @@
-//! REST CRUD: the functions of the plugin, with compare-and-set on the version.
+//! Creates, reads, updates and deletes objects over REST, by the same rules as a deploy. A call's *companion* holds
+//! the hooks that check access again inside its transaction.
 
 use crate::bag::Completeness;
 use crate::body;
@@ -31,7 +32,7 @@ pub struct Made {
     pub existed: bool,
 }
 
-/// Without what is shown, which holds what is told only once.
+/// Prints only the id, because the object may hold secrets that are returned once.
 impl std::fmt::Debug for Made {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let mut shown = formatter.debug_struct("Made");
@@ -40,9 +41,8 @@ impl std::fmt::Debug for Made {
 }
 
 impl Platform {
-    /// Makes an object in a project, or in none if its type is global, and answers it, saying
-    /// whether it was there already. A repeated `idempotency` token is answered with the first
-    /// outcome, but for what is told only once.
+    /// Creates an object in a project, or in none if its type is global. Returns it, and whether it existed already.
+    /// A repeated `idempotency` token gets the first outcome, without the secrets that are returned only once.
     ///
     /// # Errors
     /// [`PlatformError`].
@@ -68,10 +68,11 @@ impl Platform {
             let token = idempotency.map(|token| self.rest_token(token, &entry, home.as_ref()));
             let key = self.key.clone();
             let job_entry = Arc::clone(&entry);
-            // What is told once goes past the job's outcome, which is stored under the token.
+            // The job's outcome is stored under the token, so secrets that are returned once must bypass it.
             let told = Arc::new(OnceLock::<RevealedSecrets>::new());
             let tell = Arc::clone(&told);
             let job: DomainJob = Box::new(move |tx| {
+                // Some types return an existing object, such as the actor with the same external id.
                 let existing = match &home {
                     Some(project) => {
                         job_entry.kind().find_existing(tx, project, given.properties.expose())?
@@ -196,6 +197,7 @@ impl Platform {
                 let object = found.ok_or(DomainError::NotFound { id })?;
                 if let Some(companion) = &companion {
                     companion.found(&object)?;
+                    // The caller must also be allowed to delete the objects that the delete cascades to.
                     companion.along(&deletion::along(tx, &object, force)?)?;
                 }
                 deletion::delete(tx, &key, &object, force)?;
@@ -205,6 +207,7 @@ impl Platform {
         })
     }
 
+    /// Runs a job in one transaction, with the companion's hooks and an optional idempotency token.
     pub(super) async fn rest_run(
         &self,
         entry: &TypeEntry,
@@ -216,7 +219,7 @@ impl Platform {
         answer.map_err(|failure| JobFailure::of(failure, Some(entry)).into())
     }
 
-    /// A caller's token as one that no other route, project or formation step shares.
+    /// Derives an idempotency token from the caller's, so that no other type, project or deploy shares it.
     fn rest_token(&self, token: ClientToken, entry: &TypeEntry, project: Option<&ProjectId>) -> ClientToken {
         let project = project.map_or("", ProjectId::as_str);
         let parts = [b"platform-rest", &token.0[..], entry.name().as_bytes(), project.as_bytes()];
@@ -230,7 +233,7 @@ pub(super) fn served(type_name: &TypeName) -> Result<Arc<TypeEntry>, Refusal> {
     registry::catalog().entry(type_name.as_str()).cloned().ok_or_else(missing)
 }
 
-/// Where a new object is to live.
+/// The project of a new object: `None` for a global type, and required for any other.
 fn home(entry: &TypeEntry, project: Option<&ProjectId>) -> Result<Option<ProjectId>, Refusal> {
     if entry.is_global() {
         return Ok(None);
@@ -241,8 +244,8 @@ fn home(entry: &TypeEntry, project: Option<&ProjectId>) -> Result<Option<Project
     Ok(Some(project.ok_or_else(missing)?.clone()))
 }
 
-/// Whether the object is of this type and in reach of the caller. That only the admin role reaches
-/// what is global is decided before.
+/// Whether an object is of this type and in one of the caller's projects (`None`: all). The admin role that global
+/// objects need has been checked earlier.
 pub(super) fn is_visible(object: &StoredObject, entry: &TypeEntry, projects: Option<&[ProjectId]>) -> bool {
     let in_reach = |projects: &[ProjectId]| object.project.as_ref().is_some_and(|own| projects.contains(own));
     object.type_name == entry.name() && (entry.is_global() || projects.is_none_or(in_reach))

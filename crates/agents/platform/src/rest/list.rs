@@ -62,6 +62,7 @@ impl Platform {
             }
             let (projects, linked, tests) = narrowed(&entry, &query)?;
             let projects = if entry.is_global() { None } else { projects };
+            // The store would read an empty list as all projects.
             if projects.as_ref().is_some_and(Vec::is_empty) {
                 return Ok(Page { items: Vec::new(), total: 0 });
             }
@@ -75,7 +76,7 @@ impl Platform {
             if !entry.kind().newest_first() {
                 return self.page_of(&entry, of_store, &tests, may_see).await;
             }
-            // The store counts from the oldest.
+            // The store pages from the oldest, so the total is read first, and the window is counted from the end.
             let first = ListQuery { limit: 1, offset: 0, ..of_store.clone() };
             let end = self.page_of(&entry, first, &tests, may_see).await?.total.saturating_sub(query.offset);
             let offset = end.saturating_sub(limit);
@@ -106,6 +107,7 @@ impl Platform {
         self.page_of(&entry, of_store, &[], may_see).await
     }
 
+    /// Reads a page in its REST form. With tests or an access filter, all objects of the query are scanned.
     async fn page_of(
         &self,
         entry: &TypeEntry,
@@ -144,6 +146,7 @@ impl Platform {
         let from = offset;
         let to = offset.saturating_add(limit);
         let mut kept = Page { items: Vec::new(), total: 0 };
+        // The root counts towards the limit.
         let mut found = 1;
         let mut pending = vec![(0_usize, root.clone())];
         while let Some((depth, object)) = pending.pop() {
@@ -188,10 +191,10 @@ async fn children(
     }
 }
 
-/// Says what somebody may see.
+/// Tests whether the caller may see an object.
 pub type MaySee<'a> = &'a (dyn Fn(&StoredObject) -> bool + Send + Sync);
 
-/// The items that name one.
+/// The query for a page of the objects that refer to an item.
 fn referrers_query(listed: &Listed, item: &StoredObject, limit: usize, offset: usize) -> ListQuery {
     ListQuery {
         type_name: listed.type_name.to_owned(),
@@ -272,6 +275,7 @@ fn narrowed(entry: &TypeEntry, query: &RestList) -> Result<ListFilters, Refusal>
     let mut tests = Vec::<Test>::new();
     for (name, value) in &query.filters {
         if name == "project_id" {
+            // The filter can only narrow the caller's projects.
             let named = ProjectId::from(value.as_str());
             let in_reach = projects.as_ref().is_none_or(|reach| reach.contains(&named));
             projects = Some(if in_reach { vec![named] } else { Vec::new() });

@@ -33,6 +33,7 @@ pub fn openapi_schemas() -> IndexMap<TypeName, TypeSchemas> {
     entries.map(|entry| (TypeName::from(entry.name()), schemas(entry))).collect()
 }
 
+/// Builds a type's schemas for templates, creates, updates and responses.
 fn schemas(entry: &TypeEntry) -> TypeSchemas {
     let stored = || entry.stored_schema().properties.iter();
     let all = || stored().map(|(name, property)| (name.to_string(), property_schema(property)));
@@ -61,6 +62,7 @@ fn schemas(entry: &TypeEntry) -> TypeSchemas {
     }
 }
 
+/// The schema of an object that has only these members.
 fn object_schema(doc: &str, members: &Map<String, Json>, required: &[&str]) -> Json {
     let mut schema = json!({
         "type": "object",
@@ -94,8 +96,8 @@ fn forms(property: &PropertySchema, mut form: Map<String, Json>) -> Vec<Json> {
     [Json::Object(form)].into_iter().chain(null).collect()
 }
 
-/// The schema of a property whose values have one of these forms. Each form has one type, and several
-/// stand in an `anyOf`: that is what tools read of all the ways to say the same.
+/// The schema of a property whose values have one of these forms. Each form has one type, and several are put in an
+/// `anyOf`, which is the spelling that tools understand.
 fn one_of(mut forms: Vec<Json>, property: &PropertySchema) -> Json {
     let mut schema = match forms.len() {
         0 => Map::new(),
@@ -124,7 +126,7 @@ fn representation(entry: &TypeEntry) -> Json {
     }
     for (name, property) in &entry.stored_schema().properties {
         if !property.hint.write_only {
-            // Within, masks may stand, so nothing is said of its shape.
+            // Nested values may be masked, so the inner shape is left out.
             let mut forms = forms(property, Map::new());
             if !forms.is_empty() {
                 // A declared secret reads as the mask, whatever the property's type is.
@@ -142,6 +144,7 @@ fn representation(entry: &TypeEntry) -> Json {
     }
     members.insert("created_at".to_owned(), time.clone());
     members.insert("updated_at".to_owned(), time);
+    // The members so far are always present. Those added below are optional.
     let required: Vec<String> = members.keys().cloned().collect();
     if registry::catalog().declarable(entry.name()).is_some() {
         members.insert("managed_by".to_owned(), managed_by());

@@ -1,4 +1,4 @@
-//! Reads and replaces a project's whole price list.
+//! Adds or updates several of a project's prices in one transaction.
 
 use super::handlers::served;
 use crate::bag::Completeness;
@@ -74,8 +74,7 @@ impl Platform {
     }
 }
 
-/// The price with the same key, if there is one. One that is in effect stays as it is: costs were
-/// counted by it.
+/// Finds the price with the same key. Refuses to change one that is in effect, because costs were counted by it.
 fn existing(
     tx: &mut dyn DomainTx,
     entry: &TypeEntry,
@@ -84,6 +83,7 @@ fn existing(
 ) -> Result<Option<formwork_store_core::StoredObject>, DomainError> {
     let now = tx.now()?;
     let mut members = given.properties.expose().as_object().cloned().unwrap_or_default();
+    // The key includes `effective_from`, which this fills in and normalises.
     entry.kind().complete_properties(&mut members, now);
     let properties = Json::Object(members);
     let Some(key) = entry.kind().build_unique_keys(&properties).into_iter().next() else { return Ok(None) };

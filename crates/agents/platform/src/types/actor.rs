@@ -126,6 +126,7 @@ impl PlatformType for Actor {
     }
 }
 
+/// The unique key for an actor's external id, if it has one.
 fn external_key(properties: &Json) -> Option<UniqueKey> {
     let id = properties.get("external_id")?.as_str()?;
     Some(UniqueKey { key: "external_id".to_owned(), value: id.to_owned() })

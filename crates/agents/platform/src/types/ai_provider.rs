@@ -118,7 +118,7 @@ impl PlatformType for AiProvider {
     /// Treats `config.apiKey` as a credential, which is stored encrypted.
     fn find_credentials(&self, properties: Node<'_>) -> Vec<Path> {
         let key = properties.member("config").and_then(|config| config.member("apiKey"));
-        // A whole reference or parameter says for itself whether it is secret.
+        // A value that is only a reference or a parameter is secret if its source is.
         let is_credential = key.is_some_and(|key| !key.is_expression() || key.is_formula());
         if is_credential { vec![Path::of(["config", "apiKey"])] } else { Vec::new() }
     }

@@ -153,7 +153,7 @@ impl PlatformType for ApiKey {
 
     /// The policy ids cannot be secret.
     fn list_non_secret_properties(&self) -> &'static [&'static str] {
-        // Whoever decides by them must be able to read them.
+        // Authorisation reads them without decrypting.
         &["policy_ids"]
     }
 
@@ -187,6 +187,7 @@ impl PlatformType for ApiKey {
             context.system.insert(EXPIRES_AT.to_owned(), json!(tx.now()?.plus(millis)));
         }
         context.system.insert(KEY_PREFIX.to_owned(), json!(&key.expose()[..SHOWN]));
+        // The digest's record has no project (`None`), because a request is authenticated before one is known.
         let digest = context.key.digest(key.expose().as_bytes());
         KeyDigest { api_key_id: context.id.to_owned(), digest }.insert(
             tx,
@@ -213,6 +214,7 @@ impl PlatformType for ApiKey {
     }
 }
 
+/// The id of the record that holds a key's digest.
 fn digest_record_id(id: &str) -> String {
     format!("{id}.{DIGEST}")
 }

@@ -106,7 +106,7 @@ impl PlatformType for Conversation {
     }
 }
 
-/// `POST …/messages`: the new message.
+/// `POST …/messages`: checks the role, actor and position, appends the message, and returns it.
 fn add(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainError> {
     let invalid = |message: String| Err(Refusal::new(WireCode::ValidationFailed, message).into());
     let id = &act.object.id;
@@ -129,10 +129,11 @@ fn add(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainError> {
     {
         return Err(Refusal::new(WireCode::ActorNotFound, format!("Actor not found: {actor}")).into());
     }
+    // A position is only a precondition: it must equal the number of messages so far.
     if let (Some(position), Some(project)) =
         (act.body.get("position").filter(|value| !value.is_null()), &act.object.project)
     {
-        let count = message::said(tx, project, id)?;
+        let count = message::count_messages(tx, project, id)?;
         if Node::Plain(position).integer() != i64::try_from(count).ok() {
             return invalid(format!(
                 "A message can only be added at the end: omit `position`, or give {count}"

@@ -96,6 +96,7 @@ impl PlatformType for DatasetItem {
     }
 }
 
+/// Checks that an input message has content and a role other than `system`.
 fn check_message(message: Node<'_>, at: &Path, findings: &mut Findings) {
     if message.is_expression() {
         return;

@@ -180,7 +180,7 @@ pub(super) fn parts_of(path: &str) -> (String, String) {
     (format!("{directory}/"), filename.to_owned())
 }
 
-/// Takes a file's bytes along with it.
+/// Deletes the object that holds a file's bytes, if there is one.
 ///
 /// # Errors
 /// A fault of the store.

@@ -135,7 +135,7 @@ impl PlatformType for Generation {
     }
 }
 
-/// The conversation as it was: what came in, the steps of its trace, and the answer.
+/// Builds a generation's transcript: its input, the steps of its trace, and its answer, with secrets masked.
 fn transcript(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainError> {
     let id = &act.object.id;
     let document = Document::of(&act.object)?;

@@ -218,6 +218,7 @@ fn report(property: &str, message: impl Into<String>, findings: &mut Findings) {
     findings.error(DiagnosticCode::InvalidValue, Path::of([property]), message);
 }
 
+/// Checks that `class` is one of the four letters, or a JSON Logic expression.
 fn check_class(properties: Node<'_>, findings: &mut Findings) {
     let Some(class) = properties.raw_member("class").filter(|class| !class.is_expression()) else { return };
     match class.text() {
@@ -231,7 +232,7 @@ fn check_class(properties: Node<'_>, findings: &mut Findings) {
     }
 }
 
-/// Checks an expression, and that it reads only what there is to read.
+/// Checks a JSON Logic expression, and that it reads only `args.*`, `context.*` and known `runtime.*` values.
 fn check_logic(logic: Node<'_>, property: &str, findings: &mut Findings) {
     json_logic::check(logic, &Path::of([property]), findings);
     for variable in json_logic::variables(logic) {

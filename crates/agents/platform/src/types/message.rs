@@ -177,7 +177,7 @@ impl PlatformType for Message {
             )
             .into());
         }
-        let position = said(tx, context.project, conversation_id)?;
+        let position = count_messages(tx, context.project, conversation_id)?;
         context.system.insert(POSITION.to_owned(), json!(position + 1));
         context.system.insert(CONVERSATION_ID.to_owned(), conversation);
         if let Some(actor) = session.properties.get("actor_id") {
@@ -230,6 +230,7 @@ pub(crate) fn append_message(
     mut about: Map<String, Json>,
 ) -> Result<StoredObject, DomainError> {
     let mut properties = json!({ "message": text });
+    // If the conversation belongs to a session, so does the message.
     let sessions = tx.list(&ListQuery {
         type_name: "session".to_owned(),
         projects: Vec::new(),
@@ -262,7 +263,7 @@ pub(super) fn insert(
 ) -> Result<StoredObject, DomainError> {
     let project = tx.get(conversation_id)?.and_then(|conversation| conversation.project);
     let project = project.ok_or_else(|| DomainError::NotFound { id: conversation_id.to_owned() })?;
-    system.insert(POSITION.to_owned(), json!(said(tx, &project, conversation_id)? + 1));
+    system.insert(POSITION.to_owned(), json!(count_messages(tx, &project, conversation_id)? + 1));
     system.insert(CONVERSATION_ID.to_owned(), json!(conversation_id));
     let entry = catalog.entry("message");
     let links = entry.map(|entry| entry.links(content.properties.expose(), &system)).unwrap_or_default();
@@ -278,7 +279,7 @@ pub(super) fn insert(
 }
 
 /// How many messages a conversation has already.
-pub(super) fn said(
+pub(super) fn count_messages(
     tx: &mut dyn DomainTx,
     project: &ProjectId,
     conversation: &str,

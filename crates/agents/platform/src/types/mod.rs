@@ -114,7 +114,7 @@ fn name_key(properties: &Json) -> Vec<UniqueKey> {
 /// The problem with an address, as far as it is known.
 fn url_problem(url: Node<'_>) -> Option<&'static str> {
     let text = url.known_text()?;
-    // Where it begins with a part that is not known, nothing certain can be said.
+    // A URL that begins with a reference cannot be checked before the deploy.
     let begins_with_gap = text.starts_with(GAP);
     let rest = ["http://", "https://"].iter().find_map(|scheme| text.strip_prefix(scheme));
     let host = rest.map(|rest| rest.split(['/', '?', '#']).next().unwrap_or_default());

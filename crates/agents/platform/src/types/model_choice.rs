@@ -35,7 +35,7 @@ pub(super) fn admit(
     if named("model").is_some() {
         return Ok(());
     }
-    // Whether the provider is there at all is for the references to say.
+    // A provider that does not exist is reported by the check of references.
     let has_default =
         tx.get(provider)?.is_none_or(|stored| stored.doc["properties"]["default_model"].is_string());
     if has_default {

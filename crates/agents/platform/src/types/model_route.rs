@@ -117,6 +117,7 @@ impl PlatformType for ModelRoute {
     }
 }
 
+/// Checks each target, and that together they allow no more than `MOST_ATTEMPTS` attempts.
 fn check_targets(targets: Option<Node<'_>>, findings: &mut Findings) {
     let Some(targets) = targets.filter(|targets| targets.is_array()) else { return };
     let mut report = |message: String| {
@@ -138,7 +139,8 @@ fn check_targets(targets: Option<Node<'_>>, findings: &mut Findings) {
     }
 }
 
-/// Members may be expressions: a route and the providers it names ship in one template.
+/// The error messages for one target. Members may be expressions, since one template can declare a route and its
+/// providers.
 fn target_problems(target: Node<'_>, at: &str) -> Vec<String> {
     if target.is_expression() {
         return Vec::new();

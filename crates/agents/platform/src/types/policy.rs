@@ -80,7 +80,7 @@ impl PlatformType for Policy {
 
     /// The document cannot be secret.
     fn list_non_secret_properties(&self) -> &'static [&'static str] {
-        // Whoever decides by it must be able to read it.
+        // Authorisation reads it without decrypting.
         &["document"]
     }
 }

@@ -78,6 +78,7 @@ pub(super) struct CancelSpelling {
     pub(super) refusal: WireCode,
 }
 
+/// Whether a system part has the status of a run that has not ended.
 pub(super) fn has_open_status(system: &Map<String, Json>) -> bool {
     system.get(STATUS).and_then(Json::as_str).is_some_and(|status| OPEN.contains(&status))
 }
@@ -103,6 +104,7 @@ pub(super) fn cancel(
         return Err(Refusal::new(how.refusal, message).into());
     }
     let cancelled = end(tx, act, how, &act.object)?;
+    // Child runs are cancelled at any depth.
     let mut parents = vec![cancelled.id.clone()];
     while let Some(parent) = parents.pop() {
         for (id, _, field) in tx.links_to(&parent, MOST_CHILDREN)? {
@@ -113,6 +115,7 @@ pub(super) fn cancel(
             }
         }
     }
+    // The parent may be waiting for this run.
     if let Some(parent) = cancelled.doc["system"][PARENT].as_str() {
         runs::wake(tx, act.catalog, act.key, parent)?;
     }

@@ -164,6 +164,7 @@ fn scopes_of(metric: &str) -> &'static [&'static str] {
     }
 }
 
+/// Checks that the scope suits the metric, and that the scope `project` has no `scope_ref`.
 fn check_scope(properties: Node<'_>, findings: &mut Findings) {
     let known = |name: &str, all: &[&str]| {
         properties.member(name).and_then(Node::text).filter(|text| all.contains(text))
@@ -181,6 +182,7 @@ fn check_scope(properties: Node<'_>, findings: &mut Findings) {
     }
 }
 
+/// Checks that the limit is positive, and whole unless the metric is a cost.
 fn check_limit(properties: Node<'_>, findings: &mut Findings) {
     let Some(limit) = properties.member("limit") else { return };
     let Some(number) = limit.json().and_then(Json::as_f64) else { return };

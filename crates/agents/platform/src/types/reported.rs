@@ -76,7 +76,7 @@ pub(super) use shown;
 pub(super) const REDACTED: crate::definition::Extra =
     crate::definition::Extra { name: "content_redacted_at", ..shown!(PURGED, "string") };
 
-/// Takes the content out of a record; what it was about stays. Purging twice is purging once.
+/// Removes the `content` properties from a record, and keeps its metadata. A second purge changes nothing.
 pub(super) fn purge(tx: &mut dyn DomainTx, act: &Act<'_>, content: &[&str]) -> Result<Json, DomainError> {
     if Document::of(&act.object)?.system.contains_key(PURGED) {
         return representation(act.entry, &act.object);
@@ -101,6 +101,7 @@ struct Purge<'a> {
 }
 
 impl Purge<'_> {
+    /// Records the purge in a system part.
     fn note(&self, system: &mut Map<String, Json>) {
         for (name, value) in [(PURGED, self.at), (PURGER_TYPE, self.kind), (PURGER_ID, self.by)] {
             system.insert(name.to_owned(), json!(value));
@@ -108,17 +109,18 @@ impl Purge<'_> {
     }
 }
 
+/// Removes the `content` properties from a document, and records the purge.
 fn take_out(document: &mut Document, content: &[&str], purge: &Purge<'_>) {
     for name in content {
         clear(document, name);
     }
-    // What a paused generation would go on from is content too.
+    // The saved state of a paused or running generation is content too.
     document.system.shift_remove(PAUSED);
     document.system.shift_remove(UNFINISHED);
     purge.note(&mut document.system);
 }
 
-/// Takes the content out of what is reported of a project, or of an agent, that keeps none.
+/// Removes the `content` properties before a write, if the project or the agent stores no content.
 pub(super) fn withhold(
     tx: &mut dyn DomainTx,
     project: &ProjectId,
@@ -131,6 +133,7 @@ pub(super) fn withhold(
     Ok(())
 }
 
+/// Whether the project or the agent has the `trace_content_mode` `none`.
 fn keeps_none(tx: &mut dyn DomainTx, project: &ProjectId, agent: Option<&Json>) -> Result<bool, DomainError> {
     if ProjectSettings::within(tx, project)?.trace_content_mode == TraceContentMode::None {
         return Ok(true);
@@ -139,7 +142,7 @@ fn keeps_none(tx: &mut dyn DomainTx, project: &ProjectId, agent: Option<&Json>) 
     Ok(agent.is_some_and(|agent| agent.doc["properties"]["trace_content_mode"] == "none"))
 }
 
-/// Marks a record whose content is not kept as one that was purged; one that has content again is not.
+/// Marks a record as purged if its content is not stored. A record that has content loses the mark.
 pub(super) fn mark(
     tx: &mut dyn DomainTx,
     context: &mut WriteContext<'_>,
@@ -159,14 +162,14 @@ pub(super) fn mark(
     Ok(())
 }
 
-/// The link of what may still have content, for those who purge what is old.
+/// The link (index entry) of a record that is not purged, by which the retention sweep finds it.
 pub(super) fn links(system: &Map<String, Json>) -> Vec<Link> {
     let kept = Link { field: KEPT.to_owned(), to: KEPT.to_owned() };
     (!system.contains_key(PURGED)).then_some(kept).into_iter().collect()
 }
 
-/// Takes the content out of a page of a project's records that were made before a time. Answers how
-/// many there were: fewer than [`PURGED_AT_ONCE`], and none is left.
+/// Purges one page of a project's records from before a time, and returns their number. If that is less than
+/// [`PURGED_AT_ONCE`], none is left.
 ///
 /// # Errors
 /// A fault of the store.

@@ -1,4 +1,5 @@
-//! `trigger`: starts an agent, an orchestration, a tool or an eval.
+//! `trigger`: starts an agent, an orchestration, a tool or an eval. Each start is a *firing*. The *system part* of a
+//! trigger is the data that only the server writes.
 
 use super::{event_pattern_problem, name_key, trigger_firing};
 use crate::automation::{
@@ -117,7 +118,7 @@ impl PlatformType for Trigger {
                 "action is only valid for tool targets.",
             );
         }
-        // What each type of trigger takes; an expression counts as present.
+        // Each property is required for one type of trigger, and invalid for the others. An expression counts as set.
         for (name, of) in [("cron", "schedule"), ("event_pattern", "event")] {
             let Some(kind) = properties.member("type").and_then(Node::text) else { continue };
             match properties.member(name) {
@@ -206,6 +207,7 @@ impl PlatformType for Trigger {
         if ACTION_PROPERTIES.iter().any(|property| context.changes(property)) {
             context.system.insert(CREATED_BY.to_owned(), json!(context.actor));
         }
+        // Only triggers that an earlier release stored lack this mark, and their schedules are paused.
         pause::mark_new(context.before, context.system);
         // Any other change leaves a firing that is due as it is.
         if context.changes("cron") || context.changes("active") {
@@ -267,6 +269,7 @@ fn properties() -> Vec<(&'static str, PropertySchema)> {
     ]
 }
 
+/// Reports a `cron` expression that does not parse.
 fn check_cron(properties: Node<'_>, findings: &mut Findings) {
     let Some(text) = properties.member("cron").and_then(Node::text) else { return };
     let message = match Cron::parse(text) {

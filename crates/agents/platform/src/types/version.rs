@@ -38,6 +38,7 @@ const fn route(
     }
 }
 
+/// The action `POST …/restore`.
 const fn restore(operation: &'static str) -> RestAction {
     RestAction::post("restore", operation)
 }
@@ -202,7 +203,8 @@ impl PlatformType for Versions {
     }
 }
 
-/// Writes a version of an object again. All rules are asked anew: what it refers to may be gone.
+/// Updates an object to the properties of one of its versions. They are validated again, since the objects that they
+/// refer to may be gone.
 pub(crate) fn restore_version(
     tx: &mut dyn DomainTx,
     catalog: &PlatformCatalog,
@@ -215,6 +217,7 @@ pub(crate) fn restore_version(
     let properties = record.properties.expose().get(PROPERTIES).cloned().unwrap_or_default();
     let given = WriteInput {
         properties: Secret::new(properties),
+        // In the record, each path begins with `properties`.
         secret_paths: record
             .secrets
             .iter()

@@ -114,7 +114,7 @@ impl PlatformType for Webhook {
     ) -> Result<(), DomainError> {
         pause::mark_new(context.before, context.system);
         subscriber::note_subscriber(context);
-        audit_cursor::follow(tx, context.id, context.after, context.system)
+        audit_cursor::update_feed(tx, context.id, context.after, context.system)
     }
 
     /// Removes the deleted webhook's audit feed from the work queue.

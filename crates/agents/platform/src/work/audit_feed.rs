@@ -5,7 +5,7 @@
 
 use super::notifications::Subscription;
 use crate::automation::{
-    audit_cursor::{CURSOR, follow, shown},
+    audit_cursor::{CURSOR, shown, update_feed},
     events::{Event, is_allowed},
     names::AUDIT_ENTRY,
     queue,
@@ -38,7 +38,7 @@ pub(super) fn restart(
     let mut system = document.system;
     system.shift_remove(CURSOR);
     queue::remove(tx, &webhook.id)?;
-    follow(tx, &webhook.id, opened.properties.expose(), &mut system)?;
+    update_feed(tx, &webhook.id, opened.properties.expose(), &mut system)?;
     rewrite(tx, registry::catalog(), key, webhook, |document| document.system = system).map(drop)
 }
 
@@ -58,6 +58,7 @@ pub fn pass_on(
     let event =
         Event { project, name: AUDIT_ENTRY, resource_type: "audit", resource_id: "", data: &Json::Null };
     let opened = Document::of(webhook)?.open(key, &webhook.id);
+    // The webhook's policy is asked once for all entries, with a wildcard as the resource.
     let passes = match opened.properties.expose()["policy_id"].as_str() {
         Some(id) => is_allowed(id, tx.get(id)?.as_ref(), &Event { resource_id: "*", ..event }),
         None => true,
@@ -72,6 +73,7 @@ pub fn pass_on(
             }
         }
     }
+    // The cursor moves even if nothing was delivered, so entries that were held back are not sent later.
     let moved = rewrite(tx, registry::catalog(), key, webhook, |document| {
         document.system.insert(CURSOR.to_owned(), json!(Cursor { last: Some(shown(last)), ..cursor }));
         document.system.insert(SUBSCRIBER.to_owned(), json!(subscription.subscriber));

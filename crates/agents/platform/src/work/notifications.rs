@@ -61,6 +61,7 @@ impl Subscription {
     pub fn writes(&self, event: &Event<'_>, now: Timestamp) -> [ObjectWrite; 2] {
         let body = payload(event, now);
         let project: &ProjectId = event.project;
+        // The visible payload has no data. The real body goes into the system part, which no route shows.
         let shown = json!({ "event": event.name, "project_id": project, "timestamp": body["timestamp"] });
         let mut object = delivery(project, &self.webhook, &shown, now);
         object.doc["system"][SUBSCRIBER] = self.subscriber.as_str().into();

@@ -30,6 +30,7 @@ pub fn pause(tx: &mut dyn DomainTx, key: &InstanceKey) -> Result<(), DomainError
             queue::write(tx, &Entry { claim: None, counts_in: None, paused: true, ..entry })?;
             continue;
         }
+        // A schedule leaves the queue, and its trigger is marked instead.
         queue::remove(tx, &entry.record)?;
         if let Some(trigger) = tx.get(&entry.record)? {
             rewrite(tx, registry::catalog(), key, &trigger, |document| {
@@ -102,6 +103,7 @@ pub fn discard(
     actor: &ActorId,
 ) -> Result<(), DomainError> {
     let Some(object) = tx.get(id)? else { return Ok(()) };
+    // Schedules and approvals have no queue entry.
     let Some(Entry { kind, .. }) = queue::get(tx, id)? else {
         // A run has neither an entry nor the mark if it was cancelled with its parent.
         return if is_marked(&object) { discard_marked(tx, key, &object, actor) } else { Ok(()) };
@@ -131,6 +133,7 @@ pub fn discard(
         };
         return entry.kind().run_action(tx, cancel).map(drop);
     }
+    // The rest are deliveries and trigger firings, which are recorded as failed.
     queue::remove(tx, id)?;
     let now = iso(tx.now()?);
     rewrite(tx, registry::catalog(), key, &object, |document| {
@@ -149,12 +152,14 @@ pub fn discard(
     .map(drop)
 }
 
+/// Discards a paused schedule, which becomes inactive, or a paused approval, which expires.
 fn discard_marked(
     tx: &mut dyn DomainTx,
     key: &InstanceKey,
     object: &StoredObject,
     actor: &ActorId,
 ) -> Result<(), DomainError> {
+    // A task that waits for the approval stays in its state.
     for task in tasks::awaiting(tx, &object.id)? {
         tasks::release(tx, registry::catalog(), key, &task, DISCARDED, actor)?;
     }
@@ -163,6 +168,7 @@ fn discard_marked(
             clear(document, "active");
             document.properties["active"] = json!(false);
         })?;
+        // This removes the mark of the restore. An inactive trigger is not queued.
         return resume_schedule(tx, key, &inactive);
     }
     rewrite(tx, registry::catalog(), key, object, |document| {

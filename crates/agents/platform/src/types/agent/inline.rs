@@ -1,4 +1,5 @@
-//! Tools that stand in an agent's `tool_bindings`. The routes take them, and templates and formae do not.
+//! Inline tools, which are defined within an agent's `tool_bindings`. The REST API accepts them, and source files
+//! (templates and formae) do not.
 
 use crate::bag::{Completeness, check_bag};
 use crate::definition::TypeEntry;
@@ -50,6 +51,7 @@ pub(super) fn check(
     }
     check_known(binding, &["tool", "tool_id"], at, findings);
     let mut own = Findings::default();
+    // The schema is checked only if no part of the tool is an expression.
     if tool.json().is_some() {
         check_bag(tool_type, tool, Completeness::Whole, &mut own);
     }

@@ -5,6 +5,7 @@ use crate::node::Node;
 use crate::types::{check_known, check_texts};
 use formwork_core_model::{DiagnosticCode, Path};
 
+/// Checks an agent's `tool_choice`, `stop_conditions` and `step_rules`. Expressions pass, as their values are unknown.
 pub(super) fn check(properties: Node<'_>, findings: &mut Findings) {
     check_tool_choice(properties.member("tool_choice"), &Path::of(["tool_choice"]), findings);
     for (index, condition) in items(properties, "stop_conditions").into_iter().enumerate() {
@@ -19,6 +20,7 @@ fn items<'a>(properties: Node<'a>, name: &str) -> Vec<Node<'a>> {
     properties.member(name).map(Node::items).unwrap_or_default()
 }
 
+/// Checks that a tool choice is one of the keywords, or an object that names a tool.
 fn check_tool_choice(choice: Option<Node<'_>>, at: &Path, findings: &mut Findings) {
     let Some(choice) = choice.filter(|choice| !choice.is_expression()) else { return };
     let names_tool =
@@ -35,6 +37,7 @@ fn check_tool_choice(choice: Option<Node<'_>>, at: &Path, findings: &mut Finding
     }
 }
 
+/// Checks a stop condition's type, and the member that this type requires.
 fn check_stop_condition(condition: Node<'_>, at: &Path, findings: &mut Findings) {
     if condition.is_expression() {
         return;

@@ -240,7 +240,7 @@ fn properties() -> Vec<(&'static str, PropertySchema)> {
     ]
 }
 
-/// An agent may store less trace content than its project allows, but not more.
+/// Refuses the trace mode `full` in a project that stores no content. An agent may store less, but not more.
 fn refuse_content(tx: &mut dyn DomainTx, project: &ProjectId, properties: &Json) -> Result<(), DomainError> {
     let asks = properties.get("trace_content_mode").is_some_and(|mode| mode == "full");
     if asks && ProjectSettings::within(tx, project)?.trace_content_mode == TraceContentMode::None {
@@ -275,6 +275,7 @@ fn check_binding(properties: Node<'_>, findings: &mut Findings) {
     }
 }
 
+/// Checks that each binding has a `tool_id` or a valid inline tool.
 fn check_tool_bindings(tool_type: &TypeEntry, properties: Node<'_>, findings: &mut Findings) {
     let bindings = properties.member("tool_bindings").map(Node::items).unwrap_or_default();
     for (index, binding) in bindings.into_iter().enumerate() {
@@ -293,6 +294,7 @@ fn check_tool_bindings(tool_type: &TypeEntry, properties: Node<'_>, findings: &m
     }
 }
 
+/// Checks the members of `knowledge_config` and their types.
 fn check_knowledge(properties: Node<'_>, findings: &mut Findings) {
     let Some(config) = properties.member("knowledge_config") else { return };
     let at = Path::of(["knowledge_config"]);
@@ -318,6 +320,7 @@ fn check_knowledge(properties: Node<'_>, findings: &mut Findings) {
     check_extraction(config.member("extraction"), &at.key("extraction"), findings);
 }
 
+/// Checks that `extraction` is a boolean, or an object with known members.
 fn check_extraction(extraction: Option<Node<'_>>, at: &Path, findings: &mut Findings) {
     let Some(extraction) = extraction.filter(|node| !node.is_expression()) else { return };
     if extraction.is_object() {
@@ -331,7 +334,7 @@ fn check_extraction(extraction: Option<Node<'_>>, at: &Path, findings: &mut Find
     }
 }
 
-/// The answer is an object, so its schema must describe one.
+/// Checks that `output_schema` describes an object, since an agent's answer is one.
 fn check_output_schema(properties: Node<'_>, findings: &mut Findings) {
     let Some(schema) = properties.member("output_schema") else { return };
     let bad_type =

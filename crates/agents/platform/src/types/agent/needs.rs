@@ -41,6 +41,7 @@ pub(crate) fn needed_by_agent(
         if object.type_name == "tool" && demands(&agent.doc["properties"], object) {
             return refusal(agent, "is forced by the `tool_choice` of", "Change the agent");
         }
+        // A release runs stored versions, which may refer to objects that the current properties do not.
         for side in ["stable_version", "canary_version"] {
             let Some(version) = agent.doc["system"]["active_release"][side].as_u64() else { continue };
             let key = UniqueKey { key: "version".to_owned(), value: format!("{}:{version}", agent.id) };
@@ -69,7 +70,7 @@ fn demands(agent: &Json, tool: &StoredObject) -> bool {
     if !items("tool_bindings").any(|binding| binding["tool_id"] == tool.id) {
         return false;
     }
-    // A rule may spell a name as providers need it.
+    // Names are compared in the form that providers accept, which a rule may use.
     let fitted =
         |name: &str| name.replace(|letter: char| !letter.is_ascii_alphanumeric() && letter != '-', "_");
     let name = fitted(tool.doc["properties"]["name"].as_str().unwrap_or_default());
@@ -77,11 +78,13 @@ fn demands(agent: &Json, tool: &StoredObject) -> bool {
     std::iter::once(agent).chain(items("step_rules")).any(|rule| {
         let choice = &rule["tool_choice"];
         let active = [&rule["active_tool_ids"], &agent["active_tool_ids"]].map(Json::as_array);
+        // `required` forces this tool only if it is the only active one. A step's list overrides the agent's.
         let is_alone = match active.into_iter().flatten().find(|ids| !ids.is_empty()) {
             Some(ids) => ids.iter().all(|id| *id == tool.id),
             None => items("tool_bindings").count() == 1,
         };
         match choice["tool_name"].as_str().map(fitted) {
+            // The model sees each action of such a tool as `TOOL_ACTION`.
             Some(forced) if has_actions => {
                 forced.strip_prefix(&name).is_some_and(|rest| rest.starts_with('_'))
             }

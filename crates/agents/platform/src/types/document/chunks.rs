@@ -44,10 +44,13 @@ pub(super) fn cut(text: &str, config: ChunkConfig) -> Vec<Chunk<'_>> {
     chunks
 }
 
+/// Cuts a text into chunks of `size` characters, each of which repeats the last `overlap` of the one before.
 fn by_size(text: &str, size: usize, overlap: usize) -> Vec<Chunk<'_>> {
+    // The byte offset of each character, followed by that of the end.
     let mut starts: Vec<usize> = text.char_indices().map(|(byte, _)| byte).collect();
     let characters = starts.len();
     starts.push(text.len());
+    // At least 1, so the loop ends.
     let step = size - overlap.min(size - 1);
     let mut chunks = Vec::new();
     let mut first = 0;

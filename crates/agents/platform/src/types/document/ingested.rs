@@ -64,6 +64,7 @@ impl Ingestion {
             .map_err(|_| UnreadableRecord::at(document, "system.ingestion"))
     }
 
+    /// The state in a system part; `None` if there is none or it cannot be decoded.
     pub(super) fn within(system: &Map<String, Json>) -> Option<Self> {
         Self::deserialize(system.get(STATE)?).ok()
     }
@@ -141,6 +142,7 @@ pub(crate) fn create(
     actor: &ActorId,
 ) -> Result<StoredObject, DomainError> {
     let entry = catalog.require("document")?;
+    // The document is inserted directly, so nulls are dropped and defaults are added here.
     if let Some(members) = properties.as_object_mut() {
         members.retain(|_, value| !value.is_null());
         for (name, property) in &entry.stored_schema().properties {
@@ -152,6 +154,7 @@ pub(crate) fn create(
     check(catalog, &properties)?;
     properties[CONTENT] = json!("");
     let id = new_id(entry.definition().id_prefix);
+    // The uploaded file becomes the document's backing file.
     let source = rewrite(tx, catalog, key, source, |stored| {
         stored.system.insert(FILE_DOCUMENT.to_owned(), json!(id));
         place(stored, text_of(&properties, "path"));
@@ -204,6 +207,7 @@ pub(crate) fn finish(
         clear(&mut stored, &name);
         stored.properties[name.as_str()] = value;
     }
+    // The limits are checked before the first write.
     let cut =
         chunks::cut(text_of(&stored.properties, CONTENT).unwrap_or_default(), config_of(&stored.properties));
     if cut.len() > MOST_CHUNKS || cut.iter().map(|chunk| chunk.text.len()).sum::<usize>() > MOST_CHUNK_BYTES {
@@ -214,6 +218,7 @@ pub(crate) fn finish(
     }
     let project =
         document.project.as_ref().ok_or_else(|| DomainError::NotFound { id: document.id.clone() })?;
+    // `false`: extracted text is not a secret.
     write_chunks(tx, key, project, &document.id, &stored.properties, false)?;
     state.put(tx, &document.id, &mut stored.system)?;
     rewrite(tx, catalog, key, document, |old| *old = stored)

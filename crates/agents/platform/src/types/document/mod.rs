@@ -85,7 +85,7 @@ static EXTRAS: [Extra; 6] = [
     },
 ];
 
-/// A document that was created from a text is always ready: its chunks are written with it.
+/// A document's ingestion state. One that was created from a text is always ready: its chunks are written with it.
 fn state(system: &Map<String, Json>) -> Ingestion {
     Ingestion::within(system).unwrap_or_default()
 }
@@ -233,8 +233,8 @@ fn text_of<'a>(properties: &'a Json, name: &str) -> Option<&'a str> {
     properties.get(name).and_then(Json::as_str)
 }
 
-/// The file of an ingested document follows its path. A text that somebody writes ends an open attempt, which would
-/// overwrite it.
+/// Handles an edit of an ingested document. A new text ends a running ingestion, which would overwrite it, and a new
+/// path moves the file.
 fn follow_edit(
     tx: &mut dyn DomainTx,
     context: &mut WriteContext<'_>,
@@ -251,7 +251,7 @@ fn follow_edit(
     .map(drop)
 }
 
-/// The backing file, under the document's path. It holds no text of its own.
+/// Creates or updates the backing file, under the document's path. It holds no text of its own.
 fn write_file(tx: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(), DomainError> {
     let size = text_of(context.after, "content").map_or(0, str::len);
     context.system.insert("size".to_owned(), json!(size));
@@ -272,6 +272,7 @@ fn write_file(tx: &mut dyn DomainTx, context: &mut WriteContext<'_>) -> Result<(
     }
 }
 
+/// Inserts a document's backing file, with the properties in `about`.
 fn insert_file(
     tx: &mut dyn DomainTx,
     context: &WriteContext<'_>,
@@ -293,7 +294,7 @@ fn insert_file(
     Ok(())
 }
 
-/// Writes what the document says of its file; what people noted about the file stays.
+/// Sets a backing file's path, media type and size from `about`. Its metadata and tags stay.
 fn describe(file: &mut StoredForm, about: &Json) {
     file::put_path(&mut file.system, file::path_of(about).as_deref());
     for name in ["prefix", "filename", "content_type", "size"] {
@@ -305,7 +306,7 @@ fn describe(file: &mut StoredForm, about: &Json) {
     }
 }
 
-/// Cuts the text anew. A secret text stays secret in its chunks.
+/// Replaces a document's chunks. The chunks of a secret text are encrypted too.
 fn write_chunks(
     tx: &mut dyn DomainTx,
     key: &InstanceKey,
@@ -354,6 +355,7 @@ fn delete_chunks(tx: &mut dyn DomainTx, project: &ProjectId, document: &str) -> 
     }
 }
 
+/// The chunking settings in a document's properties, with their defaults.
 fn config_of(properties: &Json) -> ChunkConfig {
     let number = |name: &str, default: usize| {
         let value = properties.get(name).and_then(|value| Node::Plain(value).integer());

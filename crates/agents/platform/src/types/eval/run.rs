@@ -183,6 +183,7 @@ fn pinned_version(
     }
 }
 
+/// Checks that the baseline, if there is one, is a completed run of the same eval.
 fn check_baseline(tx: &mut dyn DomainTx, eval: &str, baseline: &Json) -> Result<(), DomainError> {
     let Some(id) = baseline.as_str() else { return Ok(()) };
     let fits = |run: &StoredObject| {

@@ -1,4 +1,4 @@
-//! `scorers`: what scores an answer, and what each kind takes.
+//! Checks an eval's `scorers`, which grade an agent's answers, against the fields that each kind takes.
 
 use crate::findings::{Findings, Refusal};
 use crate::json_logic;
@@ -91,6 +91,7 @@ pub(super) fn check(properties: Node<'_>, findings: &mut Findings) {
     }
 }
 
+/// Checks one scorer's type and fields. `seen` has the types and names of the earlier scorers.
 fn check_scorer<'a>(
     scorer: Node<'a>,
     index: usize,
@@ -139,7 +140,7 @@ fn check_field(scorer: Node<'_>, name: &str, field: Field, index: usize, at: &Pa
     }
 }
 
-/// Results are told apart by the scorer's type, or by the name that a tool scorer has.
+/// Reports a duplicate scorer. Results are told apart by the scorer's type, or by the name of a tool scorer.
 fn check_unique<'a>(
     scorer: Node<'a>,
     kind: &Kind,
@@ -181,7 +182,7 @@ pub(super) fn check_share(bag: Node<'_>, name: &str, at: &Path, findings: &mut F
     }
 }
 
-/// Checks what takes the agent's and the tools' own declarations.
+/// Checks the scorers against the stored agent and tools.
 ///
 /// # Errors
 /// A refusal.
@@ -203,6 +204,7 @@ pub(super) fn admit(
     Ok(())
 }
 
+/// Fails unless the agent has an `output_schema`, which a scorer without its own schema uses.
 fn require_schema(
     tx: &mut dyn DomainTx,
     project: &ProjectId,

@@ -16,6 +16,7 @@ const READS: &[&str] = &["input_mapping", "expression", "collection", "arguments
 pub(super) fn check(graph: &Graph<'_>, state_schema: Option<Node<'_>>, findings: &mut Findings) {
     let written = written(graph, state_schema);
     for (index, entry) in graph.nodes.iter().enumerate() {
+        // Computed on first use.
         let mut upstream = None;
         for (at, variable) in reads(entry.node, &entry.at) {
             let (root, rest) = variable.split_once('.').unwrap_or((variable, ""));
@@ -35,6 +36,7 @@ pub(super) fn check(graph: &Graph<'_>, state_schema: Option<Node<'_>>, findings:
                         findings.coded(INVALID, DiagnosticCode::UnknownReference, at, message);
                     }
                 }
+                // These roots are not checked. Any other is a name in the state.
                 "input" | "output" | "state" | "" => {}
                 root if written.as_ref().is_some_and(|written| !written.contains(root)) => {
                     let message =

@@ -29,8 +29,8 @@ pub(super) struct GraphNode<'a> {
     to: Vec<usize>,
 }
 
-/// Checks ids and edges. Answers the graph if all of it is known and right: as long as an
-/// expression stands for a node, an id or an end of an edge, nothing certain can be said of ways.
+/// Checks node ids and edges. Returns the graph if it is valid and fully known: while a node, an id or an end of an
+/// edge is an expression, its paths cannot be checked.
 pub(super) fn check<'a>(nodes: Node<'a>, edges: Node<'a>, findings: &mut Findings) -> Option<Graph<'a>> {
     let declared = nodes.items();
     if declared.len() > MOST_NODES {
@@ -96,6 +96,7 @@ impl<'a> Graph<'a> {
         true
     }
 
+    /// Resolves an edge's `from` or `to` to a node's index, and reports one that is missing or unknown.
     fn end(
         &self,
         edge: Node<'_>,
@@ -133,6 +134,7 @@ impl<'a> Graph<'a> {
     /// Detects a cycle by repeatedly removing nodes without predecessors; loop nodes are removed first.
     fn has_cycle(&self) -> bool {
         let stays = |index: &&usize| !self.is_loop(**index);
+        // For each node, the number of its predecessors that have not been removed.
         let mut waits: Vec<usize> =
             self.nodes.iter().map(|node| node.from.iter().filter(stays).count()).collect();
         let is_plain = |index: &usize| !self.is_loop(*index);

@@ -108,6 +108,7 @@ impl PlatformType for Orchestration {
         let Some(nodes) = properties.member("nodes").filter(|nodes| nodes.is_array()) else { return };
         nodes::check(nodes, findings);
         let Some(edges) = properties.member("edges").filter(|edges| edges.is_array()) else { return };
+        // Data flow can be checked only in a graph that is valid and fully known.
         let Some(graph) = graph::check(nodes, edges, findings) else { return };
         flow::check(&graph, properties.member("state_schema"), findings);
     }

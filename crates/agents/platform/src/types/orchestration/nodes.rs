@@ -68,6 +68,7 @@ const FIELDS: &[&str] = &[
 ];
 const MOST_RETRIES: i64 = 20;
 
+/// Checks each node's id, type, fields and retry policy. Expressions pass, as their values are unknown.
 pub(super) fn check(nodes: Node<'_>, findings: &mut Findings) {
     for (index, node) in nodes.items().into_iter().enumerate() {
         let at = Path::of(["nodes"]).index(index);
@@ -100,6 +101,7 @@ pub(super) fn id_of(node: Node<'_>) -> &str {
     node.member("id").and_then(Node::text).unwrap_or("?")
 }
 
+/// Checks that a node's type is known, and that the fields which it requires are set.
 fn check_type(node: Node<'_>, at: &Path, findings: &mut Findings) {
     let Some(type_name) = node.member("type").and_then(Node::text).filter(|name| !name.is_empty()) else {
         return;
@@ -119,6 +121,7 @@ fn check_type(node: Node<'_>, at: &Path, findings: &mut Findings) {
     }
 }
 
+/// Checks the fields of a node that hold strings, JSON Logic or mappings.
 fn check_fields(node: Node<'_>, at: &Path, findings: &mut Findings) {
     for name in TEXTS {
         if node.member(name).is_some_and(|value| !value.is_expression() && value.text().is_none()) {
@@ -153,7 +156,8 @@ fn check_fields(node: Node<'_>, at: &Path, findings: &mut Findings) {
     }
 }
 
-/// A key is a path in the state, with or without `state.` before it. `nodes` is where the results of all nodes are.
+/// Checks a key of `state_mapping`: a path in the state, with or without `state.` before it. `nodes` is reserved for
+/// the nodes' results.
 fn check_state_key(node: Node<'_>, key: &str, at: &Path, findings: &mut Findings) {
     let id = id_of(node);
     let rest = key.strip_prefix("state.").unwrap_or(key);

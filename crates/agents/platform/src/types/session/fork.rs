@@ -57,7 +57,7 @@ pub(super) static FIELDS: [ActionField; 6] = [
     },
 ];
 
-/// `POST …/fork`: the new session.
+/// `POST …/fork`: creates the new session, copies the messages into it, and returns it.
 pub(super) fn fork(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainError> {
     let session = Document::of(&act.object)?.open_whole(act.key, &act.object.id)?;
     let (said, total) = messages(tx, &act.object)?;
@@ -71,6 +71,7 @@ pub(super) fn fork(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainE
     if let Some(name) = act.body.get("name") {
         properties.insert("name".to_owned(), name.clone());
     }
+    // Inherited secrets stay secret, except in the properties that the request replaces.
     let mut secrets: Vec<_> = session.secrets.into_iter().collect();
     for name in ["agent_id", "tags", "tool_context"] {
         if let Some(value) = act.body.get(name).filter(|value| !value.is_null()) {
@@ -78,15 +79,16 @@ pub(super) fn fork(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainE
             secrets.retain(|path| !Path::of([name]).contains(path));
         }
     }
-    let made = made(tx, act, properties, secrets)?;
+    let made = create_session(tx, act, properties, secrets)?;
     let conversation = made.doc["system"][CONVERSATION_ID].as_str().unwrap_or_default();
     for original in &said[..position] {
         let mut stored = Document::of(original)?;
+        // A copy of a copy keeps the id of the first original.
         stored.system.entry(message::COPIED_FROM).or_insert_with(|| json!(original.id));
         let mut content = stored.open_whole(act.key, &original.id)?;
         let mut properties = content.properties.expose().as_object().cloned().unwrap_or_default();
         properties.insert("session_id".to_owned(), json!(made.id));
-        // A key counts within its session, and this one was used there.
+        // An idempotency key belongs to the session in which it was sent.
         properties.shift_remove("idempotency_key");
         content.properties = Secret::new(Json::Object(properties));
         message::insert(tx, act.catalog, act.key, conversation, &content, stored.system)?;
@@ -120,7 +122,7 @@ fn whole(value: &Json) -> Option<usize> {
 }
 
 /// Creates the session of a fork, without its messages.
-fn made(
+fn create_session(
     tx: &mut dyn DomainTx,
     act: &Act<'_>,
     properties: Map<String, Json>,

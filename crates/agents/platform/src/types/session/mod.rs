@@ -267,7 +267,7 @@ pub(super) fn expires(session: &Document) -> Option<Timestamp> {
     (seconds > 0).then(|| Timestamp(last.saturating_add(seconds.saturating_mul(1000))))
 }
 
-/// Refuses a second open session of an actor with an agent that has one for each.
+/// Refuses a second open session of the same actor and agent, if the agent has `single_session_per_actor`.
 fn refuse_second(tx: &mut dyn DomainTx, context: &WriteContext<'_>) -> Result<(), DomainError> {
     let text = |name: &str| context.after.get(name).and_then(Json::as_str);
     let (Some(agent_id), Some(actor_id)) = (text("agent_id"), text("actor_id")) else { return Ok(()) };
@@ -301,6 +301,7 @@ fn refuse_second(tx: &mut dyn DomainTx, context: &WriteContext<'_>) -> Result<()
     }
 }
 
+/// Whether a session is with this agent, and is neither closed nor expired.
 fn is_open_with(session: &StoredObject, agent_id: &str, now: Timestamp) -> Result<bool, DomainError> {
     let session = Document::of(session)?;
     let of = |name: &str| session.properties.get(name).and_then(Json::as_str);
@@ -308,6 +309,7 @@ fn is_open_with(session: &StoredObject, agent_id: &str, now: Timestamp) -> Resul
     Ok(of("agent_id") == Some(agent_id) && of("status") == Some("open") && !expired)
 }
 
+/// Creates the conversation of a new session, and returns its id.
 fn start_conversation(tx: &mut dyn DomainTx, context: &WriteContext<'_>) -> Result<String, DomainError> {
     let Some(entry) = context.catalog.entry("conversation") else { return Ok(String::new()) };
     let properties = json!({ "actor_id": context.after.get("actor_id") });

@@ -1,4 +1,4 @@
-//! The `on_enter` of a state.
+//! The `on_enter` of a workflow state: the work that starts when a task enters it, its retries and its transitions.
 
 use super::standing::Work;
 use formwork_core_model::Json;

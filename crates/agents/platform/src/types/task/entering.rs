@@ -44,6 +44,7 @@ pub(crate) fn create(
     };
     let task =
         draft::insert(tx, catalog, entry, key, &new_id(entry.definition().id_prefix), Some(project), &given)?;
+    // Unlike `draft::create`, `insert` has not placed the task or emitted an event.
     place(tx, catalog, key, &task.object, state, by)
 }
 
@@ -58,6 +59,7 @@ pub(crate) fn place(
 ) -> Result<StoredObject, DomainError> {
     let machine = WorkflowVersion::of(tx, key, task)?;
     let mut standing = TaskState::of(task)?;
+    // Otherwise creating a task in a state would bypass the guards that lead to it.
     if let Some(state) = state.filter(|state| machine.is_guarded(state)) {
         let message = format!(
             "A task reaches the state '{state}' only through a guard or an approval. Create it without `state`, and then run \
@@ -94,6 +96,7 @@ pub(super) fn enter(
     let now = tx.now()?;
     let run = left.awaited_run().map(str::to_owned);
     let is_open = !machine.is_terminal(state);
+    // The progress of the old state's action is reset. Only the members that are listed below carry over.
     let context = by.tool_context.as_ref().map(|context| sealed(key, &task.id, context));
     let mut standing = TaskState {
         state: state.to_owned(),
@@ -118,6 +121,7 @@ pub(super) fn enter(
         last_result: left.last_result,
         ..TaskState::default()
     };
+    // A workflow that an upgrade has paused starts no action, and the task says why.
     if machine.acts {
         begin(&mut standing, machine, now);
     } else if machine.has_on_enter(state) {
@@ -132,9 +136,10 @@ pub(super) fn enter(
         standing.write_into(&mut document.system);
         document.system.insert(CHANGED_BY.to_owned(), json!(by.actor));
     })?;
-    // The pause of a restore was for the work of the state that it leaves.
+    // The entry is removed first, since a pause after a restore applied only to the old state's work.
     queue::remove(tx, &task.id)?;
     standing.schedule(tx, &task.id)?;
+    // The run and the approvals of the old state end.
     run.map_or(Ok(()), |run| cancel_run(tx, catalog, key, &run, &by.actor))?;
     left.approvals
         .iter()
@@ -222,7 +227,7 @@ pub fn awaiting(tx: &mut dyn DomainTx, id: &str) -> Result<Vec<StoredObject>, Do
     Ok(tx.list(&query)?.items)
 }
 
-/// Makes the task that waits for a run due. A process that has claimed it reads the run before it lets go.
+/// Queues the task that waits for a run. A claimed task is skipped: its process reads the run before it releases it.
 pub(crate) fn wake_those_awaiting(tx: &mut dyn DomainTx, run: &str) -> Result<(), DomainError> {
     for task in awaiting(tx, run)? {
         if queue::get(tx, &task.id)?.is_none_or(|entry| entry.claim.is_none()) {

@@ -1,4 +1,4 @@
-//! The data that the guard of a transition reads.
+//! The data that a guard reads. A guard is the JSON Logic condition of a task's transition.
 
 use super::standing::TaskState;
 use super::transition::Move;
@@ -53,6 +53,7 @@ pub(crate) fn unknown_reads(guard: Node<'_>) -> Vec<String> {
     problems
 }
 
+/// The problem with one path, if its root or its first member does not exist.
 fn unknown_read(path: &str) -> Option<String> {
     if path.is_empty() {
         return None;

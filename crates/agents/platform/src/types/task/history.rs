@@ -36,6 +36,7 @@ pub(super) struct Entry<'a> {
 }
 
 impl Entry<'_> {
+    /// Stores the entry as a `task_transition` record, with who moved the task and why.
     #[expect(
         clippy::too_many_arguments,
         reason = "the transaction, the catalogue and the key come with every write"
@@ -64,6 +65,7 @@ impl Entry<'_> {
     }
 }
 
+/// Refuses a comment that is too long.
 pub(super) fn check_comment(comment: Option<&str>) -> Result<(), Refusal> {
     let mut findings = Findings::default();
     if comment.is_some_and(|text| text.chars().count() > LONGEST_COMMENT) {

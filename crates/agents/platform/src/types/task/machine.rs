@@ -96,6 +96,7 @@ impl WorkflowVersion {
         let opened = Document::of(&record)?.open_whole(key, &record.id)?;
         let properties = opened.properties.expose().get(PROPERTIES).cloned().unwrap_or_default();
         let system = tx.get(workflow)?.as_ref().map(Document::of).transpose()?.unwrap_or_default().system;
+        // The pause after an upgrade is marked on the workflow itself, not on its versions.
         let acts = pause::acts_at(&system, version);
         Ok(Self { version, properties: Secret::new(properties), secrets: opened.secrets, acts })
     }
@@ -105,6 +106,7 @@ impl WorkflowVersion {
         self.version
     }
 
+    /// The entries of `states` or `transitions`.
     fn list(&self, name: &str) -> impl Iterator<Item = &Json> {
         self.properties.expose().get(name).and_then(Json::as_array).into_iter().flatten()
     }
@@ -155,6 +157,7 @@ impl WorkflowVersion {
         let index = self.list("states").position(|found| found["name"] == state)?;
         let action = Path::of([PROPERTIES, "states"]).index(index).key("on_enter");
         let input = action.key("dispatch").key("input_mapping");
+        // A secret counts if it lies within the action, or contains it.
         let paths: Vec<_> =
             self.secrets.iter().filter(|path| action.contains(path) || path.contains(&action)).collect();
         let whole = Secret::new(json!({ PROPERTIES: self.properties.expose() }));
@@ -189,7 +192,8 @@ impl WorkflowVersion {
         self.list("transitions").filter(leads).filter_map(|transition| transition["name"].as_str()).collect()
     }
 
-    /// Whether every way to a state has a guard or needs an approval. A way begins in the initial state, or in one that nothing leads to.
+    /// Whether every path to a state has a guard or needs an approval. A path begins in the initial state, or in a
+    /// state that no transition leads to.
     pub(super) fn is_guarded(&self, state: &str) -> bool {
         let names = |list| self.list(list).filter_map(|item| item["name"].as_str());
         let ways: Vec<_> = names("transitions").filter_map(|name| self.transition(name)).collect();
@@ -206,6 +210,7 @@ impl WorkflowVersion {
             }
             reached.contains(state)
         };
+        // Reachable by all transitions, but not by those without a guard or an approval.
         is_reached(true) && !is_reached(false)
     }
 
@@ -213,7 +218,7 @@ impl WorkflowVersion {
     ///
     /// # Errors
     /// `TASK_PAYLOAD_INVALID`.
-    pub(super) fn admit(&self, payload: &Json) -> Result<(), DomainError> {
+    pub(super) fn check_payload(&self, payload: &Json) -> Result<(), DomainError> {
         let refuse = |message: String, details: Vec<Json>| {
             Refusal::new(WireCode::TaskPayloadInvalid, message).meta(json!({ "details": details }))
         };

@@ -174,7 +174,7 @@ impl PlatformType for Task {
             context.system.insert(PINNED.to_owned(), json!(machine.version()));
             machine
         };
-        machine.admit(context.after.get("payload").unwrap_or(&Json::Null))
+        machine.check_payload(context.after.get("payload").unwrap_or(&Json::Null))
     }
 
     /// Indexes an open task under its workflow, and under the run or approval that it waits for.

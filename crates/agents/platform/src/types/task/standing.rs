@@ -187,6 +187,7 @@ impl TaskState {
         rewrite(tx, catalog, key, task, |document| self.write_into(&mut document.system))
     }
 
+    /// Copies the members into a system part, and keeps its other members.
     pub(super) fn write_into(&self, system: &mut Map<String, Json>) {
         if let Json::Object(members) = json!(self) {
             system.extend(members);

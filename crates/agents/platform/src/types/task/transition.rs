@@ -84,7 +84,7 @@ pub enum Moved {
     NeedsApproval(String),
 }
 
-/// `POST …/transitions` of a server without the runtime.
+/// Handles `POST …/transitions` on a server without the agent runtime, which cannot ask for approvals.
 pub(super) fn act(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainError> {
     let mut body = act.body.clone();
     body.retain(|_, value| !value.is_null());
@@ -134,6 +134,7 @@ pub(crate) fn transition(
             format!("Workflow '{workflow}' has no transition '{name}' at version {}.", machine.version());
         return Err(Refusal::new(WireCode::TaskTransitionNotFound, message).into());
     };
+    // The task must be open, wait for no approval (its gate), and be in a state that the transition leaves.
     let problem = match &standing.gate {
         _ if standing.status == Status::Closed => Some(format!("Task '{id}' is closed, in state '{from}'.")),
         Some(Gate { transition, approval_id, .. }) => Some(format!(
@@ -154,9 +155,10 @@ pub(crate) fn transition(
     }
     history::check_comment(request.comment.as_deref())?;
     let mut properties = Document::of(task)?.open_whole(key, &task.id)?.properties.expose().clone();
+    // The guard reads the changed payload, which is not stored yet.
     if let Some(changes) = &request.payload {
         properties["payload"] = merged(&properties, changes);
-        machine.admit(&properties["payload"])?;
+        machine.check_payload(&properties["payload"])?;
     }
     // The guard is not evaluated yet: `approve` comes through here again, and it is evaluated then.
     if way.requires_approval && request.by.kind != Some(Principal::Approval) {
@@ -248,6 +250,7 @@ pub(crate) fn approve(
     approver: &ActorId,
 ) -> Result<(), DomainError> {
     let mut standing = TaskState::of(task)?;
+    // The wait is cleared and stored first, because `transition` refuses a task that waits.
     let Some(gate) = standing.gate.take() else { return Ok(()) };
     let task = standing.store(tx, catalog, key, task)?;
     let context = TaskState { tool_context: gate.tool_context, ..standing }.open_tool_context(key, &task.id);

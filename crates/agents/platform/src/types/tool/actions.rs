@@ -27,6 +27,7 @@ pub(crate) fn callable(catalog: &PlatformCatalog) -> BTreeSet<String> {
     of_types.chain(OTHERS.split(' ').map(str::to_owned)).collect()
 }
 
+/// Converts `CreateAgent` to `create-agent`.
 fn kebab(operation: &str) -> String {
     let mut name = String::new();
     for (index, letter) in operation.chars().enumerate() {

@@ -138,6 +138,7 @@ impl PlatformType for Tool {
         for_each_tool(Node::Plain(properties), &mut |at, tool| {
             for part in ["execute", "mcp"] {
                 let Some(request) = tool.member(part) else { continue };
+                // A secret in an inline tool is a reference of the top-level property `pipeline`.
                 let field = if at.is_root() { part } else { "pipeline" };
                 let ids = tokens::secret_ids(request).into_iter();
                 found.extend(ids.map(|to| Reference { field: field.to_owned(), kind: RefKind::Secret, to }));
@@ -176,7 +177,7 @@ fn check_type(properties: Node<'_>, findings: &mut Findings) {
     }
 }
 
-/// `execute` or `mcp`: of a tool, or of an inline tool, whose own path is `at`.
+/// Checks `part` (`execute` or `mcp`) of the tool or inline tool at `at`: its URL, headers, signing and tokens.
 fn check_request(tool: Node<'_>, part: &str, at: &Path, findings: &mut Findings) {
     let Some(request) = tool.member(part) else { return };
     let path = at.key(part);
@@ -209,6 +210,7 @@ fn check_request(tool: Node<'_>, part: &str, at: &Path, findings: &mut Findings)
     tokens::check(request, &property, findings);
 }
 
+/// Checks that `actions` are strings, and for a `builtin` tool that each is a known operation.
 fn check_actions(properties: Node<'_>, is_callable: fn(&str) -> bool, findings: &mut Findings) {
     let at = Path::of(["actions"]);
     check_texts(properties.member("actions"), &at, findings);
@@ -224,6 +226,7 @@ fn check_actions(properties: Node<'_>, is_callable: fn(&str) -> bool, findings: 
     }
 }
 
+/// Checks that `context_keys` are valid header names.
 fn check_context_keys(properties: Node<'_>, findings: &mut Findings) {
     let at = Path::of(["context_keys"]);
     let keys = properties.member("context_keys");

@@ -65,6 +65,7 @@ fn known(bag: Node<'_>, fields: &[&str], at: &Path, findings: &mut Findings) {
     check_known_as(WireCode::PipelineInvalidStep, bag, fields, at, findings);
 }
 
+/// Checks that steps have unique ids and a tool, and that expressions refer only to earlier steps.
 fn check_steps(pipeline: Node<'_>, findings: &mut Findings) {
     let steps = pipeline.member("steps");
     if steps.is_some_and(Node::is_expression) {
@@ -108,6 +109,7 @@ fn check_steps(pipeline: Node<'_>, findings: &mut Findings) {
     }
 }
 
+/// A step's id, if it is valid. An id that is an expression clears `all_known`.
 fn step_id<'a>(
     step: Node<'a>,
     index: usize,
@@ -132,6 +134,7 @@ fn is_id(text: &str) -> bool {
     text.bytes().next().is_some_and(starts_well) && text.bytes().all(goes_on_well)
 }
 
+/// Checks that a step has either a `tool_id` or a named inline tool.
 fn check_tool_of(step: Node<'_>, id: &str, findings: &mut Findings) {
     let by_id = step.member("tool_id");
     let inline = step.member("tool");
@@ -161,6 +164,7 @@ fn step_references(logic: Node<'_>) -> Vec<&str> {
         .collect()
 }
 
+/// Checks the members of the pipeline, and the members, requests and nesting depth of its inline tools.
 fn check_inline_tools(tool: Node<'_>, findings: &mut Findings) {
     let mut too_deep = false;
     for_each_tool(tool, &mut |path, inline| {
@@ -179,7 +183,7 @@ fn check_inline_tools(tool: Node<'_>, findings: &mut Findings) {
     }
 }
 
-/// The members of a pipeline and of its steps.
+/// Reports unknown members of a pipeline and of its steps.
 fn check_fields(pipeline: Node<'_>, at: &Path, findings: &mut Findings) {
     known(pipeline, &["steps", "output"], at, findings);
     let steps = pipeline.member("steps").map(Node::items).unwrap_or_default();
@@ -189,7 +193,7 @@ fn check_fields(pipeline: Node<'_>, at: &Path, findings: &mut Findings) {
     }
 }
 
-/// Each inline tool lies four names below the one that holds it: `pipeline.steps[i].tool`.
+/// The nesting depth of the inline tool at a path. Each level adds four segments: `pipeline.steps[i].tool`.
 fn depth(path: &Path) -> usize {
     path.segments().len() / 4
 }
@@ -218,7 +222,7 @@ fn step_tool(step: &Json) -> Option<(&str, &str)> {
     Some((step.get("id")?.as_str()?, step.get("tool_id")?.as_str()?))
 }
 
-/// A parameter that no step reads is almost always a mistake.
+/// Warns about each parameter that no step reads, which is almost always a mistake.
 fn warn_of_unused_parameters(tool: Node<'_>, pipeline: Node<'_>, findings: &mut Findings) {
     let declared = tool.member("parameters").and_then(|schema| schema.member("properties"));
     let used = variables(pipeline);

@@ -32,12 +32,13 @@ fn collect(bag: Node<'_>, at: &Path, public: &[&str], paths: &mut Vec<Path>) {
     paths.extend(members.filter(|(_, value)| is_credential(*value)).map(|(name, _)| at.key(name)));
 }
 
+/// Whether a value is a credential: anything but `{{…}}` tokens with at most a scheme name beside them.
 fn is_credential(value: Node<'_>) -> bool {
     if value.is_null() {
         return false;
     }
     let Some(text) = value.known_text() else {
-        // A whole reference or parameter says for itself whether it is secret.
+        // A value that is only a reference or a parameter is secret if its source is.
         return !value.is_expression() || value.is_formula();
     };
     let parsed = tokens::parse(&text);

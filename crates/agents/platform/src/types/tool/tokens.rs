@@ -40,6 +40,7 @@ pub(super) fn parse(text: &str) -> Tokens<'_> {
     Tokens { tokens, rest }
 }
 
+/// Classifies the text between double braces. `GAP` stands for a part that is not known before the deploy.
 fn classify(inner: &str) -> Token<'_> {
     if let Some(id) = inner.strip_prefix("secret:") {
         return match id.strip_prefix("sec_") {
@@ -108,8 +109,7 @@ pub(super) fn secret_ids(value: Node<'_>) -> Vec<String> {
     ids
 }
 
-/// Visits each text with whether it stands in headers. A stack of our own, since a caller decides
-/// how deep the value is.
+/// Visits each string, with whether it is within `headers`. It does not recurse, since the input decides the depth.
 fn for_each_text(value: Node<'_>, visit: &mut impl FnMut(bool, &str)) {
     let mut pending = vec![(false, value)];
     while let Some((in_headers, node)) = pending.pop() {

@@ -33,11 +33,13 @@ impl<'a> Names<'a> {
         names
     }
 
+    /// Whether a name is certainly not in the list.
     pub(super) fn lack(&self, name: &str) -> bool {
         !self.open && !self.known.contains(name)
     }
 }
 
+/// Checks all states and transitions, and the names by which they refer to each other.
 pub(super) fn check(properties: Node<'_>, findings: &mut Findings) {
     let states = properties.member("states");
     let transitions = properties.member("transitions");
@@ -71,6 +73,7 @@ pub(super) fn known(bag: Node<'_>, fields: &[&str], at: &Path, findings: &mut Fi
     check_known_as(INVALID, bag, fields, at, findings);
 }
 
+/// Checks that there is exactly one initial state, unless an expression leaves that open.
 fn check_initial(states: Node<'_>, findings: &mut Findings) {
     let states = states.items();
     if states.is_empty() {
@@ -93,7 +96,7 @@ fn check_initial(states: Node<'_>, findings: &mut Findings) {
     }
 }
 
-/// Visits each entry of a list that is an object with a name of its own.
+/// Visits each entry of a list with its name and path, and reports missing and duplicate names.
 fn each_named<'a>(
     list: Node<'a>,
     noun: &str,
@@ -122,6 +125,7 @@ fn each_named<'a>(
     }
 }
 
+/// Checks a transition's `from` and `to` states, its guard and `requires_approval`.
 fn check_transition(
     transition: Node<'_>,
     name: &str,
@@ -167,7 +171,7 @@ fn check_transition(
     }
 }
 
-/// Guards are evaluated here, while others wait: one that is long, or that would be misread, is refused.
+/// Rejects a guard that is long, since other requests wait while it is evaluated, or that would be misread.
 fn check_costs(guard: Node<'_>, name: &str, at: &Path, findings: &mut Findings) {
     let problem = if guard.json().is_some_and(|guard| guard.to_string().len() > MOST_OF_GUARD) {
         format!("can have {MOST_OF_GUARD} bytes at most")
@@ -182,6 +186,7 @@ fn check_costs(guard: Node<'_>, name: &str, at: &Path, findings: &mut Findings) 
     report(findings, DiagnosticCode::InvalidValue, at.clone(), message);
 }
 
+/// Checks that one `end` of a transition (`from` or `to`) names a state.
 fn check_state_name(
     state: Node<'_>,
     end: &str,

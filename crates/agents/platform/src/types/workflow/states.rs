@@ -14,6 +14,7 @@ const DISPATCH: &[&str] =
     &["kind", "agent_id", "orchestration_id", "tool_id", "operation_id", "input_mapping", "payload_writes"];
 const MOST_ATTEMPTS: i64 = 10;
 
+/// Checks a state's flags, kind, stall time and `on_enter`. Expressions pass, as their values are unknown.
 pub(super) fn check(
     state: Node<'_>,
     name: &str,
@@ -55,6 +56,7 @@ pub(super) fn check(
     }
 }
 
+/// Checks that `dispatch` names the agent, orchestration or tool to start, and that its mappings are objects.
 fn check_dispatch(on_enter: Node<'_>, name: &str, at: &Path, findings: &mut Findings) {
     let at = at.key("dispatch");
     let Some(dispatch) = on_enter.member("dispatch") else {
@@ -115,7 +117,7 @@ fn check_retry(on_enter: Node<'_>, name: &str, at: &Path, findings: &mut Finding
     require("backoff_multiplier", &|value| least(value, 1.0), "a number of at least 1");
 }
 
-/// Where a task goes when the dispatch is done.
+/// Checks that `on_complete` and `on_failure` name existing transitions, and that their conditions are valid.
 fn check_routes(on_enter: Node<'_>, name: &str, at: &Path, transitions: &Names<'_>, findings: &mut Findings) {
     let follow = |target: Option<Node<'_>>, property: &str, path: Path, findings: &mut Findings| match target
         .and_then(Node::text)
