@@ -394,6 +394,10 @@ impl<'p, 't, 'b> Machine<'p, 't, 'b> {
 
     /// Matches a group's captured text at `pos`, and returns the position after it. A group without a capture fails.
     fn backreference(&self, group: usize, ignore_case: bool, pos: usize) -> Option<usize> {
+        // A reference to a group that the pattern lacks is no syntax error, but never matches.
+        if group >= self.program.groups {
+            return None;
+        }
         let start = self.registers[group * 2];
         let end = self.registers[group * 2 + 1];
         if start == NOTHING || end == NOTHING {

@@ -235,4 +235,18 @@ mod tests {
             }
         }
     }
+
+    #[test]
+    fn a_reference_may_precede_its_group() {
+        for (pattern, text, expected) in [
+            (r"(\2two|(one))+", "oneonetwo", true),
+            (r"\2(a)", "a", false),
+            (r"\1(a)", "aa", false),
+            (r"(a)\9", "aa", false),
+            (r"(?i)\2|(a)", "a", true),
+        ] {
+            let found = Regex::new(pattern).expect("it is one").match_entire(text, &mut Budget::default());
+            assert_eq!(found.map(|found| found.is_some()), Ok(expected), "{pattern}");
+        }
+    }
 }

@@ -104,10 +104,7 @@ impl Parser<'_> {
             group = longer;
             self.at += 1;
         }
-        // A reference to a group that has not been opened yet is no syntax error, but never matches.
-        if group > self.groups {
-            return Node::Never;
-        }
+        // The group may come later in the pattern, and have matched in an earlier repetition.
         Node::Backreference { group, ignore_case: self.flags.ignore_case }
     }
 
