@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::ErrorKind;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
@@ -245,20 +245,25 @@ impl ModulePathReader {
         Self { directories }
     }
 
-    /// The file for a URI in the first directory that has it. A path with `..` is never found.
+    /// The path of a URI below a directory of the module path; `None` if it has `..`, or is absolute once decoded.
+    fn relative_path(uri: &str) -> Option<String> {
+        let path = percent_decode(uri.strip_prefix("modulepath:").unwrap_or(uri).trim_start_matches('/'));
+        let is_inside = Path::new(&path)
+            .components()
+            .all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
+        is_inside.then_some(path)
+    }
+
+    /// The file for a URI in the first directory that has it.
     fn find(&self, uri: &str) -> Result<PathBuf, ReadError> {
-        let path = uri.strip_prefix("modulepath:").unwrap_or(uri).trim_start_matches('/');
-        let path = percent_decode(path);
-        if Path::new(&path).components().any(|part| matches!(part, std::path::Component::ParentDir)) {
-            return Err(ReadError::NotFound);
-        }
+        let path = Self::relative_path(uri).ok_or(ReadError::NotFound)?;
         let mut found = self.directories.iter().map(|directory| directory.join(&path));
         found.find(|candidate| candidate.exists()).ok_or(ReadError::NotFound)
     }
 
     /// Merges the entries of this directory across the module path. For a repeated name, the first one wins.
     fn list_all(&self, uri: &str) -> Vec<Listed> {
-        let path = percent_decode(uri.strip_prefix("modulepath:").unwrap_or(uri).trim_start_matches('/'));
+        let Some(path) = Self::relative_path(uri) else { return Vec::new() };
         let mut listed: BTreeMap<String, bool> = BTreeMap::new();
         for directory in &self.directories {
             let Ok(entries) = fs::read_dir(directory.join(&path)) else { continue };
@@ -344,4 +349,22 @@ named_values! {
 named_values! {
     /// `prop:`: external properties that the host gives.
     PropertyReader, "prop"
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nothing_outside_the_module_path_is_found_or_listed() {
+        let root = env!("CARGO_MANIFEST_DIR");
+        let reader = ModulePathReader::new(vec![Path::new(root).join("src")]);
+        assert!(reader.find("modulepath:/lib.rs").is_ok());
+        assert!(reader.list_all("modulepath:/").iter().any(|entry| entry.name == "lib.rs"));
+        let absolute = format!("modulepath:/{}/", root.replace('/', "%2F"));
+        for directory in ["modulepath:/../", "modulepath:/%2E%2E/", absolute.as_str()] {
+            assert!(reader.list_all(directory).is_empty(), "{directory}");
+            assert!(matches!(reader.find(&format!("{directory}Cargo.toml")), Err(ReadError::NotFound)));
+        }
+    }
 }
