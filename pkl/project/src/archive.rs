@@ -107,7 +107,8 @@ impl Archive {
         let read = entry.take(size + 1).read_to_end(&mut bytes);
         read.map_err(|error| ArchiveError::Damaged(error.to_string()))?;
         if bytes.len() as u64 != size {
-            return Err(ArchiveError::Damaged("an entry is longer than the directory says".to_owned()));
+            let comparison = if bytes.len() as u64 > size { "longer" } else { "shorter" };
+            return Err(ArchiveError::Damaged(format!("an entry is {comparison} than the directory says")));
         }
         Ok(bytes)
     }
@@ -211,6 +212,18 @@ mod tests {
         let data = 30 + "a.pkl".len();
         bytes[data + 4] ^= 1;
         assert!(matches!(open(bytes).err(), Some(ArchiveError::Damaged(_))));
+    }
+
+    #[test]
+    fn an_entry_of_the_wrong_size_is_called_longer_or_shorter() {
+        for (declared, comparison) in [(100_u32, "longer"), (6000, "shorter")] {
+            let mut bytes = packed(&[("a.pkl", &[7; 5000])]);
+            while let Some(at) = bytes.windows(4).position(|window| window == 5000_u32.to_le_bytes()) {
+                bytes[at..at + 4].copy_from_slice(&declared.to_le_bytes());
+            }
+            let message = format!("an entry is {comparison} than the directory says");
+            assert_eq!(open(bytes).err(), Some(ArchiveError::Damaged(message)));
+        }
     }
 
     #[test]

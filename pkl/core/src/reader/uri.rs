@@ -50,7 +50,9 @@ fn encode_fresh(joined: &str, base: &str) -> String {
         Some(added) => format!("{directory}{}", encode_path(added)),
         None => {
             let shared = joined.bytes().zip(base.bytes()).take_while(|(a, b)| a == b).count();
-            let shared = joined[..shared].rfind('/').map_or(0, |slash| slash + 1);
+            // The common bytes may end inside a character.
+            let slash = joined.as_bytes()[..shared].iter().rposition(|byte| *byte == b'/');
+            let shared = slash.map_or(0, |slash| slash + 1);
             format!("{}{}", &joined[..shared], encode_path(&joined[shared..]))
         }
     }
@@ -127,5 +129,10 @@ mod tests {
         assert_eq!(scheme("env:HOME"), Some("env"));
         assert_eq!(scheme("a/b:c"), None);
         assert_eq!(scheme("@birds/a.pkl"), None);
+    }
+
+    #[test]
+    fn directories_may_differ_inside_a_character() {
+        assert_eq!(resolve("file:///x/é/a.pkl", "../è/b.pkl").as_deref(), Some("file:///x/è/b.pkl"));
     }
 }

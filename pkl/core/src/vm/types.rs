@@ -300,7 +300,7 @@ impl<'ir> Vm<'ir> {
     ) -> Result<Value> {
         // Each alias counts towards the depth limit, so that a cyclic alias ends in a stack overflow error.
         self.enter()?;
-        let (target, inner) = self.enter_alias(alias, code, args, frame)?;
+        let (target, inner) = self.enter_alias(alias, code, args, frame).inspect_err(|_| self.leave())?;
         let ty = target.ty.expect("the code of a type has a type");
         let result = self.check_in(value, target, ty, &inner, mode);
         self.stack.truncate(inner.base);
