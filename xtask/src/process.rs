@@ -1,7 +1,7 @@
 //! Child processes that a task starts, watches and kills.
 
 use std::io::{self, BufRead as _, BufReader};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command, ExitStatus, Stdio};
 
 /// A child process, which is killed when this is dropped.
 pub(crate) struct Process(Child);
@@ -22,6 +22,10 @@ impl Process {
 
     pub(crate) fn is_running(&mut self) -> io::Result<bool> {
         Ok(self.0.try_wait()?.is_none())
+    }
+
+    pub(crate) fn wait(&mut self) -> io::Result<ExitStatus> {
+        self.0.wait()
     }
 }
 

@@ -162,7 +162,9 @@ fn unused_provider(with: &World, without: &World) -> Result<String, TaskError> {
 
 /// The peak resident memory of a command and the sum of its children's, in MB. Linux reports it while they run.
 pub(super) fn peak_memory(mut command: Command) -> Result<[u64; 2], TaskError> {
-    let failed = |source| TaskError::Run { command: "formwork plan".to_owned(), source };
+    let words = [command.get_program()].into_iter().chain(command.get_args());
+    let shown = words.map(|word| word.to_string_lossy()).collect::<Vec<_>>().join(" ");
+    let failed = |source| TaskError::Run { command: shown.clone(), source };
     let mut child = Process::start_quietly(&mut command).map_err(failed)?;
     let pid = child.id().to_string();
     let mut peaks = std::collections::BTreeMap::new();
@@ -180,7 +182,24 @@ pub(super) fn peak_memory(mut command: Command) -> Result<[u64; 2], TaskError> {
         }
         std::thread::sleep(Duration::from_millis(5));
     }
+    let status = child.wait().map_err(failed)?;
+    if !status.success() {
+        return Err(TaskError::Failed { command: shown, stderr: status.to_string() });
+    }
     let own =
         peaks.remove(&pid).ok_or_else(|| failed(std::io::Error::other("/proc has no memory figures")))?;
     Ok([own, peaks.into_values().sum()])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failed_command_has_no_memory_figures() {
+        let mut command = Command::new("sh");
+        command.args(["-c", "exit 3"]);
+        let error = peak_memory(command).err().map(|error| error.to_string());
+        assert_eq!(error.as_deref(), Some("`sh -c exit 3` failed: exit status: 3"));
+    }
 }
