@@ -46,6 +46,11 @@ pub(crate) fn program_for_another() -> String {
     format!("{}{}", args::program(), environment_flag())
 }
 
+/// The start of a command for a new project, to which the selected environment does not belong.
+pub(crate) fn program_for_new_project() -> String {
+    format!("formwork{}", profile_flag())
+}
+
 fn environment_flag() -> &'static str {
     ENVIRONMENT_FLAG.get().map_or("", String::as_str)
 }

@@ -34,7 +34,7 @@ pub(crate) fn print(notice: Notice<'_>) {
         Notice::StillRunning => {
             "this process is still running an operation, and will exit when it ends".to_owned()
         }
-        Notice::AgentsPaused(line) => format!("{SERVER}: {line}"),
+        Notice::AgentsPaused(line) => format!("{SERVER}: {}", hint::with_profile(line)),
         Notice::SqliteAfterPostgres { ledger, marker } => format!(
             "warning: this data directory was used with PostgreSQL, but `{}` is not set, so the ledger is `{}`. \
              Set the variable, or delete `{}` to use SQLite",

@@ -8,6 +8,7 @@ use crate::args::Global;
 use crate::context::context;
 use crate::error::{CommandError, OperatorError};
 use crate::session::Session;
+use crate::ui::hint;
 use formwork_client::error::SessionError;
 use formwork_client::session::restored::{self, PausedWork};
 use formwork_client::session::{DataLock, Need, keys};
@@ -52,7 +53,7 @@ pub(super) async fn run(
     let paused = restored::pause(&context(), &local_settings()?).await?;
     drop(data_lock);
     if !paused.is_empty() {
-        print(&format_paused(&paused));
+        print(&hint::with_profile(&format_paused(&paused)));
     }
     if !done.unfinished.is_empty() {
         // Connecting starts recovery, which settles the unfinished operations by reading their resources.

@@ -17,8 +17,8 @@ use crate::args::{Init, Project};
 use crate::context::context;
 use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::ui::json;
 use crate::ui::text::{self, shell_word};
+use crate::ui::{hint, json};
 use formwork_client::addresses::{self, FORMAE};
 use formwork_client::error::SchemaError;
 use formwork_client::project::definition::{self, is_project};
@@ -57,7 +57,11 @@ pub(crate) async fn run(command: Project) -> Result<Exit, CommandError> {
     write_new(&directory.join(MAIN), &starter::empty(&name, &included.iter().collect::<Vec<_>>()))?;
     define(directory, &included, &[])?;
     let main = shell_word(&directory.join(MAIN).display().to_string());
-    print(&format!("{}\n\n  formwork plan {main}\n  formwork apply {main}\n", created(directory, &included)))
+    let program = hint::program_for_new_project();
+    print(&format!(
+        "{}\n\n  {program} plan {main}\n  {program} apply {main}\n",
+        created(directory, &included)
+    ))
 }
 
 /// `init`: creates a starter project that declares one file, or restores the schemas of an existing project.
@@ -165,7 +169,8 @@ fn create(directory: &Path, included: &[IncludedPlugin]) -> Result<String, Comma
     if directory != Path::new(".") {
         let _ = writeln!(message, "  cd {}", shell_word(&directory.display().to_string()));
     }
-    Ok(message + "  formwork plan\n  formwork apply\n")
+    let program = hint::program_for_new_project();
+    Ok(format!("{message}  {program} plan\n  {program} apply\n"))
 }
 
 /// The first line of the message about a new project.
