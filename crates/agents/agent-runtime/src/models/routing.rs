@@ -173,12 +173,13 @@ impl Models {
     }
 
     /// Updates a target's count of failures, and returns whether another attempt may follow. `class` is `None` after a
-    /// success, or a failure that is not worth retrying.
-    fn record_attempt(&self, state: &State, target: &Target, class: Option<Class>) -> bool {
+    /// success, or a failure that is not worth retrying. Such a failure may be the request's fault, so it leaves the
+    /// count as it is.
+    fn record_attempt(&self, state: &State, target: &Target, succeeded: bool, class: Option<Class>) -> bool {
         let Some(route) = &self.route else { return class.is_some() };
-        if class.is_none() {
+        if succeeded {
             state.lock().remove(&target.key());
-        } else {
+        } else if class.is_some() {
             let mut failures = state.lock();
             let (count, last) = failures.entry(target.key()).or_insert((0, Instant::now()));
             *count += 1;
@@ -215,7 +216,7 @@ impl Models {
                 }
                 let answered = target.endpoint.ask(runtime, prompt, tell, target.timeout).await;
                 let class = answered.as_ref().err().and_then(|error| FailureFacts::of(error).error_class);
-                let goes_on = self.record_attempt(runtime.state(), target, class);
+                let goes_on = self.record_attempt(runtime.state(), target, answered.is_ok(), class);
                 attempts.push(json!({
                     "target_index": index, "ai_provider_id": ai_provider_id, "model": model, "error_class": class,
                 }));

@@ -21,6 +21,7 @@ const PROVIDER_ID: &str = "ai_provider_id";
 const MOST: usize = 500;
 const READ_PROVIDER: &str = "ai-providers:GetAiProviderPrices";
 const SET_PROVIDER: &str = "ai-providers:ManageAiProviderPrices";
+const READ_BOOK: &str = "usage:GetPriceBook";
 const SET_BOOK: &str = "usage:ManagePriceBook";
 
 /// The prices in effect for one model, the winning one first.
@@ -223,8 +224,12 @@ async fn set_of_provider(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     set_all(&runtime, &call, Some(provider), permit.0).await
 }
 
-/// Lists the server's prices. Any authenticated caller may read them.
-async fn book(runtime: Arc<Runtime>, _: Call) -> Result<Reply> {
+/// Lists the server's prices. Any authenticated caller may read them, unless a policy denies it.
+async fn book(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
+    let srn = formwork_iam::Srn::any_global("usage");
+    if call.caller()?.principal.subject.is_denied(READ_BOOK, &srn, &formwork_iam::Context::new()) {
+        return Err(Error::forbidden(READ_BOOK, &srn));
+    }
     list_prices(&runtime, query(OF_SERVER, Vec::new(), None)).await
 }
 

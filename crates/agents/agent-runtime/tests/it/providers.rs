@@ -202,3 +202,23 @@ async fn a_route_falls_over_for_each_model_call_and_rests_a_target_that_keeps_fa
     }
     assert_eq!((asked("other"), asked("good")), (2, 2));
 }
+
+#[tokio::test]
+async fn a_failure_without_a_class_keeps_the_count_of_failures() {
+    let world = World::new().await;
+    let provider = world.ai_provider().await;
+    let targets = ["flaky", "good"].map(|model| json!({ "ai_provider_id": provider, "model": model }));
+    let route = json!({ "name": "r", "targets": targets, "failure_threshold": 2 });
+    let route = world.create("/model-routes", route).await;
+    let agent = world.agent(json!({ "model_route_id": route })).await;
+    world.provider.script([Reply::error(500, "no"), Reply::text("Done.")]);
+    world.ask(&agent, "Go").await.ok();
+    world.provider.script([Reply::error(401, "no")]);
+    world.ask(&agent, "Go").await.refused(502, "AI_PROVIDER_ERROR");
+    world.provider.script([Reply::error(500, "no"), Reply::text("Done.")]);
+    world.ask(&agent, "Go").await.ok();
+    world.provider.script([Reply::text("Done.")]);
+    world.ask(&agent, "Go").await.ok();
+    let asked: Vec<_> = world.provider.model_calls().iter().map(|seen| seen.body["model"].clone()).collect();
+    assert_eq!(asked, ["flaky", "good", "flaky", "flaky", "good", "good"]);
+}

@@ -169,3 +169,13 @@ async fn a_threshold_and_a_monitored_quota_report_once_and_refuse_nothing() {
     world.send("DELETE", &path, Json::Null).await.ok();
     assert_eq!(key.get("/usage/thresholds").await["total"], 0);
 }
+
+#[tokio::test]
+async fn the_price_book_needs_no_grant_but_can_be_denied() {
+    let world = World::new().await;
+    let allow = json!({ "effect": "Allow", "action": ["agents:*"] });
+    let key = key_with(&world, json!([allow])).await;
+    assert_eq!(key.get("/usage/prices").await["prices"], json!([]));
+    let key = key_with(&world, json!([allow, { "effect": "Deny", "action": ["usage:GetPriceBook"] }])).await;
+    key.send("GET", "/usage/prices", Json::Null).await.refused(403, "FORBIDDEN");
+}
