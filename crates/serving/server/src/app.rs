@@ -12,10 +12,15 @@ use tokio::sync::Semaphore;
 pub(crate) struct App {
     pub(crate) control: Arc<Control>,
     pub(crate) options: Arc<ServerOptions>,
+    /// Limits the ordinary requests, which have a timeout.
     pub(crate) prompt: Arc<Semaphore>,
+    /// Limits the requests that may wait for an operation.
     pub(crate) patient: Arc<Semaphore>,
+    /// Limits the unauthenticated writes and sign-in pages.
     pub(crate) strangers: Arc<Semaphore>,
+    /// Limits the open event streams.
     pub(crate) streams: Arc<Semaphore>,
+    /// The running requests whose progress a client can poll.
     pub(crate) recorded: RecordedRequests,
     /// The routes that need no credential.
     pub(crate) open: Arc<[(Method, String)]>,

@@ -1,4 +1,5 @@
-//! The one place that every writing route passes on its way to an object that requires approval.
+//! The middleware that refuses direct writes to a *guarded* stack or formation (a deployed template): one whose changes
+//! require approval.
 //!
 //! **Architecture invariant:** a route with any method but `GET` is refused if its path names a guarded stack or formation,
 //! or one of their objects, unless it is listed here or by its extension. A route whose path has no id must be listed, which
@@ -120,7 +121,7 @@ pub(crate) fn guarded_action(extensions: &Extensions, endpoint: &Endpoint) -> Op
     let is_exempt = endpoint.method.is_safe()
         || EXEMPT_ROUTES.contains(&name)
         || extensions.iter().any(|extension| extension.harmless_routes().contains(&name))
-        // The create of a platform object changes no other. Its parent only gains a content.
+        // Creating a platform object changes no other object. Its parent only gains a child.
         || endpoint.method == Method::POST
             && rest_routes().iter().any(|route| route.create.is_some() && route.path == endpoint.path);
     (!is_exempt).then(|| endpoint.permission.clone().unwrap_or_else(|| name.to_owned()))
@@ -133,7 +134,7 @@ pub(crate) async fn check(
     next: Next,
 ) -> Result<Response, ApiFailure> {
     let (mut parts, body) = request.into_parts();
-    // An id that is not even text names nothing, which the route reports.
+    // An id that is not valid UTF-8 is skipped here. The route reports it as not found.
     let mut ids = Vec::new();
     if let Ok(parameters) = RawPathParams::from_request_parts(&mut parts, &()).await {
         ids.extend(parameters.iter().map(|(_, id)| id.to_owned()));

@@ -28,10 +28,10 @@ pub(crate) async fn bearer_or_cookie(
     caller(app, headers).await
 }
 
-/// Who bears the token of a request.
+/// Authenticates a request by its bearer token.
 ///
 /// # Errors
-/// There is none, or not exactly one that is valid.
+/// The request does not have exactly one valid token.
 pub(crate) async fn caller(app: &App, headers: &HeaderMap) -> Result<Caller, ApiFailure> {
     let refused = || {
         let hint = "Send one header `Authorization: Bearer <token>`";

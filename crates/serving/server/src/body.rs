@@ -1,4 +1,4 @@
-//! Bodies: bounded, JSON, and with exactly the fields that a route takes.
+//! Reads request bodies within limits of size and time, and checks that they are JSON with the route's fields.
 
 use crate::failure::ApiFailure;
 use axum::body::{Body, Bytes};
@@ -73,8 +73,7 @@ pub(crate) fn parse_json(bytes: &[u8]) -> Result<Json, ApiFailure> {
     json::parse(bytes, json::REQUEST_DEPTH).map_err(|error| malformed(&error))
 }
 
-/// Reads a body as the type that a route takes: unknown fields first, then missing ones, then
-/// values of the wrong type.
+/// Deserialises a body as the route's type. Unknown fields are reported first, then missing ones, then wrong types.
 pub(crate) fn shaped<T: DeserializeOwned + PartialSchema>(body: Json) -> Result<T, RejectedBody> {
     let Json::Object(members) = &body else {
         return Err(ApiFailure::validation("The body must be a JSON object").into());
@@ -95,16 +94,17 @@ pub(crate) fn shaped<T: DeserializeOwned + PartialSchema>(body: Json) -> Result<
         .map_err(|error| RejectedBody { failure: wrong_type_error(&error), read: Some(body) })
 }
 
-/// A value of the wrong type, by the name of its field. The value itself is not quoted: it may be
-/// a secret.
+/// The error for a value of the wrong type. It names the field and does not quote the value, which may be a secret.
 fn wrong_type_error(error: &serde_path_to_error::Error<serde_json::Error>) -> ApiFailure {
     let path = error.path().to_string();
     let text = error.inner().to_string();
+    // Serde's message quotes the value, so only the part after "expected" is used.
     let expected = text.rsplit_once(", expected ").map_or("something else", |(_, expected)| expected);
     ApiFailure::validation(format!("`{path}` must be {expected}"))
         .meta(serde_json::json!({ "details": [{ "path": path, "message": format!("must be {expected}") }] }))
 }
 
+/// Fails if the request declares a media type other than JSON. It may declare none.
 fn check_json_content_type(headers: &HeaderMap) -> Result<(), ApiFailure> {
     let Some(given) = headers.get(header::CONTENT_TYPE) else { return Ok(()) };
     let kind = given.to_str().unwrap_or_default().split(';').next().unwrap_or_default().trim();
@@ -127,6 +127,7 @@ fn malformed(error: &JsonError) -> ApiFailure {
     )
 }
 
+/// The failure for a body that cannot be read: 413 if it is too large, and otherwise 400.
 fn read_error(error: &axum::Error, limit: usize) -> ApiFailure {
     // `to_bytes` wraps the limit's own error as the source of what it answers.
     let mut cause: Option<&(dyn std::error::Error + 'static)> = Some(error);
@@ -143,7 +144,7 @@ fn read_error(error: &axum::Error, limit: usize) -> ApiFailure {
     ApiFailure::rejected(StatusCode::BAD_REQUEST, "The body could not be read")
 }
 
-/// The members of a body that may have these fields and must have some.
+/// Returns a body's members, after checking that all are `known` and that the `required` ones are not null.
 pub(crate) fn fields(
     body: Json,
     known: &[&str],

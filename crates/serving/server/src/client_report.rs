@@ -1,4 +1,4 @@
-//! Reads a client's account of where its request comes from.
+//! Reads the header in which a client reports where its request comes from: the host, the commit, the file and so on.
 
 use crate::query::Query;
 use axum::http::{HeaderMap, Uri};
@@ -7,6 +7,7 @@ use formwork_control::ClientReport;
 
 /// The report in a request's headers. A malformed one counts as none, since no permission depends on it.
 pub(crate) fn read(headers: &HeaderMap) -> Option<ClientReport> {
+    // The header has the syntax of a query string.
     let uri: Uri = format!("/?{}", headers.get(SOURCE_HEADER)?.to_str().ok()?).parse().ok()?;
     let values = Query::parse_any(&uri).ok()?;
     let text =

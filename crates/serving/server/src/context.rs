@@ -21,6 +21,7 @@ const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 /// a query, a header or a body.
 pub(crate) async fn surround(request: Request, next: Next) -> Response {
     let id = given_id(request.headers()).unwrap_or_else(random_hex::<8>);
+    // Without a valid `traceparent`, the request starts a trace of its own.
     let (trace, traceparent) = trace_of(request.headers()).unwrap_or_else(|| {
         let trace = random_hex::<16>();
         let parent = format!("00-{trace}-{}-00", random_hex::<8>());
@@ -32,6 +33,7 @@ pub(crate) async fn surround(request: Request, next: Next) -> Response {
     );
     let began = Instant::now();
     let is_poll = crate::progress::is_poll(&request);
+    // The provider versions from the client's lock file apply to everything that this request does.
     let versions = VersionChoice::locked(crate::provider_versions::read(request.headers()));
     let answered = CURRENT.scope(RequestContext { id: id.clone(), traceparent }, async {
         // Each request gets its own share of the targets' limits, apart from scheduled work.
@@ -41,6 +43,7 @@ pub(crate) async fn surround(request: Request, next: Next) -> Response {
             answered.unwrap_or_else(|_| ApiFailure::internal("the handler panicked").into_response());
         add_headers(response.headers_mut(), &id);
         let millis = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
+        // A client polls for progress several times a second, which would flood the log.
         if is_poll {
             tracing::trace!(status = response.status().as_u16(), millis, "answered");
         } else {
@@ -51,6 +54,7 @@ pub(crate) async fn surround(request: Request, next: Next) -> Response {
     answered.instrument(span).await
 }
 
+/// Adds the security headers and the request's id to a response.
 fn add_headers(headers: &mut HeaderMap, id: &str) {
     const FIXED: [(HeaderName, &str); 2] =
         [(header::X_CONTENT_TYPE_OPTIONS, "nosniff"), (header::CACHE_CONTROL, "no-store")];
@@ -86,6 +90,7 @@ fn trace_of(headers: &HeaderMap) -> Option<(String, String)> {
             && text.bytes().all(|byte| byte.is_ascii_digit() || (b'a'..=b'f').contains(&byte))
     };
     let is_valid = hex(version, 2) && version != "ff" && hex(trace, 32) && hex(span, 16) && hex(flags, 2);
+    // The standard forbids ids that are all zeros.
     let is_set = |text: &str| text.bytes().any(|byte| byte != b'0');
     let parent = || format!("{version}-{trace}-{span}-{flags}");
     (is_valid && is_set(trace) && is_set(span)).then(|| (trace.to_owned(), parent()))

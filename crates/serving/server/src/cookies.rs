@@ -25,7 +25,8 @@ pub(crate) const SIGN_IN: Cookie = Cookie { name: "formwork_sign_in", seconds: 1
 pub(crate) const ACTIVATION: Cookie = Cookie { name: "formwork_activation", seconds: 10 * 60 };
 
 impl Cookie {
-    /// With the prefix `__Host-`, a browser lets no neighbouring host set the cookie. It needs TLS and the path `/`.
+    /// The cookie's name, with the prefix `__Host-` where possible, which stops a neighbouring host from setting it.
+    /// The prefix needs TLS and the path `/`.
     fn full_name(self, site: &PublicUrl) -> String {
         let prefix = if site.is_https() && site.prefix().is_empty() { "__Host-" } else { "" };
         format!("{prefix}{}", self.name)
@@ -93,6 +94,7 @@ pub(crate) async fn person(
     if principal.via.login_id.is_none() || principal.via.is_job {
         return Err(ApiFailure::new(WireCode::Unauthorized, "The cookie must hold the login of a person."));
     }
+    // A browser sends the cookie by itself, so a write needs protection against cross-site request forgery.
     if !method.is_safe() {
         check_same_origin(site, headers)?;
     }

@@ -12,6 +12,7 @@ use serde_json::json;
 /// The most ids that a warning lists. It is a header, and proxies limit their size.
 const MAX_NAMED: usize = 20;
 
+/// A user as JSON: the published fields, with the details of its kind merged in.
 pub(crate) fn user(view: control::UserView) -> Json {
     let mut details = wire::UserDetails::default();
     match view.kind.clone() {
@@ -30,6 +31,7 @@ pub(crate) fn user(view: control::UserView) -> Json {
     shown
 }
 
+/// A token as JSON: the published fields, with its status, expiry and origin merged in. It has no secret.
 pub(crate) fn token(record: control::TokenRecord, standing: Standing) -> Json {
     let mut details = wire::TokenDetails::default();
     standing.as_str().clone_into(&mut details.status);
@@ -42,6 +44,7 @@ pub(crate) fn token(record: control::TokenRecord, standing: Standing) -> Json {
     shown
 }
 
+/// A login as a list entry, which says whether it is the caller's current one.
 pub(crate) fn login(login: control::LoginRecord, caller: &Principal) -> wire::LoginEntry {
     let method = match login.proof {
         Proof::Password => "password",
@@ -60,6 +63,7 @@ pub(crate) fn login(login: control::LoginRecord, caller: &Principal) -> wire::Lo
     entry
 }
 
+/// The response of `/whoami`.
 pub(crate) fn identity(caller: Principal, identity: control::Identity) -> wire::Identity {
     wire::Identity {
         actor: caller.actor.to_string(),

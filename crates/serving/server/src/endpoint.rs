@@ -74,7 +74,7 @@ pub(crate) const PAGING: [Parameter; 2] = [
 ];
 
 impl Endpoint {
-    /// A prompt route without query or body.
+    /// An authenticated route with the usual timeout, and without query parameters or a body.
     pub(crate) fn new(
         method: Method,
         path: impl Into<String>,
@@ -115,6 +115,7 @@ impl Endpoint {
         self
     }
 
+    /// Records the action that authorises the route. The use case, not the router, checks it.
     pub(crate) fn permission(mut self, action: impl Into<String>) -> Self {
         self.permission = Some(action.into());
         self
@@ -124,6 +125,7 @@ impl Endpoint {
     pub(crate) fn open(mut self) -> Self {
         self.open = true;
         if self.method != Method::GET {
+            // Unauthenticated writes have a small pool and a short timeout of their own.
             self.pace = Pace::Stranger;
         }
         self
@@ -139,7 +141,7 @@ impl Endpoint {
         self
     }
 
-    /// With a body whose schema takes some making, which only the document does.
+    /// Sets a body whose schema is built only when the OpenAPI document needs it.
     pub(crate) fn body_of(mut self, make: fn() -> Json) -> Self {
         self.body = Some(Body::Made(make));
         self
@@ -150,6 +152,7 @@ impl Endpoint {
         self.body(schema)
     }
 
+    /// Documents that the body may also be `multipart/form-data`, with this schema.
     pub(crate) fn form(mut self, schema: Json) -> Self {
         self.form = Some(schema);
         self
@@ -167,6 +170,7 @@ impl Endpoint {
         self
     }
 
+    /// Documents the success status 204, which has no body.
     pub(crate) fn answers_nothing(mut self) -> Self {
         self.success.push((204, None));
         self

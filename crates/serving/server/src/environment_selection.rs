@@ -20,6 +20,7 @@ pub(crate) fn read(headers: &HeaderMap) -> Result<Option<EnvironmentSelection>, 
     Ok(Some(selection))
 }
 
+/// Parses the header, which has the syntax of a query string and must name a valid environment.
 fn parse(header: &str) -> Option<EnvironmentSelection> {
     let uri: Uri = format!("/?{header}").parse().ok()?;
     let values = Query::parse_any(&uri).ok()?;

@@ -26,13 +26,12 @@ pub trait Extension: Send + Sync + std::fmt::Debug {
         &[]
     }
 
-    /// Asked before every authenticated request, whichever route it is for, unless it only asks for the progress of
-    /// another.
+    /// May refuse a caller. It runs before every authenticated request for any route, except polls for progress.
     fn admit<'a>(&'a self, _principal: &'a Principal) -> BoxFuture<'a, Result<(), Refusal>> {
         Box::pin(async { Ok(()) })
     }
 
-    /// Adds what only it knows to an object that the server's own routes have read.
+    /// Adds the extension's own fields to a platform object that one of the server's routes is about to return.
     fn complete<'a>(
         &'a self,
         _type_name: &'a str,
@@ -94,6 +93,7 @@ impl Admission {
         matches!(self, Self::Prompt | Self::Patient)
     }
 
+    /// Whether the route needs no token.
     pub(crate) fn is_public(self) -> bool {
         matches!(self, Self::Stranger | Self::PublicFile)
     }

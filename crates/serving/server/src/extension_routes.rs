@@ -24,6 +24,7 @@ use tower::ServiceExt as _;
 pub(crate) fn extend(table: &mut Vec<Endpoint>, position: usize, routes: &[RouteSpec]) {
     for (index, spec) in routes.iter().enumerate() {
         let added = endpoint(position, index, spec);
+        // An added route replaces one with the same method and path.
         table.retain(|known| {
             known.method != added.method
                 || known.unversioned != added.unversioned
@@ -33,6 +34,7 @@ pub(crate) fn extend(table: &mut Vec<Endpoint>, position: usize, routes: &[Route
     }
 }
 
+/// Whether two path patterns are equal apart from the names of their parameters.
 pub(crate) fn same_path(one: &str, other: &str) -> bool {
     fn segments(path: &str) -> impl Iterator<Item = Option<&str>> {
         path.split('/').map(|segment| (!segment.starts_with('{')).then_some(segment))
@@ -70,6 +72,7 @@ fn required(schema: &Json) -> Vec<&str> {
     schema["required"].as_array().into_iter().flatten().filter_map(Json::as_str).collect()
 }
 
+/// Passes a request to route `index` of the extension at `position`, and converts its reply to a response.
 async fn answer(app: App, position: usize, index: usize, request: Request) -> Result<Response, ApiFailure> {
     let extension =
         app.options.extensions.at(position).ok_or_else(|| ApiFailure::internal("no extension"))?;
@@ -91,6 +94,7 @@ async fn answer(app: App, position: usize, index: usize, request: Request) -> Re
         Reply::Events(events) => {
             let permit = app.streams.clone().try_acquire_owned().map_err(|_| ApiFailure::busy())?;
             let events = events.map(move |data| {
+                // The closure owns the permit, so it is released when the stream is dropped.
                 let _held = &permit;
                 Ok::<_, Infallible>(Event::default().data(data))
             });
@@ -110,10 +114,12 @@ async fn read(app: &App, spec: &RouteSpec, request: Request) -> Result<Call, Api
     let limit = app.options.body;
     let within = app.options.body_timeout;
     let (body, raw) = match &spec.body {
+        // The handler authenticates such a request itself, from the unparsed body.
         _ if spec.admission == Admission::Stranger => {
             (Json::Null, body::read_bytes(sent, limit, within.min(app.options.stranger_timeout)).await?)
         }
         Some(schema) => {
+            // `true`: an empty body reads as `{}`, and any required fields are reported next.
             let read = body::read_json(&parts.headers, sent, limit, within, true).await?;
             (with_fields(read, schema)?, Bytes::new())
         }
@@ -130,6 +136,7 @@ async fn read(app: &App, spec: &RouteSpec, request: Request) -> Result<Call, Api
     })
 }
 
+/// Checks a body for unknown and missing fields, if its schema lists properties.
 fn with_fields(body: Json, schema: &Json) -> Result<Json, ApiFailure> {
     let Some(known) = schema["properties"].as_object() else { return Ok(body) };
     let known: Vec<&str> = known.keys().map(String::as_str).collect();

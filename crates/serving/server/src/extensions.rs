@@ -42,6 +42,7 @@ impl Extensions {
     pub fn new(list: impl IntoIterator<Item = Arc<dyn Extension>>) -> Result<Self, RouteError> {
         let list: Vec<_> = list.into_iter().collect();
         let mut claims: Vec<Claim> = table().iter().map(Claim::of_server).collect();
+        // Replaced routes of the server are removed first, so that they cause no conflicts in the second pass.
         let mut added = Vec::new();
         for extension in &list {
             for spec in extension.routes() {
@@ -89,6 +90,7 @@ impl Claim {
         Self::new(None, &endpoint.method, endpoint.full_path(), endpoint.open)
     }
 
+    /// The claim of an added route, if the route is valid by itself.
     fn of_extension(name: &'static str, spec: &RouteSpec) -> Result<Self, RouteError> {
         let prefix = if spec.admission.is_versioned() { "/api/v1" } else { "" };
         let path = format!("{prefix}{}", spec.path);
@@ -120,10 +122,12 @@ impl Claim {
         }
     }
 
+    /// Whether both paths are the same up to their first parameter.
     fn has_prefix_of(&self, other: &Self) -> bool {
         self.path[..self.literal] == other.path[..other.literal]
     }
 
+    /// Whether both have the same method and path, apart from the names of parameters.
     fn replaces(&self, other: &Self) -> bool {
         self.method == other.method
             && self.has_prefix_of(other)
@@ -138,6 +142,7 @@ impl Claim {
         if self.path == other.path {
             return self.method == other.method;
         }
+        // The paths conflict if a wildcard meets a parameter, or if they differ only in their parameters' names.
         for (ours, theirs) in self.path.split('/').zip(other.path.split('/')) {
             let are_parameters = ours.starts_with('{') && theirs.starts_with('{');
             if are_parameters && (ours.starts_with("{*") || theirs.starts_with("{*")) {
@@ -180,6 +185,7 @@ fn problem(spec: &RouteSpec) -> Option<&'static str> {
     }
 }
 
+/// Whether a path segment is a literal or `{name}`, or `{*name}` where that is allowed.
 fn is_segment(segment: &str, may_be_wildcard: bool) -> bool {
     let Some(name) = segment.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')) else {
         return !segment.starts_with([':', '*']) && !segment.contains(['{', '}']);

@@ -31,7 +31,7 @@ impl ApiFailure {
         Self { status: status_of(code), body: Box::new(body), refusal: None }
     }
 
-    /// An error with a code of the registry.
+    /// An error with a code from the registry of error codes, which also gives its status.
     pub(crate) fn of(code: ErrorCode, message: String, meta: Option<Json>) -> Self {
         Self {
             status: status_of_registered(code),
@@ -40,7 +40,7 @@ impl ApiFailure {
         }
     }
 
-    /// A request that HTTP itself has a status for.
+    /// A `REQUEST_REJECTED` error with a specific HTTP status, such as 405 or 413.
     pub(crate) fn rejected(status: StatusCode, message: impl Into<String>) -> Self {
         Self { status, ..Self::new(WireCode::RequestRejected, message) }
     }
@@ -73,7 +73,7 @@ impl ApiFailure {
         }
     }
 
-    /// A fault of ours; the message is for the log only.
+    /// An internal error. Its message is logged, and not sent to the client.
     pub(crate) fn internal(message: &str) -> Self {
         Self::new(WireCode::InternalError, message)
     }
@@ -97,6 +97,7 @@ impl ApiFailure {
 
 impl From<ControlError> for ApiFailure {
     fn from(error: ControlError) -> Self {
+        // The chain of causes is logged here, because the response does not carry it.
         if error.code == WireCode::InternalError {
             tracing::error!(error = &error as &dyn std::error::Error, "a use case failed");
         } else if std::error::Error::source(&error).is_some() {
@@ -122,7 +123,7 @@ impl From<crate::extension::Refusal> for ApiFailure {
     }
 }
 
-/// Puts the diagnostics into the facts.
+/// Adds diagnostics to an error's `meta`, as its member `details`.
 fn with_details(meta: Option<Json>, details: Option<Vec<Detail>>) -> Option<Json> {
     let Some(details) = details else { return meta };
     let mut members = match meta {
@@ -166,6 +167,7 @@ impl IntoResponse for ApiFailure {
         let (status, body) = self.into_public();
         let retry_after = body.meta.as_ref().and_then(|meta| meta["retry_after_seconds"].as_u64());
         let mut response = (status, axum::Json(ErrorBody { error: body })).into_response();
+        // The middleware in `refusals` takes it from there and writes the audit entry.
         if let Some(refusal) = refusal {
             response.extensions_mut().insert(refusal);
         }

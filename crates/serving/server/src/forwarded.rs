@@ -12,9 +12,8 @@ const MOST_HOPS: usize = 32;
 
 /// The client of a request: the nearest hop that is no trusted proxy.
 ///
-/// A proxy that knows one of the two headers passes the other on as the client wrote it. So both are
-/// believed only where they agree, and a hop that names no address ends the trail at the proxy that
-/// said so.
+/// A proxy that sets one of the two headers passes the other on as the client wrote it. So if both are present, they
+/// are trusted only if they agree. A hop without an address ends the chain at the proxy that reported it.
 pub(crate) fn client(peer: IpAddr, headers: &HeaderMap, trusted: &[IpNet]) -> IpAddr {
     let peer = peer.to_canonical();
     if !is_trusted(peer, trusted) {
@@ -65,8 +64,8 @@ fn hops(
     Some(hops.take(MOST_HOPS).collect())
 }
 
-/// The client of one element of `Forwarded`: `for="[2001:db8::1]:4711";proto=https`. A comma within
-/// quotes stands in no address, so that an element cut there names none.
+/// The address in one element of `Forwarded`: `for="[2001:db8::1]:4711";proto=https`. No address contains a comma, so
+/// an element that was split at a quoted comma gives `None`.
 fn forwarded_for(element: &str) -> Option<IpAddr> {
     let mut found = None;
     for pair in element.split(';').filter(|pair| !pair.trim().is_empty()) {

@@ -37,6 +37,7 @@ fn needs_token(app: &App, request: &Request) -> bool {
 
 /// Authenticates a request that needs a token, and asks each extension to admit the caller.
 pub(crate) async fn authenticate(State(app): State<App>, mut request: Request, next: Next) -> Response {
+    // After a rotation of the instance key, only the health probes are still served.
     if !PROBES.contains(&request.uri().path())
         && let Err(failure) = require_current_key(&app).await
     {
@@ -64,6 +65,7 @@ pub(crate) async fn authenticate(State(app): State<App>, mut request: Request, n
                 }
             }
         }
+        // A long request or a stream checks its credential again while it runs.
         let watch = Watch::new(app, request.method().clone(), request.headers().clone(), caller.0.clone());
         request.extensions_mut().insert(watch.clone());
         request.extensions_mut().insert(caller);
@@ -89,7 +91,8 @@ async fn require_current_key(app: &App) -> Result<(), ApiFailure> {
     Err(ApiFailure::rejected(StatusCode::SERVICE_UNAVAILABLE, KEY_ROTATED))
 }
 
-/// Reads the query of a route, which may have the `known` names or else any, and runs it at its pace.
+/// Parses a route's query, and runs the request under the concurrency limit and timeout of its `pace`. `known` lists
+/// the allowed parameters; `None` allows any.
 pub(crate) async fn admit(
     app: App,
     known: Option<Vec<&'static str>>,
@@ -116,6 +119,7 @@ pub(crate) async fn admit(
     let recorded = app.recorded.clone();
     match pace {
         Pace::Prompt => {
+            // An ordinary request waits for a permit, within its timeout.
             let permits = app.prompt.clone();
             let prompt = |request| async move {
                 // The semaphore is never closed, so this only fails by taking too long.
@@ -125,6 +129,7 @@ pub(crate) async fn admit(
             with_timeout(app.options.request_timeout, request, prompt).await
         }
         Pace::Stranger => {
+            // An unauthenticated request is turned away at once if its pool is full.
             let Ok(place) = app.strangers.clone().try_acquire_owned() else {
                 return ApiFailure::busy().into_response();
             };
@@ -134,6 +139,7 @@ pub(crate) async fn admit(
             };
             with_timeout(app.options.stranger_timeout, request, prompt).await
         }
+        // No timeout applies. The watch ends the request if its credential expires or loses a permission.
         Pace::Patient => match app.patient.clone().try_acquire_owned() {
             Ok(_permit) => match request.extensions_mut().remove::<Watch>() {
                 Some(watch) => watch.answer(recorded.run(request, next)).await,
@@ -152,7 +158,7 @@ fn reader_of_chosen_project(request: &Request, query: &Query) -> Option<Caller> 
     if is_chosen { request.extensions().get::<Caller>().cloned() } else { None }
 }
 
-/// Nothing has a name with U+0000 in it, and not every store can be asked for one.
+/// Rejects a path that contains U+0000. No name has that character, and not every store can be queried for it.
 fn path_without_nul(uri: &Uri) -> Result<(), ApiFailure> {
     let Some(place) = uri.path().find("%00") else { return Ok(()) };
     let segment = uri.path()[..place].matches('/').count();
@@ -160,8 +166,8 @@ fn path_without_nul(uri: &Uri) -> Result<(), ApiFailure> {
         .meta(serde_json::json!({ "segment": segment })))
 }
 
-/// Answers a request within a time. One that writes is carried on in a task of its own, with the
-/// place it has: a client that goes away, or has waited too long, does not stop it half-way.
+/// Runs a request with a timeout. A write runs in a task of its own and keeps its permit, so that neither a
+/// disconnect nor the timeout stops it half-way.
 async fn with_timeout<F>(within: Duration, request: Request, answer: impl FnOnce(Request) -> F) -> Response
 where
     F: Future<Output = Response> + Send + 'static,

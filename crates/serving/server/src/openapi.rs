@@ -1,4 +1,4 @@
-//! The OpenAPI document, from the table of routes and the schemas of what they take and answer.
+//! Builds the OpenAPI document from the table of routes and the schemas of their requests and responses.
 
 use crate::endpoint::Endpoint;
 use crate::parameter::Parameter;
@@ -54,17 +54,20 @@ fn operation(endpoint: &Endpoint) -> Json {
     }
     if endpoint.operation_id == "requestLogin" {
         let schema = json!({ "schema": reference("TokenRequest") });
+        // OAuth prescribes a form for the token endpoint.
         operation["requestBody"]["content"]["application/x-www-form-urlencoded"] = schema;
     }
     if let Some(action) = &endpoint.permission {
         operation["x-permission"] = json!(action);
     }
     if endpoint.open {
+        // An empty list overrides the document's requirement of a bearer token.
         operation["security"] = json!([]);
     }
     operation
 }
 
+/// A parameter object for each `{name}` in a path.
 fn path_parameters(path: &str) -> impl Iterator<Item = Json> {
     let names = path.split('/').filter_map(|segment| segment.strip_prefix('{')?.strip_suffix('}'));
     names.map(|name| json!({ "name": name, "in": "path", "required": true, "schema": { "type": "string" } }))
@@ -81,7 +84,7 @@ fn query_parameters(endpoint: &Endpoint) -> impl Iterator<Item = Json> {
     })
 }
 
-/// A number in a query counts something; a page has its bounds.
+/// The schema of a query parameter. Integers are never negative, and `limit` has the bounds of a page.
 fn parameter_schema(parameter: &Parameter) -> Json {
     match (parameter.kind, parameter.name) {
         ("integer", "limit") => {
@@ -92,6 +95,7 @@ fn parameter_schema(parameter: &Parameter) -> Json {
     }
 }
 
+/// The responses object of a route: its successes, its errors, and a default for any other error.
 fn responses(endpoint: &Endpoint) -> Json {
     let mut responses = Map::new();
     for (status, schema) in &endpoint.success {
@@ -99,6 +103,7 @@ fn responses(endpoint: &Endpoint) -> Json {
         if let Some(schema) = schema {
             response["content"] = content(schema);
         }
+        // Three routes have responses that are not, or not only, JSON.
         if endpoint.operation_id == "listOperationEvents" {
             response["content"]["text/event-stream"] = json!({ "schema": { "type": "string" } });
         }
@@ -106,7 +111,7 @@ fn responses(endpoint: &Endpoint) -> Json {
             response["content"] = json!({ "text/plain": { "schema": schema } });
         }
         if endpoint.operation_id == "downloadFile" {
-            // Whatever the file says it is.
+            // The media type is the file's own.
             response["content"] = json!({ "*/*": { "schema": schema } });
         }
         responses.insert(status.to_string(), response);
@@ -118,6 +123,7 @@ fn responses(endpoint: &Endpoint) -> Json {
         responses.insert(status.to_string(), response);
     }
     if endpoint.operation_id == "requestLogin" {
+        // The token endpoint also sends errors in OAuth's form.
         responses["400"]["content"] =
             content(&json!({ "anyOf": [reference("OAuthError"), reference("ErrorBody")] }));
     }
@@ -142,17 +148,17 @@ pub(crate) fn reference(name: &str) -> Json {
     json!({ "$ref": format!("#/components/schemas/{name}") })
 }
 
-/// The schema of a page of a list.
+/// The schema of a plain array, without paging, whose items have the schema of this name.
 pub(crate) fn list_of(item: &str) -> Json {
     json!({ "type": "array", "items": reference(item) })
 }
 
-/// A page of items.
+/// The schema of a page of a list, whose items have the schema of this name.
 pub(crate) fn page_of(item: &str) -> Json {
     page_of_schema(&reference(item))
 }
 
-/// The same, of items with this schema.
+/// The schema of a page of a list, whose items have this schema.
 pub(crate) fn page_of_schema(item: &Json) -> Json {
     let count = || json!({ "type": "integer", "minimum": 0 });
     json!({
@@ -179,6 +185,7 @@ pub(crate) fn type_schema(type_name: &str, suffix: &str) -> String {
     name
 }
 
+/// Adds the schemas of tokens, users, logins and the audit log.
 fn add_access(all: &mut Map<String, Json>) {
     add::<wire::CreateToken>(all);
     add::<wire::Token>(all);
@@ -197,6 +204,7 @@ fn add_access(all: &mut Map<String, Json>) {
     add::<wire::AuditEvents>(all);
 }
 
+/// Adds the schemas of history, overviews, reviews and rules.
 fn add_history(all: &mut Map<String, Json>) {
     add::<wire::Provenance>(all);
     add::<wire::Blame>(all);
@@ -216,6 +224,7 @@ fn add_history(all: &mut Map<String, Json>) {
     add::<wire::ApprovalRequirement>(all);
 }
 
+/// Adds the schemas of identity providers, OAuth and the console's sign-in.
 fn add_sign_on(all: &mut Map<String, Json>) {
     add::<wire::IdentityProvider>(all);
     add::<wire::CreateIdentityProvider>(all);
@@ -232,6 +241,7 @@ fn add_sign_on(all: &mut Map<String, Json>) {
     add::<wire::ConsoleLink>(all);
 }
 
+/// All component schemas, sorted by name. `own` has the server's own routes, whose bodies accept no other fields.
 fn schemas(own: &[Endpoint]) -> Map<String, Json> {
     let mut all = Map::new();
     add::<wire::ErrorBody>(&mut all);
@@ -316,6 +326,7 @@ fn schemas(own: &[Endpoint]) -> Map<String, Json> {
         detail["properties"]["precise_code"] = json!({ "type": "string", "description": description });
         detail["properties"]["source_lines"] = source_lines();
     }
+    // The platform's types (agents, tools…) have generated schemas for responses, creates and updates.
     let mut types = openapi_schemas();
     for route in rest_routes() {
         let Some(schemas) = types.shift_remove(route.type_name) else { continue };
@@ -379,7 +390,7 @@ fn extend<T: ToSchema>(all: &mut Map<String, Json>, name: &str) {
     crate::plan_views::merge(&mut own["properties"], &more["properties"]);
 }
 
-/// The body of a create without the duty to repeat what its path says.
+/// Makes the parent's id optional in the schema of a create, since the path gives it.
 fn within_parent(mut create: Json, route: &RestRoute) -> Json {
     if let (Some(parent), Some(required)) = (&route.parent, create["required"].as_array_mut()) {
         required.retain(|name| name != parent.property);
@@ -387,7 +398,7 @@ fn within_parent(mut create: Json, route: &RestRoute) -> Json {
     create
 }
 
-/// A body has no fields but its own: the routes refuse others.
+/// Sets `additionalProperties: false` on the named schemas of request bodies, because the routes refuse other fields.
 fn close_bodies(all: &mut Map<String, Json>, own: &[Endpoint]) {
     for body in own.iter().filter_map(|endpoint| endpoint.body.as_ref()) {
         let body = body.schema();

@@ -16,6 +16,7 @@ pub(crate) const PARAMETER: Parameter = Parameter {
     doc: "The most calls to plugins that the plan and its operation make at once, from 1 to 65535. By default each target's limit adapts to its service.",
 };
 
+/// The middleware that reads `parallelism` from the query, and runs the request under that limit.
 pub(crate) async fn apply(request: Request, next: Next) -> Result<Response, ApiFailure> {
     let given = request.extensions().get::<Query>().and_then(|query| query.text(PARALLELISM));
     let parallelism = given.map(str::parse::<NonZeroU16>).transpose();

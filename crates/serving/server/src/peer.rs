@@ -47,7 +47,7 @@ impl<S: Sync> FromRequestParts<S> for Peer {
     }
 }
 
-/// Who a request is counted for: the client, also behind proxies that are trusted to name it.
+/// The client's address, for rate limits and logs. Behind a trusted proxy it is the address that the proxy reports.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Source(pub(crate) String);
 
@@ -66,7 +66,7 @@ impl FromRequestParts<App> for Source {
     }
 }
 
-/// An address as it is counted and logged.
+/// The form of an address in rate limits and logs: an IPv4 address, or an IPv6 address's /64 network.
 fn counted(address: IpAddr) -> String {
     match address.to_canonical() {
         // An IPv6 client usually controls a whole /64 network.

@@ -1,4 +1,5 @@
-//! Plans as they are sent: the published types, with the members that were added to them since.
+//! Converts plans to JSON responses. Members that the published `wire` types do not have are merged into their
+//! JSON. A forma is a Pkl file that declares stacks, and a formation is a deployed template.
 
 use crate::views;
 use formwork_api as wire;
@@ -36,6 +37,7 @@ fn refusing(refusals: &[Failure]) -> wire::PlanDetails {
     further
 }
 
+/// Converts the report of which objects the plan read, and of the drift that was known already.
 fn refresh(report: &control::RefreshReport) -> wire::PlanRefresh {
     let mut view = wire::PlanRefresh::default();
     report.mode.name().clone_into(&mut view.mode);
@@ -75,7 +77,7 @@ fn with_details(mut refusal: Failure) -> Failure {
     refusal
 }
 
-/// The answer to a command on a forma.
+/// The response to a command on a forma. `answer` wraps the converted plan in the response's type.
 pub(crate) fn forma(
     planned: control::PlannedForma,
     answer: impl FnOnce(wire::PlanResult) -> wire::FormaAnswer,
@@ -106,7 +108,7 @@ pub(crate) fn forma(
     answer
 }
 
-/// The hooks that a plan runs, and then those of its failure.
+/// The hooks that a plan runs, followed by those that would run if it failed.
 fn hooks(plan: &Plan) -> Vec<wire::PlannedHook> {
     let mut views = Vec::new();
     let mut add = |step: &Step, hooks: &[Hook], on_failure: bool| {
@@ -145,6 +147,7 @@ fn detailed(plan: &wire::PlanResult, details: Vec<AddedMembers>) -> Json {
     plan
 }
 
+/// Merges the added members into each of a plan's changes. Both lists have the same order.
 fn add_details(plan: &mut Json, details: Vec<AddedMembers>) {
     for (change, details) in plan["changes"].as_array_mut().into_iter().flatten().zip(details) {
         details.add_to(change);
@@ -167,6 +170,7 @@ impl AddedMembers {
         }
     }
 
+    /// Merges the members into a change's JSON, and each kind into its link of the cause.
     fn add_to(self, change: &mut Json) {
         merge(change, &self.details);
         merge(change, &self.effect);
@@ -186,6 +190,7 @@ pub(crate) fn merge(object: &mut Json, more: &impl Serialize) {
     }
 }
 
+/// Converts a change's targets, changed properties, warnings and inner changes.
 fn change_details(change: &control::PlanChange) -> wire::ChangeDetails {
     let details = &change.details;
     let mut view = wire::ChangeDetails::default();
@@ -214,6 +219,7 @@ fn change_details(change: &control::PlanChange) -> wire::ChangeDetails {
     view
 }
 
+/// Converts the action that a change is displayed as, and whether it destroys anything.
 fn effect(details: &control::ChangeDetails) -> wire::ChangeEffect {
     let shown_action = match details.shown_action {
         control::ShownAction::Create => wire::ShownAction::Create,
@@ -235,7 +241,8 @@ fn effect(details: &control::ChangeDetails) -> wire::ChangeEffect {
     view
 }
 
-/// The planner's kinds. A plan that was read from the store or a file has only the sentences.
+/// The kind of each link in a change's cause. A plan from the store or a file has only the links' texts, so the kinds
+/// are inferred from those.
 fn cause_kinds(change: &control::PlanChange) -> Vec<wire::CauseKind> {
     let Some(cause) = &change.cause else { return Vec::new() };
     let kinds: Option<Vec<_>> = cause.0.iter().map(|link| link.kind.map(cause_kind)).collect();
@@ -266,6 +273,7 @@ fn property(change: &control::PropertyChange) -> wire::PropertyChange {
     view
 }
 
+/// Converts the change of a setting, such as a stack's output.
 fn setting(change: &control::SettingChange) -> wire::SettingChange {
     let mut view = wire::SettingChange::default();
     view.kind.clone_from(&change.kind);

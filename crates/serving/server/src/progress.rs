@@ -1,6 +1,6 @@
-//! Records the requests that ask for it, and shows each to its own caller.
+//! Records the progress of requests that have the progress header, so that their callers can poll it.
 //!
-//! A record is in memory only while its request holds a place among the running ones, so those limit their number.
+//! A record is in memory only while its request holds a concurrency permit, which limits the number of records.
 
 use crate::caller::Caller;
 use axum::extract::{MatchedPath, Request};
@@ -72,7 +72,7 @@ impl RecordedRequests {
         caller.retains_rights_of(&sender).then(|| view(recorder.snapshot()))
     }
 
-    /// A request whose id is malformed or in use is answered all the same, without a record.
+    /// Starts a record for a request with the progress header. A malformed or used id gives `None`, and is no error.
     fn register(&self, request: &Request) -> Option<Registration> {
         let id = request.headers().get(PROGRESS_HEADER)?.to_str().ok()?;
         if id.len() != ID_DIGITS || !id.bytes().all(|byte| byte.is_ascii_hexdigit()) {
@@ -109,6 +109,7 @@ fn view(snapshot: Snapshot) -> RequestProgress {
     view
 }
 
+/// Sums the calls to all targets, and lists the few targets with the most time left.
 fn calls_view(mut targets: Vec<TargetCalls>) -> CallProgress {
     let mut view = CallProgress::default();
     targets.sort_by_key(|calls| Reverse((calls.time_left(), calls.busy)));

@@ -1,4 +1,5 @@
-//! Moves the rules that a request brings from its body to its query, for all routes that plan or start operations.
+//! Moves a request's project rules, which its plan must pass, from its body to its parsed query. All routes that plan
+//! or start operations accept them.
 
 use crate::body;
 use crate::failure::ApiFailure;
@@ -19,6 +20,7 @@ pub(crate) const PARAMETER: Parameter = Parameter {
     doc: "Whether the JSON body also has the member `project_rules`: the texts of rules, by name, that judge the plan along with the stored ones.",
 };
 
+/// The middleware that takes `project_rules` out of the body, if the query announces them.
 pub(crate) async fn take(
     State(app): State<App>,
     request: Request,
@@ -37,6 +39,7 @@ pub(crate) async fn take(
         .map_err(|_| ApiFailure::validation("The body's `project_rules` must be an object of strings"))?;
     let query = parts.extensions.get_mut::<Query>();
     query.ok_or_else(|| ApiFailure::internal("a route without a query"))?.project_rules = rules.into();
+    // The route gets the body without the rules, so the old length is wrong.
     parts.headers.remove(CONTENT_LENGTH);
     let rest = sent.to_string();
     drop(sent);

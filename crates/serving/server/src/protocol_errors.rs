@@ -29,12 +29,12 @@ const ANSWERED: u8 = 2;
 pub(crate) struct ResponseTurn(Arc<AtomicU8>);
 
 impl ResponseTurn {
-    /// A request arrived whole, and is going to be answered.
+    /// Notes that a handler has been called for a request.
     pub(crate) fn begin(&self) {
         self.0.store(ANSWERING, Ordering::Relaxed);
     }
 
-    /// The answer, which ends the turn when the library has taken all of it.
+    /// Wraps a response so that the turn ends when the library has taken its whole body.
     pub(crate) fn ending_with(&self, response: Response) -> Response {
         let turn = Self(Arc::clone(&self.0));
         response.map(|body| Body::new(TrackedBody { body, turn }))
@@ -44,7 +44,7 @@ impl ResponseTurn {
         self.0.load(Ordering::Relaxed) == SILENT
     }
 
-    /// Everything that was said is on its way.
+    /// Notes a flush. If the response was complete, any later bytes are the library's own.
     fn flushed(&self) {
         let _ = self.0.compare_exchange(ANSWERED, SILENT, Ordering::Relaxed, Ordering::Relaxed);
     }
@@ -99,7 +99,7 @@ impl<S> ErrorBodyStream<S> {
 }
 
 impl<S: AsyncWrite + Unpin> ErrorBodyStream<S> {
-    /// Writes what stands for an answer of the library's, all of it.
+    /// Writes the whole replacement, and then reports the library's bytes as written.
     fn write_instead(&mut self, context: &mut Context<'_>) -> Poll<io::Result<usize>> {
         while !self.instead.is_empty() {
             let written = ready!(Pin::new(&mut self.stream).poll_write(context, &self.instead))?;
@@ -111,7 +111,7 @@ impl<S: AsyncWrite + Unpin> ErrorBodyStream<S> {
         Poll::Ready(Ok(std::mem::take(&mut self.taken)))
     }
 
-    /// Whether these bytes are an answer of the library's, whose turn it then is.
+    /// Whether these bytes are the library's own error response. The first such call prepares the replacement.
     fn intercepts(&mut self, bytes: &[u8]) -> bool {
         if self.taken == 0
             && self.turn.is_silent()
@@ -124,7 +124,7 @@ impl<S: AsyncWrite + Unpin> ErrorBodyStream<S> {
     }
 }
 
-/// The library's answer with a body; `None` for what is no error.
+/// The replacement for a response head with a 4xx status; `None` for any other bytes.
 fn with_error_body(head: &[u8]) -> Option<Bytes> {
     let status = head.strip_prefix(b"HTTP/1.1 ")?.get(..3)?;
     let status = StatusCode::from_bytes(status).ok().filter(StatusCode::is_client_error)?;

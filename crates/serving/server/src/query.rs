@@ -1,4 +1,4 @@
-//! Query strings: only what a route documents, each name once.
+//! Parses query strings. A query may have only the parameters that its route documents, each once.
 
 use crate::failure::ApiFailure;
 use axum::extract::FromRequestParts;
@@ -36,6 +36,7 @@ impl Query {
         Self::read(uri, |_| true)
     }
 
+    /// Parses a query, and rejects unknown names, repeated names and U+0000.
     fn read(uri: &Uri, is_known: impl Fn(&str) -> bool) -> Result<Self, ApiFailure> {
         let pairs = axum::extract::Query::<Vec<(String, String)>>::try_from_uri(uri)
             .map_err(|_| ApiFailure::validation("The query is malformed"))?;

@@ -1,4 +1,5 @@
-//! Audits the refusals of reads. Use cases audit refused writes themselves, and leave these in their errors.
+//! Writes denied reads to the audit log. A use case audits a denied write itself, and attaches a denied read to its
+//! error.
 
 use crate::app::App;
 use axum::extract::{Request, State};

@@ -57,7 +57,7 @@ pub(crate) fn of_query(query: &Query) -> Result<RequestOptions, ApiFailure> {
     of_forma(query, None)
 }
 
-/// [`of_query`], with the file that a forma names as its source.
+/// [`of_query`], with the source file that a forma (an evaluated Pkl configuration) names.
 pub(crate) fn of_forma(query: &Query, forma: Option<&Json>) -> Result<RequestOptions, ApiFailure> {
     let project = query.text(SOURCE_PROJECT.name).map(str::to_owned);
     let file = forma.and_then(|forma| forma["SourceFile"].as_str()).map(str::to_owned);

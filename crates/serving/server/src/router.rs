@@ -1,4 +1,4 @@
-//! From the table of routes to a router.
+//! Builds the router from the table of routes, and puts the middleware around it.
 
 use crate::app::App;
 use crate::endpoint::Endpoint;
@@ -21,7 +21,7 @@ pub fn local_router(control: Arc<Control>, options: ServerOptions) -> Router {
     peer::of_owner(router(control, options))
 }
 
-/// The whole API for sockets. A request of which no socket says where it comes from is nobody's.
+/// The whole API for sockets. The listener must give each request its peer, or routes that need one fail.
 pub fn router(control: Arc<Control>, options: ServerOptions) -> Router {
     let mut table = table_with(&options.extensions);
     if options.console.is_some() {
@@ -65,6 +65,7 @@ pub fn router(control: Arc<Control>, options: ServerOptions) -> Router {
         router = router.route(&path, handler.layer(admit));
     }
     router = router
+        // From the outside in, a request gets its context, is authenticated, and has a denial audited.
         .fallback(no_such_route)
         .method_not_allowed_fallback(no_such_method)
         .layer(from_fn_with_state(app.clone(), crate::refusals::audit))
@@ -73,6 +74,7 @@ pub fn router(control: Arc<Control>, options: ServerOptions) -> Router {
     if let Some(monitor) = &app.options.monitor {
         router = router.layer(from_fn_with_state(Arc::clone(monitor), monitor::watch));
     }
+    // The same routes are also served below `/soat`, for the clients of a compatible platform.
     crate::soat::serve_beside(router.with_state(app))
 }
 

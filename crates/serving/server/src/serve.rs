@@ -1,4 +1,4 @@
-//! Sockets: who may listen where, and how the server stops.
+//! Binds Unix and TCP sockets, serves their connections, and shuts down gracefully.
 
 use crate::listening::Listening;
 use crate::options::ServerOptions;
@@ -117,6 +117,7 @@ impl Listeners {
     pub async fn unix(&mut self, path: &Path) -> Result<(), ListenError> {
         let place = || path.display().to_string();
         let failed = |source| ListenError::Io { place: place(), source };
+        // A socket that accepts no connection was left by a dead server, and is replaced.
         match std::fs::symlink_metadata(path) {
             Ok(found) if !found.file_type().is_socket() => {
                 return Err(ListenError::NotASocket { path: path.to_owned() });
@@ -183,7 +184,7 @@ pub async fn run(control: Arc<Control>, listeners: Listeners, options: ServerOpt
     let router = router(control.clone(), ServerOptions { listening, ..options });
     let stopping = async {
         shutdown.triggered().await;
-        // Together with the connections: they wait for operations, which this brings to rest.
+        // This runs while the connections drain, because requests wait for the operations that it stops.
         control.instance().shutdown(grace).await;
     };
     tokio::join!(serve(listeners, router, shutdown.clone(), grace), stopping);
@@ -227,6 +228,7 @@ pub fn serve(
                 };
                 tokio::select! {
                     () = serving.accept(accept, secured, || {}) => {}
+                    // This never ends: it reloads the certificate for as long as the listener accepts.
                     () = tls.keep_current() => {}
                 }
             });
@@ -280,6 +282,7 @@ impl ConnectionServer {
             }
         }
         close();
+        // Connections that are already in the listener's backlog are still served.
         while let Ok(Ok((stream, peer))) = tokio::time::timeout(BACKLOG, accept()).await {
             let Ok(place) = self.permits.clone().try_acquire_owned() else { break };
             connections.spawn(connection(self.clone(), stream, peer, place));
@@ -306,6 +309,7 @@ impl ConnectionServer {
         }
     }
 
+    /// Serves HTTP/1 on one connection, and holds its permit until it closes. At shutdown a running request may finish.
     async fn connection<S>(self, stream: S, peer: Peer, place: OwnedSemaphorePermit)
     where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
@@ -314,6 +318,7 @@ impl ConnectionServer {
         let mut builder = http1::Builder::new();
         builder.timer(TokioTimer::new()).header_read_timeout(HEAD_TIMEOUT).max_buf_size(MAX_HEAD);
         let asked = AtomicBool::new(false);
+        // Tracks whether a handler is responding, so that the stream can give hyper's own errors the API's body.
         let turn = ResponseTurn::default();
         let router = TowerToHyperService::new(self.router);
         let service = service_fn(|mut request: hyper::Request<hyper::body::Incoming>| {

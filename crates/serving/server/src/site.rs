@@ -26,6 +26,7 @@ pub(crate) fn of(options: &ServerOptions, headers: &HeaderMap) -> Result<PublicU
     }
     let listening = options.listening.ok_or_else(not_listening)?;
     let mut hosts = headers.get_all(header::HOST).iter();
+    // A request with several `Host` headers has none that counts.
     let first = hosts.next();
     let host = if hosts.next().is_none() { first } else { None };
     let host = host.and_then(|host| Authority::try_from(host.as_bytes()).ok());
@@ -37,10 +38,12 @@ pub(crate) fn of(options: &ServerOptions, headers: &HeaderMap) -> Result<PublicU
     })
 }
 
+/// Whether a host is `localhost` or an IP address, which DNS rebinding cannot redirect.
 fn cannot_be_rebound(host: &str) -> bool {
     host.eq_ignore_ascii_case("localhost") || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
 }
 
+/// The error for a server that has no TCP address for a browser to open.
 pub(crate) fn not_listening() -> ApiFailure {
     ApiFailure::validation(
         "The server listens only on its Unix socket, which a browser cannot open. Run `formwork server stop` and then \

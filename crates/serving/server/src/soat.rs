@@ -1,5 +1,5 @@
-//! The same routes below `/soat`, for SOAT's own clients. Where a member has another shape or meaning in SOAT, the answer
-//! has SOAT's. A request carries nothing that tells those clients from others, so the address does.
+//! The same routes below `/soat`, for the clients of SOAT, an agent platform with a compatible API. Where a member has
+//! another shape or meaning in SOAT, the answer has SOAT's. Only the address tells those clients from others.
 
 use crate::failure::ApiFailure;
 use axum::Router;
@@ -18,6 +18,7 @@ pub(crate) fn serve_beside(api: Router) -> Router {
     Router::new().fallback_service(api).layer(from_fn(translate))
 }
 
+/// Removes the prefix from a request's path, and reshapes the response where SOAT's differs.
 async fn translate(mut request: Request, next: Next) -> Response {
     let Some(uri) = usual_uri(request.method(), request.uri()) else { return next.run(request).await };
     let reshape = reshaper(uri.path());
@@ -84,7 +85,7 @@ async fn reshaped(response: Response, reshape: fn(&mut Json)) -> Response {
     Response::from_parts(parts, Body::from(shown.to_string()))
 }
 
-/// In SOAT every message is a document, which a fork shares, and positions are counted from 0.
+/// Reshapes a message. In SOAT every message is a document, which a fork shares, and positions are counted from 0.
 fn message(shown: &mut Json) {
     let Some(position) = shown["position"].as_u64() else { return };
     shown["position"] = position.saturating_sub(1).into();
@@ -92,13 +93,14 @@ fn message(shown: &mut Json) {
     shown["document_id"] = json!(document);
 }
 
+/// Reshapes the message in a generated reply.
 fn reply(shown: &mut Json) {
     if let Some(added) = shown.get_mut("message") {
         message(added);
     }
 }
 
-/// SOAT shows only the count of requests, and as an object.
+/// Reshapes a quota's `current_usage`. SOAT shows only the count of requests, and as an object.
 fn quota(shown: &mut Json) {
     let counts_requests = shown["metric"] == "requests";
     if let Some(usage) = shown.get_mut("current_usage") {

@@ -1,4 +1,5 @@
-//! Adds `source_lines` to the errors and warnings about a template: the lines that its sender cannot mask alone.
+//! Adds `source_lines` to the errors and warnings about a template: excerpts with secrets masked. The client cannot
+//! mask them itself where the template has types that only the server knows.
 
 use crate::app::App;
 use crate::failure::ApiFailure;
@@ -48,11 +49,13 @@ impl SentTemplate {
     }
 }
 
+/// Whether any error or warning of a response has a line number.
 fn has_places(answer: &Json) -> bool {
     let mut details = LISTS.iter().filter_map(|list| answer.get(*list)?.as_array()).flatten();
     details.any(|detail| detail.get("line").is_some())
 }
 
+/// Adds the masked excerpts for a diagnostic's position and its related positions.
 fn add_lines(detail: &mut Json, source: &MaskedSource) {
     let line_at = |place: &Json| {
         let line = u32::try_from(place["line"].as_u64()?).ok()?;

@@ -29,7 +29,7 @@ pub(crate) async fn follow(
     after: u64,
 ) -> Result<Response, ApiFailure> {
     let permit = app.streams.clone().try_acquire_owned().map_err(|_| ApiFailure::busy())?;
-    // Whether it is there, and theirs, is answered before the stream begins.
+    // This read fails with an HTTP error, before the stream begins, if the operation is missing or not visible.
     app.control.operations().events(&principal, &operation, after, 1).await?;
     let now = Instant::now();
     let stream = EventStream {
@@ -68,6 +68,7 @@ struct EventStream {
 }
 
 impl EventStream {
+    /// The next event to send; `None` once the operation is over, the lifetime is up, the server stops or a read fails.
     async fn next(&mut self) -> Option<Event> {
         loop {
             if let Some(event) = self.queue.pop_front() {
@@ -76,14 +77,14 @@ impl EventStream {
             if self.ended || self.app.options.shutdown.is_triggered() || Instant::now() >= self.ends_at {
                 return None;
             }
-            // Marked before it reads, so that an event stored meanwhile wakes it.
+            // The signal is marked as seen before the read, so that an event stored meanwhile ends the wait.
             self.signal.borrow_and_update();
             if let Err(error) = self.read().await {
                 tracing::warn!(error = &error as &dyn std::error::Error, "an event stream broke off");
                 return None;
             }
             if self.queue.is_empty() && !self.ended {
-                self.rest().await;
+                self.wait_for_events().await;
             }
         }
     }
@@ -108,7 +109,7 @@ impl EventStream {
         Ok(())
     }
 
-    /// Queues what was written just before the operation ended, and then the end.
+    /// Queues the `end` event of a finished operation, unless more events were written just before it ended.
     async fn end(&mut self, record: formwork_core_model::OperationRecord) -> Result<(), ControlError> {
         let control = &self.app.control;
         let principal = &self.principal;
@@ -127,8 +128,8 @@ impl EventStream {
         Ok(())
     }
 
-    /// Waits for an event, and says so from time to time.
-    async fn rest(&mut self) {
+    /// Waits for a new event or the next poll. When a heartbeat is due, queues it with the list of waiting steps.
+    async fn wait_for_events(&mut self) {
         let poll_at = Instant::now() + self.app.options.poll;
         let wake_at = poll_at.min(self.heartbeat_at).min(self.ends_at);
         tokio::select! {

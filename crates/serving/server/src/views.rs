@@ -1,5 +1,6 @@
 //! Converts between the types of `formwork-control` and the API's request and response types (`wire`). Each function
-//! only renames and omits fields.
+//! only renames and omits fields. A formation is a deployed template, a forma is a Pkl file that declares stacks, and a
+//! row is a resource's record in the state.
 
 use crate::failure::{ApiFailure, detail};
 use formwork_api as wire;
@@ -15,7 +16,7 @@ use std::sync::Arc;
 /// The file name that messages give a template that was sent as text.
 const TEMPLATE_NAME: &str = "template";
 
-/// A template as a body holds it: text keeps its places.
+/// Converts a body's template. One that is sent as text stays text, so that diagnostics have line numbers.
 pub(crate) fn template(value: Json) -> control::TemplateInput {
     match value {
         Json::String(text) => control::TemplateInput::Text { name: TEMPLATE_NAME.to_owned(), text },
@@ -23,6 +24,7 @@ pub(crate) fn template(value: Json) -> control::TemplateInput {
     }
 }
 
+/// Parses a request's optional `plan_hash`.
 pub(crate) fn plan_hash(text: Option<String>) -> Result<Option<PlanHash>, ApiFailure> {
     let malformed = |_| ApiFailure::validation("`plan_hash` must be 64 hexadecimal digits");
     text.map(|text| text.parse().map_err(malformed)).transpose()
@@ -143,7 +145,7 @@ pub(crate) fn forma_graph(graph: &control::FormaGraph) -> wire::Graph {
     }
 }
 
-/// A command.
+/// Converts the status of a command, with that of each resource if it was loaded.
 pub(crate) fn command(view: &control::CommandView) -> wire::CommandStatus {
     let record = &view.record;
     wire::CommandStatus {
@@ -177,6 +179,7 @@ fn command_update(update: &control::ResourceUpdate) -> wire::CommandUpdate {
     }
 }
 
+/// Converts the plan of a formation.
 pub(crate) fn planned(planned: control::PlannedFormation) -> wire::PlanResult {
     wire::PlanResult {
         changes: planned.changes.into_iter().map(|change| plan_change(change, None)).collect(),
@@ -186,7 +189,7 @@ pub(crate) fn planned(planned: control::PlannedFormation) -> wire::PlanResult {
     }
 }
 
-/// A plan over several stacks.
+/// Converts the plan of a forma, in which each change names its stack.
 pub(crate) fn planned_forma(planned: control::PlannedForma) -> wire::PlanResult {
     let stack_of = |id: &StackId| {
         let stack = planned.plan.stacks.iter().find(|stack| stack.id == *id);
@@ -226,6 +229,7 @@ pub(crate) fn cause(cause: &Cause) -> Vec<wire::CauseLink> {
     cause.0.iter().map(link).collect()
 }
 
+/// Converts an action of a plan that the caller is not allowed.
 fn denied(denied: control::DeniedAction) -> wire::UnauthorizedAction {
     wire::UnauthorizedAction {
         logical_id: denied.logical_id,
@@ -332,7 +336,7 @@ fn planned_step(step: &Step) -> wire::PlannedStep {
 /// An event as a formation's history lists it: an action on a resource, and whether it succeeded.
 fn formation_event(event: &Event) -> Option<wire::FormationEvent> {
     let subject = event.subject.as_ref()?;
-    // An object that a rollback had to leave is left, and the history says why.
+    // A rollback that had to leave an object is listed as succeeded, with a note that says why.
     let kept = event.action == EventAction::RollbackSkipped;
     let status = if kept { EventStatus::Succeeded } else { event.status };
     matches!(status, EventStatus::Succeeded | EventStatus::Failed).then(|| wire::FormationEvent {
@@ -365,6 +369,7 @@ pub(crate) fn operation_event(event: Event) -> wire::OperationEvent {
     }
 }
 
+/// Converts a step that is waiting, with what it waits for and until when.
 pub(crate) fn waiting(waiting: &Waiting) -> wire::WaitingFor {
     let (on, until): (&str, Option<Timestamp>) = match waiting.on {
         WaitsFor::Permit => ("permit", None),
@@ -432,6 +437,7 @@ pub(crate) fn role(role: control::Role) -> wire::UserRole {
     }
 }
 
+/// Converts a role from a request.
 pub(crate) fn role_of(role: wire::UserRole) -> control::Role {
     match role {
         wire::UserRole::Admin => control::Role::Admin,

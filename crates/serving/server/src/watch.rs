@@ -34,7 +34,8 @@ impl Watch {
         Self(Arc::new(WatchedRequest { app, method, headers, admitted }))
     }
 
-    /// Waits for an answer as long as the credential holds. To the route, a cut is a client that has gone.
+    /// Waits for a response, and checks the credential at intervals. If the check fails, the handler's future is
+    /// dropped, as if the client had disconnected.
     pub(crate) async fn answer(&self, answer: impl Future<Output = Response>) -> Response {
         let lost = async {
             loop {
@@ -51,7 +52,7 @@ impl Watch {
         }
     }
 
-    /// Makes an event stream break off with the credential. A clean end could pass for a complete stream.
+    /// Makes an event stream fail when its credential does. A clean end could be mistaken for a complete stream.
     pub(crate) fn stream(self, response: Response) -> Response {
         if response.headers().get(header::CONTENT_TYPE).is_none_or(|kind| kind != "text/event-stream") {
             return response;
@@ -62,6 +63,7 @@ impl Watch {
             Body::from_stream(futures_util::stream::unfold(start, move |open| async move {
                 let (watch, mut chunks, mut checked) = open?;
                 loop {
+                    // The timeout lets an idle stream be checked too.
                     let next = tokio::time::timeout(poll, chunks.next()).await;
                     if checked.elapsed() >= poll.min(FRESH) {
                         if watch.check().await.is_err() {
@@ -77,7 +79,7 @@ impl Watch {
         })
     }
 
-    /// Fails if the credential has ended or has lost a permission. A fault of the store shows neither.
+    /// Fails if the credential has ended or has lost a permission. A failure of the store proves neither, so it passes.
     async fn check(&self) -> Result<(), ApiFailure> {
         let WatchedRequest { app, method, headers, admitted } = &*self.0;
         let (code, what) = match authentication::bearer_or_cookie(app, method, headers).await {

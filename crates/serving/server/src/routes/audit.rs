@@ -1,4 +1,5 @@
-//! `/audit`, `/audit/events` and SOAT's `/audit-log`: the decisions on writes.
+//! `/audit`, `/audit/events` and `/audit-log`: read the log of access decisions. The last has the form of SOAT, an
+//! agent platform with a compatible API.
 
 use super::{RouteResult, json, page};
 use crate::app::App;
@@ -103,6 +104,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
+/// `GET /audit`: a page of entries, newest first.
 async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let slice = query.slice()?;
     let project = query.text(PROJECT.name).map(ProjectId::from);
@@ -111,6 +113,7 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
     page(found.items, found.total, slice, views::audit_entry)
 }
 
+/// `GET /audit/events`: filtered entries, each with its kind and its caller's name.
 async fn events(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let filter = AuditFilter {
@@ -147,6 +150,7 @@ fn event_view(event: AuditEvent) -> wire::AuditEvent {
     view
 }
 
+/// `GET /audit-log`: a page of entries, with SOAT's filters and field names.
 async fn search(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let slice = query.slice()?;
     let log = app.control.audit_log();
@@ -180,13 +184,15 @@ async fn search(State(app): State<App>, Caller(principal): Caller, query: Query)
     json(StatusCode::OK, &page)
 }
 
+/// Builds the test for an entry from the query's filters, all of which must match.
 fn search_filter(query: &Query) -> Result<impl Fn(&AuditEntry) -> bool, ApiFailure> {
     let action = query.text(ACTION.name);
     let from = query.time(FROM.name)?;
     let to = query.time(TO.name)?;
     Ok(move |entry: &AuditEntry| {
         let srn = entry.detail["srn"].as_str().unwrap_or_default();
-        // SOAT's name is for the decisions on calls. Ours is also the permission to try a guardrail out.
+        // SOAT's `guardrails:Evaluate` means decisions on tool calls. Formwork's action also covers trial runs of a
+        // guardrail, whose entries have no `decision`.
         let is_on_call =
             entry.action == "guardrails:EvaluateGuardrail" && entry.detail["decision"].is_string();
         action.is_none_or(|action| entry.action == action || (action == "guardrails:Evaluate" && is_on_call))
@@ -198,6 +204,7 @@ fn search_filter(query: &Query) -> Result<impl Fn(&AuditEntry) -> bool, ApiFailu
     })
 }
 
+/// An entry as JSON, with SOAT's names for its fields added.
 fn with_soat_names(entry: AuditEntry) -> Json {
     let principal_type = match entry.actor.split_once('_') {
         Some(("user", _)) => Some("user"),

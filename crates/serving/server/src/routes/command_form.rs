@@ -1,4 +1,5 @@
-//! `POST /commands` as `multipart/form-data`, the way formae's clients send it.
+//! `POST /commands` as `multipart/form-data`, which is how the clients of formae, a compatible tool, send it. The part
+//! `file` holds the forma: an evaluated Pkl configuration, as JSON.
 
 use super::{BodyReader, RouteResult, formae, json};
 use crate::app::App;
@@ -77,6 +78,7 @@ pub(super) async fn submit(
         Ok(command) => command,
         Err(refused) => return Err(reader.refusal(app, &principal, refused).await),
     };
+    // The command runs as a JSON one does. Its response then gains the members that those clients read.
     let (parts, body) = formae::run(app.clone(), principal, command, query).await?.into_parts();
     let bytes = axum::body::to_bytes(body, usize::MAX).await.ok();
     let answer = bytes.and_then(|bytes| serde_json::from_slice::<Json>(&bytes).ok());
@@ -93,6 +95,7 @@ pub(super) async fn submit(
     Ok(response)
 }
 
+/// Reads a form within the body's limits, and converts it to a command.
 async fn read(app: &App, reader: &BodyReader, request: Request) -> Result<wire::FormaCommand, RejectedBody> {
     let (parts, body) = request.into_parts();
     let bytes = body::read_bytes(body, reader.limit, app.options.body_timeout).await?;

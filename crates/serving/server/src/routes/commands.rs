@@ -1,4 +1,4 @@
-//! `/commands/…`: list commands, show their progress and cancel them.
+//! `/commands/…`: list commands, show their progress and cancel them. A command is an operation such as an apply.
 
 use super::{BodyReader, Id, RouteResult, json};
 use crate::app::App;
@@ -85,6 +85,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
+/// `GET /commands/status`: the commands that match, newest first, or the one that `id` names.
 async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     if let Some(id) = query.text(ID.name) {
         if query.text(QUERY.name).is_some() {
@@ -101,6 +102,7 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
         most if most <= MOST => most,
         _ => return Err(ApiFailure::validation(format!("`max_results` must be between 0 and {MOST}"))),
     };
+    // Only the history can filter by time, stack or resource.
     let found = if FILTERS.iter().any(|parameter| query.text(parameter.name).is_some()) {
         app.control.history().commands(&principal, &asked, &filter(&query)?, most).await?
     } else {
@@ -125,6 +127,7 @@ async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> 
     statuses(&app, &principal, &[command], false).await
 }
 
+/// The response that lists these commands, each with its provenance. `more` says whether there are further ones.
 async fn statuses(app: &App, principal: &Principal, found: &[CommandView], more: bool) -> RouteResult {
     let commands = found.iter().map(views::command).collect();
     let mut answer = serde_json::json!(wire::CommandStatuses { commands, more });
@@ -139,6 +142,7 @@ async fn statuses(app: &App, principal: &Principal, found: &[CommandView], more:
     json(StatusCode::OK, &answer)
 }
 
+/// `POST /commands/cancel`: asks one command, or those that a query finds, to stop.
 async fn cancel(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
     let reader = BodyReader::open(app.options.body).or_empty();
     let body: wire::CancelCommands = reader.read(&app, &principal, request).await?;

@@ -1,4 +1,5 @@
-//! `/drift`, `/formations/{formation_id}/drift` and `/stacks/{stack}/drift`: what was changed out of band.
+//! `/drift`, `/formations/{formation_id}/drift` and `/stacks/{stack}/drift`: report the objects that were changed
+//! outside Formwork. A formation is a deployed template.
 
 use super::formae::PROJECT;
 use super::{Id, RouteResult, json};
@@ -53,6 +54,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
+/// A route that reports one stack's drift.
 fn of_stack(path: &'static str, id: &'static str, summary: &'static str) -> Endpoint {
     Endpoint::new(Method::GET, path, id, summary, get(show_stack))
         .tag("formae")
@@ -63,6 +65,7 @@ fn of_stack(path: &'static str, id: &'static str, summary: &'static str) -> Endp
         .patient()
 }
 
+/// Reports a formation's drift.
 async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
     let drift = app.control.drift_reports().formation(&principal, &id.into()).await?;
     json(StatusCode::OK, &view(drift))
@@ -84,6 +87,7 @@ async fn show_project(State(app): State<App>, Caller(principal): Caller, query: 
     let drift = app.control.drift_reports().project(&principal, project.as_ref()).await?;
     let is_unread = drift.stacks.iter().any(control::StackDrift::is_incomplete);
     let is_incomplete = is_unread || !drift.busy.is_empty();
+    // A stack that could not be read completely counts as drifted. A busy one only makes the report incomplete.
     let drifted = is_unread || drift.stacks.iter().any(control::StackDrift::has_drifted);
     let mut view =
         covering(&wire::ProjectDrift { drifted, stacks: Vec::new(), busy: drift.busy }, is_incomplete);
@@ -91,7 +95,7 @@ async fn show_project(State(app): State<App>, Caller(principal): Caller, query: 
     json(StatusCode::OK, &view)
 }
 
-/// A report with its [`Coverage`](wire::Coverage).
+/// A report as JSON, with the member `incomplete` of [`Coverage`](wire::Coverage) merged in.
 pub(super) fn covering(report: &impl Serialize, is_incomplete: bool) -> Json {
     let mut coverage = wire::Coverage::default();
     coverage.incomplete = is_incomplete;
@@ -123,6 +127,7 @@ fn view(drift: control::FormationDrift) -> Json {
     covering(&view, is_incomplete)
 }
 
+/// Converts one resource's drift to its form in a response.
 pub(super) fn resource(resource: control::ResourceDrift) -> wire::ResourceDrift {
     let (status, changes, reason) = match resource.found {
         control::DriftFound::Changed(changes) => (wire::DriftStatus::Changed, changes, None),

@@ -25,7 +25,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     let route = |method, path: &str, id: &str, action: &str, summary: &str, handler| {
         Endpoint::new(method, path, id, summary, handler).tag("files").permission(action).refuses(&[401, 403])
     };
-    let told = json!({
+    let downloaded = json!({
         "type": "object",
         "required": ["content", "size", "filename", "content_type"],
         "properties": {
@@ -65,7 +65,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "The bytes of a file, in base64",
             get(download_base64),
         )
-        .answers(200, told)
+        .answers(200, downloaded)
         .refuses(&[404]),
     ]
 }
@@ -103,6 +103,7 @@ async fn upload_base64(State(app): State<App>, Caller(principal): Caller, reques
 async fn download(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
     let file = app.control.resources().download_file(&principal, &id).await?;
     let mut headers = HeaderMap::new();
+    // A stored media type that is not of the form `type/subtype` is not sent.
     let is_type =
         |kind: &String| kind.split_once('/').is_some_and(|(kind, rest)| !kind.is_empty() && !rest.is_empty());
     let kind = file.content_type.filter(is_type).and_then(|kind| HeaderValue::try_from(kind).ok());
@@ -116,17 +117,18 @@ async fn download(State(app): State<App>, Caller(principal): Caller, Id(id): Id)
     Ok((StatusCode::OK, headers, file.bytes).into_response())
 }
 
+/// Replaces a character that is not safe in a header's quoted file name with `_`.
 fn in_header(character: char) -> char {
     if character.is_ascii_alphanumeric() || "._- ".contains(character) { character } else { '_' }
 }
 
 async fn download_base64(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
     let file = app.control.resources().download_file(&principal, &id).await?;
-    let told = json!({
+    let downloaded = json!({
         "content": BASE64_STANDARD.encode(&file.bytes),
         "size": file.bytes.len(),
         "filename": file.filename,
         "content_type": file.content_type,
     });
-    json(StatusCode::OK, &told)
+    json(StatusCode::OK, &downloaded)
 }

@@ -143,6 +143,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
+/// `POST /commands`: reads a command from JSON or from a multipart form, and runs it.
 async fn submit(
     State(app): State<App>,
     Caller(principal): Caller,
@@ -167,6 +168,7 @@ pub(super) async fn run(
     let options = request_options::of_forma(query, body.forma.as_ref())?;
     request_options::check_restorable(&options, Some(&body))?;
     match body.command {
+        // An apply has either a forma or a plan file, and never a query.
         wire::FormaCommandKind::Apply => match (body.forma.is_some(), body.plan.is_some(), &body.query) {
             (true, false, None) => apply(&app, principal, body, options).await,
             (false, true, None) if body.simulate && query.flag(AS_SAVED.name, false)? => {
@@ -180,6 +182,7 @@ pub(super) async fn run(
     }
 }
 
+/// Converts the body of an apply to the request of its use case.
 pub(super) fn apply_request(
     app: &App,
     principal: &Principal,
@@ -210,6 +213,7 @@ pub(super) fn apply_request(
     })
 }
 
+/// Applies a forma. With `simulate` it only plans, and with `plan_out` too it returns the plan as a file.
 async fn apply(
     app: &App,
     principal: Principal,
@@ -235,10 +239,12 @@ async fn apply(
     }
 }
 
+/// The error for `unknown_outcomes` in a request for a plan file.
 fn decisions_in_plan_file() -> ApiFailure {
     ApiFailure::validation("A plan file cannot include `unknown_outcomes`: send them with `plan`")
 }
 
+/// `POST /admin/discover`: lists the unmanaged objects on targets, and the types that could not be listed.
 async fn discover(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
     let reader = BodyReader::in_project(Gate::ApplyForma, app.options.forma_body).or_empty();
     let body: wire::Discover = reader.read(&app, &principal, request).await?;
@@ -282,6 +288,7 @@ fn chosen<T: Copy + Default>(
     })
 }
 
+/// `GET /extract`: generates source files for the resources that a query finds.
 async fn extract(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let control::InventoryQuery { project_id, query: wanted } = asked(&query);
     let formats = [
@@ -335,6 +342,7 @@ fn extract_report(report: Report) -> wire::ExtractReport {
     }
 }
 
+/// Applies the plan file in the body.
 async fn apply_plan(
     app: &App,
     principal: Principal,
@@ -351,6 +359,7 @@ async fn apply_plan(
     applied(detached(async move { control.formae().apply_plan_file(&principal, request).await }).await?)
 }
 
+/// Converts the body of a destroy, which selects resources by a forma or by a query, to the request of its use case.
 pub(super) fn destroy_request(
     app: &App,
     principal: &Principal,
@@ -376,6 +385,7 @@ pub(super) fn destroy_request(
     })
 }
 
+/// Destroys resources, or plans that. With `simulate` and `plan_out` it returns the plan as a file.
 async fn destroy(
     app: &App,
     principal: Principal,
@@ -395,6 +405,7 @@ async fn destroy(
     applied(detached(async move { control.formae().destroy(&principal, &destroy).await }).await?)
 }
 
+/// `POST /commands/graph`: a forma's dependency graph. The query can add validation and a comparison with the state.
 async fn graph(
     State(app): State<App>,
     Caller(principal): Caller,
@@ -423,17 +434,17 @@ async fn graph(
     json(StatusCode::OK, &answer)
 }
 
-/// The forma of a body with its places.
+/// Decodes a body's forma, and attaches its `places`: the source positions for diagnostics.
 fn forma(json: Json, places: Option<Json>, project: &ProjectId) -> Result<Arc<Forma>, ApiFailure> {
-    let told = |error: &dyn std::error::Error| match error.source() {
+    let with_cause = |error: &dyn std::error::Error| match error.source() {
         Some(cause) => format!("{error}: {cause}"),
         None => error.to_string(),
     };
-    let mut forma = from_json(json, project).map_err(|error| ApiFailure::validation(told(&error)))?;
+    let mut forma = from_json(json, project).map_err(|error| ApiFailure::validation(with_cause(&error)))?;
     if let Some(places) = places {
         let places: Places =
-            serde_json::from_value(places).map_err(|error| ApiFailure::validation(told(&error)))?;
-        let map = places.into_map().map_err(|error| ApiFailure::validation(told(&error)))?;
+            serde_json::from_value(places).map_err(|error| ApiFailure::validation(with_cause(&error)))?;
+        let map = places.into_map().map_err(|error| ApiFailure::validation(with_cause(&error)))?;
         forma.source_map = Arc::new(map);
     }
     Ok(Arc::new(forma))

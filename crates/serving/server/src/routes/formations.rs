@@ -183,6 +183,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
+/// Validates a template, by default with the handlers of its custom types. Problems in it are part of a 200 response.
 async fn validate(
     State(app): State<App>,
     Caller(principal): Caller,
@@ -197,6 +198,7 @@ async fn validate(
     let reader = BodyReader::open(app.options.formation_body);
     let body: ValidateFormation = reader.read(&app, &principal, request).await?;
     let sent = SentTemplate::of(Some(&body.template));
+    // `sent` keeps the template's text, so that masked source lines can be added to the diagnostics.
     let request = views::validate(body);
     let validation = if providers {
         app.control.templates().validate_with_providers(&principal, &request).await
@@ -223,6 +225,7 @@ async fn schema(State(app): State<App>, Caller(_): Caller) -> RouteResult {
     json(StatusCode::OK, &app.control.templates().schema())
 }
 
+/// Plans a deploy, and saves the plan if the body asks for that. With `destroy` it plans the formation's deletion.
 async fn plan(
     State(app): State<App>,
     Caller(principal): Caller,
@@ -248,6 +251,7 @@ async fn plan(
     }
     let sent = SentTemplate::of(body.template.as_ref());
     let plan = views::plan(body, options);
+    // Only saving writes anything, so only that runs detached from the connection.
     let planned = if save {
         let control = app.control.clone();
         detached(async move { control.formations().save_plan(&principal, plan).await }).await
@@ -331,6 +335,7 @@ fn accepted(deploy: &Deploy) -> RouteResult {
     json(StatusCode::ACCEPTED, &accepted)
 }
 
+/// Deletes a formation and its resources. Unlike a deploy, a teardown that fails is an error of the request.
 async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id, query: Query) -> RouteResult {
     let wait = query.flag(WAIT.name, true)?;
     let options = RequestOptions {
@@ -348,6 +353,7 @@ async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id, 
     app.control.operations().wait(&deploy.operation).await?;
     let record = app.control.operations().record(&principal, &deploy.operation).await?;
     match (record.status, record.failure) {
+        // A teardown that succeeded may still have a failure to report.
         (OperationStatus::Succeeded, left) => {
             json(StatusCode::OK, &DeleteResult { success: true, error: left.map(Into::into) })
         }
@@ -372,6 +378,7 @@ fn decisions(query: &Query) -> Result<Decisions, ApiFailure> {
     Ok(views::decisions(adopted.chain(discarded).collect::<Result<Vec<_>, ApiFailure>>()?))
 }
 
+/// Lists formations, or finds the one with a given name.
 async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let slice = query.slice()?;
     let project = query.text(PROJECT.name).map(ProjectId::from);
@@ -389,6 +396,7 @@ async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> 
     json(StatusCode::OK, &views::formation(app.control.formation_views().get(&principal, &id.into()).await?))
 }
 
+/// Lists a page of a formation's operations.
 async fn operations(
     State(app): State<App>,
     Caller(principal): Caller,

@@ -1,4 +1,5 @@
-//! The plan of a past command, `/blame`, `/rollback` and `/rotate`.
+//! `/commands/{command_id}/plan`, `/blame`, `/rollback` and `/rotate`: read a stack's history, return the stack to an
+//! earlier operation, and rotate a generated secret.
 
 use super::formae::{PROJECT, applied, shown};
 use super::{BodyReader, Id, RouteResult, detached, json, large_answer};
@@ -81,10 +82,12 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
+/// Returns the plan that a past command applied.
 async fn plan(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
     large_answer::of(StatusCode::OK, shown(app.control.history().plan(&principal, &id.into()).await?))
 }
 
+/// Returns a resource's properties, each with the operation that set it, and the details of those operations.
 async fn blame(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let address = query.text(ADDRESS.name).ok_or_else(|| ApiFailure::validation("`address` is required"))?;
     let asked = control::BlameQuery {
@@ -180,6 +183,7 @@ pub(super) fn rotation(body: wire::Rotation, query: &Query) -> Result<control::R
     })
 }
 
+/// Converts the record of where an operation came from: its person, commit, review and so on.
 pub(super) fn provenance(about: control::Provenance) -> wire::Provenance {
     let control::ClientReport { host, commit, dirty, file, message, mcp_client, .. } = about.report;
     let mut view = wire::Provenance::default();

@@ -1,4 +1,5 @@
-//! `/stacks`, `/targets`, `/resources`, `/stats`, `/plugins`: the inventory.
+//! `/stacks`, `/targets`, `/resources`, `/stats`, `/plugins`: read-only lists of what the server manages and has
+//! installed.
 
 use super::formae::{PROJECT, QUERY, asked};
 use super::{Id, RouteResult, json};
@@ -139,6 +140,7 @@ async fn policies(State(app): State<App>, Caller(principal): Caller, query: Quer
     json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
 }
 
+/// The resources that the query finds, cut to its `offset` and `limit`. There is no default limit.
 async fn sliced_resources(
     app: &App,
     principal: &control::Principal,
@@ -155,6 +157,7 @@ async fn resources(State(app): State<App>, Caller(principal): Caller, query: Que
     json(StatusCode::OK, &found.into_iter().map(resource_view).collect::<Vec<_>>())
 }
 
+/// Lists resources without their properties.
 async fn summary(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let found = sliced_resources(&app, &principal, &query).await?;
     let view = |resource| wire::FormaResource { properties: None, ..resource_view(resource) };
@@ -197,6 +200,7 @@ async fn stats(State(app): State<App>, Caller(principal): Caller, query: Query) 
     json(StatusCode::OK, &view)
 }
 
+/// Lists each version of a provider with the stacks that use it.
 async fn provider_uses(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let mut views = Vec::new();
     for (plugin, versions) in
@@ -225,11 +229,13 @@ async fn plugin(State(app): State<App>, Caller(_): Caller, Id(name): Id) -> Rout
     json(StatusCode::OK, &plugin_view(&app.control.types().plugin(&name)?))
 }
 
+/// Returns a plugin's Pkl schema, without its files if the client has them at this digest.
 async fn plugin_schema(State(app): State<App>, Caller(_): Caller, Id(name): Id, query: Query) -> RouteResult {
     let name = app.control.types().plugin(&name)?.name;
     let source = app.options.schemas.clone();
     let digest = query.text(DIGEST.name).map(str::to_owned);
     let version = control::VersionChoice::version_of(&name);
+    // Reading the schema's files may block.
     let answer = tokio::task::spawn_blocking(move || {
         match source.map_or(Ok(None), |source| source.read(&name, version.as_deref(), digest.as_deref())) {
             Ok(Some(schema)) => json(StatusCode::OK, &schema),

@@ -15,6 +15,7 @@ pub(super) fn of(status: StatusCode, value: Json) -> RouteResult {
     if string_bytes(&value) < LARGE {
         return json(status, &value);
     }
+    // The value is shared: a client in this process takes it from the extension, and any other reads the body.
     let large = LargeAnswer::new(value);
     let extension = axum::Extension(large.clone());
     let body =

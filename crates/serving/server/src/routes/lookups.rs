@@ -1,4 +1,4 @@
-//! `/lookups`: reads a data source or outputs for a forma that is being evaluated.
+//! `/lookups`: reads a data source or a stack's outputs for a forma (a Pkl configuration) that is being evaluated.
 
 use super::{BodyReader, RouteResult, detached, json};
 use crate::app::App;
@@ -27,6 +27,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
+/// Reads the value. With `recorded` it returns the values that the lookup had when stacks were last applied.
 async fn look_up(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
     let reader = BodyReader::in_project(Gate::PlanForma, Lookup::MAX_BYTES);
     let body: wire::LookupRequest = reader.read(&app, &principal, request).await?;

@@ -1,5 +1,5 @@
 //! Adds to the responses of a resource's own routes the formation that manages it, and a warning if the request
-//! changed it outside that formation.
+//! changed it outside that formation. A formation is a deployed template.
 
 use super::{RouteResult, json};
 use crate::app::App;
@@ -30,7 +30,7 @@ pub(super) async fn owner(
     }))
 }
 
-/// An answer about a resource, marked with who owns it.
+/// A JSON response about a resource. Its owning formation and any warning are added to the headers and the body.
 pub(super) fn marked(
     effect: RequestEffect,
     id: &str,
@@ -51,7 +51,7 @@ pub(super) fn marked(
     Ok(with_headers(json(status, &body)?, owner, warning))
 }
 
-/// An answer without a body, which says it in its headers alone.
+/// A 204 response, with the owning formation and any warning in its headers.
 pub(super) fn marked_empty(effect: RequestEffect, owner: Option<&ManagedBy>) -> Response {
     let warning = owner.and_then(|owner| warning(effect, owner));
     with_headers(StatusCode::NO_CONTENT.into_response(), owner, warning)

@@ -68,6 +68,7 @@ struct BodyReader {
 }
 
 impl BodyReader {
+    /// A reader for a route whose permission check does not depend on the body.
     fn new(gate: Gate, limit: usize) -> Self {
         Self::in_project(move |_| gate.clone(), limit)
     }
@@ -98,7 +99,7 @@ impl BodyReader {
         }
     }
 
-    /// Reads a body on an open route, where there is nobody to ask for.
+    /// Reads a body on an unauthenticated route, where there is no permission to check.
     async fn read_open<T>(&self, app: &App, request: Request) -> Result<T, ApiFailure>
     where
         T: DeserializeOwned + PartialSchema,
@@ -153,7 +154,7 @@ impl BodyReader {
         // Detached, so that a denial is audited even if the client disconnects.
         let gated = async move { Ok(control.gatekeeper().check(&principal, &gate).await) };
         match detached(gated).await {
-            // That no project is named is one more thing that is wrong with the body.
+            // A gate that fails only because the body names no project is no denial, so the body's error is used.
             Ok(Err(error)) if error.code != WireCode::ValidationFailed => error.into(),
             Ok(_) => refused.failure,
             Err(fault) => fault,
@@ -161,7 +162,7 @@ impl BodyReader {
     }
 }
 
-/// The id in a path. One that is not even text names nothing.
+/// The extractor for the one id in a path. An id that is not valid UTF-8 gives 404.
 struct Id(String);
 
 impl<S: Send + Sync> FromRequestParts<S> for Id {
@@ -184,6 +185,7 @@ async fn detached<T: Send + 'static>(
     Ok(done.map_err(|_| ApiFailure::internal("a use case panicked"))??)
 }
 
+/// A response with a JSON body.
 fn json(status: StatusCode, body: &impl Serialize) -> RouteResult {
     // Serialised here, so that a fault is an error in the usual shape.
     let bytes =

@@ -1,4 +1,4 @@
-//! `/operations`: following and stopping what runs.
+//! `/operations`: show an operation (one run of a plan), follow its events, or cancel it.
 
 use super::{BodyReader, Id, RouteResult, json};
 use crate::app::App;
@@ -53,6 +53,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
+/// Returns an operation, with its restore report and its emergency reason if it has them.
 async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
     let view = app.control.operations().get(&principal, &id.into()).await?;
     let report = app.control.operations().restore_report(&view.record).await?;
@@ -83,6 +84,7 @@ async fn cancel(
     json(StatusCode::ACCEPTED, &views::operation(&app.control.operations().get(&principal, &id).await?))
 }
 
+/// Returns a page of an operation's events, or streams them if the client accepts `text/event-stream`.
 async fn events(
     State(app): State<App>,
     Caller(principal): Caller,
@@ -96,6 +98,7 @@ async fn events(
         return stream::follow(app, principal, id, after).await;
     }
     let limit = query.slice()?.limit;
+    // One more than the limit is read, to learn whether this is the last page.
     let mut events = app.control.operations().events(&principal, &id, after, limit + 1).await?;
     let is_last = events.len() <= limit;
     events.truncate(limit);

@@ -69,6 +69,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
+/// Summarises each stack and formation of a project.
 async fn stacks(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let found = app.control.overview().stacks(&principal, project.as_ref()).await?;
@@ -98,6 +99,7 @@ fn stack(stack: control::StackSummary) -> wire::StackOverview {
     view
 }
 
+/// Searches the resources in the state, each with the drift that the last sync found.
 async fn resources(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let slice = query.slice()?;
     let filter = control::ResourceFilter {
@@ -116,6 +118,7 @@ async fn resources(State(app): State<App>, Caller(principal): Caller, query: Que
     })
 }
 
+/// Returns the graph of references in a stack's state.
 async fn graph(
     State(app): State<App>,
     Caller(principal): Caller,
@@ -130,6 +133,7 @@ async fn graph(
         all: query.flag(ALL.name, false)?,
     };
     let graph = app.control.overview().graph(&principal, asked).await?;
+    // A node without a label stands for all resources of its type.
     let id = |node: &control::StateNode| match &node.label {
         Some(label) => format!("{}/{}/{label}", node.stack, node.type_name),
         None => format!("{}/{}", node.stack, node.type_name),

@@ -1,4 +1,4 @@
-//! `/plans`: plans that were kept, by their hash.
+//! `/plans`: show, check or apply a saved plan of a formation (a deployed template), by its hash.
 
 use super::formations::{WAIT, deployed};
 use super::{BodyReader, Id, RouteResult, detached, json};
@@ -64,7 +64,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-/// A text that is no hash names no plan.
+/// Parses the hash in a path. A malformed one is reported as a plan that does not exist.
 fn hash(text: &str) -> Result<PlanHash, ApiFailure> {
     text.parse().map_err(|_| ApiFailure::new(WireCode::ResourceNotFound, format!("Plan '{text}' not found.")))
 }
@@ -76,6 +76,7 @@ async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id, que
     json(StatusCode::OK, &crate::plan_views::saved(&saved))
 }
 
+/// Checks a saved plan against the live objects, as its apply would, and changes nothing.
 async fn check(
     State(app): State<App>,
     Caller(principal): Caller,

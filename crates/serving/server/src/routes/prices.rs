@@ -60,8 +60,10 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
+/// Returns a page of a project's prices in `data`, and all of them in `prices` if no page was asked for.
 async fn list(State(app): State<App>, Caller(principal): Caller, Id(id): Id, query: Query) -> RouteResult {
     let slice = query.slice()?;
+    // Fails if the project does not exist or the caller may not see it.
     app.control.projects().get(&principal, &ProjectId::from(id.as_str())).await?;
     let filters = BTreeMap::from([("project_id".to_owned(), id)]);
     let type_name = TypeName::from("project_price");
@@ -83,6 +85,7 @@ async fn list(State(app): State<App>, Caller(principal): Caller, Id(id): Id, que
     json(StatusCode::OK, &answer)
 }
 
+/// Adds or updates the prices in the body, all or none.
 async fn set_prices(
     State(app): State<App>,
     Caller(principal): Caller,

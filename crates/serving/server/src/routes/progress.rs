@@ -26,7 +26,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-/// The request of another caller gets the same answer as one that does not exist.
+/// Returns the progress of one of the caller's running requests. Another caller's request is reported as missing.
 async fn progress(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
     let Some(progress) = app.recorded.progress(&principal, id) else {
         let message = "This server is answering no request of yours with that id.";

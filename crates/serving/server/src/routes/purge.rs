@@ -1,4 +1,5 @@
-//! `/formations/purge-secret-outputs`: credentials that old records hold, for admins.
+//! `/formations/purge-secret-outputs`: lets an admin remove credentials from the stored outputs of formations (deployed
+//! templates).
 
 use super::{RouteResult, detached, json};
 use crate::app::App;

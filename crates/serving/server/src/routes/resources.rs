@@ -1,5 +1,6 @@
 //! The routes of the platform's types, generated from the platform's route table. Each type checks request bodies by
-//! the same rules as templates.
+//! the same rules as templates. The types are agents, tools, webhooks and so on. A response is *marked* with the
+//! formation (deployed template) that owns the object, if there is one.
 
 use super::marks::{RequestEffect, marked, marked_empty, owner};
 use super::{BodyReader, RouteResult, detached, json, page};
@@ -35,6 +36,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     rest_routes().iter().flat_map(of_type).collect()
 }
 
+/// All endpoints of one type.
 fn of_type(route: &'static RestRoute) -> Vec<Endpoint> {
     let mut all: Vec<Endpoint> = create_endpoint(route).into_iter().collect();
     all.extend([list_endpoint(route), get_endpoint(route)]);
@@ -79,7 +81,7 @@ fn list_endpoint(route: &'static RestRoute) -> Endpoint {
         .refuses(if route.parent.is_some() { &[400, 404] } else { &[400] })
 }
 
-/// A filter is a text to compare with, or says what is shown beside the rest.
+/// The JSON type of a list filter: `include_…` is a flag, and any other is a string.
 fn filter_kind(name: &str) -> &'static str {
     if name.starts_with("include_") { "boolean" } else { "string" }
 }
@@ -127,6 +129,7 @@ fn deletion(route: &'static RestRoute) -> Option<Endpoint> {
     })
 }
 
+/// The endpoint of an action on an item, such as `POST …/cancel`.
 fn action_endpoint(route: &'static RestRoute, action: &'static RestAction) -> Endpoint {
     if let Some(listed) = &action.lists {
         return list_related_endpoint(route, action, listed);
@@ -239,6 +242,7 @@ fn words(operation: &str) -> String {
     text
 }
 
+/// Creates an object. The status is 200 if the type returns an existing one instead.
 async fn create(
     app: App,
     principal: Principal,
@@ -250,6 +254,7 @@ async fn create(
     let type_name = TypeName::from(route.type_name);
     let making = type_name.clone();
     let of_parent = parent.as_ref().and_then(|parent| parent.project.clone());
+    // The permission is checked in the parent's project, or else in the one that the body names.
     let gate = move |named| Gate::CreateResource(making.clone(), of_parent.clone().or(named));
     let mut body = BodyReader::in_project(gate, app.options.body).read_any(&app, &principal, request).await?;
     if let Some(parent) = parent {
@@ -276,12 +281,14 @@ async fn list(app: App, principal: Principal, route: &RestRoute, ids: PathIds, q
     for shown in &mut found.items {
         complete(&app, route, shown).await?;
     }
+    // An empty list would reveal that the parent exists, so it needs the permission to read the parent.
     if let (0, Some(of), Some(parent)) = (found.total, &route.parent, &parent) {
         app.control.resources().check_parent_visible(&principal, of, &parent.id).await?;
     }
     page(found.items, found.total, slice, |item| item)
 }
 
+/// Lists a page of the objects that refer to an item, such as a conversation's messages.
 async fn list_related(
     app: App,
     principal: Principal,
@@ -308,6 +315,7 @@ async fn show(app: App, principal: Principal, route: &RestRoute, ids: PathIds) -
     marked(RequestEffect::Shown, id, owner(&app, &type_name, id).await?.as_ref(), StatusCode::OK, shown)
 }
 
+/// Adds the fields that extensions supply, and an API key's status, to an object.
 async fn complete(app: &App, route: &RestRoute, shown: &mut Json) -> Result<(), ApiFailure> {
     for extension in app.options.extensions.iter() {
         extension.complete(route.type_name, shown).await?;
@@ -315,7 +323,7 @@ async fn complete(app: &App, route: &RestRoute, shown: &mut Json) -> Result<(), 
     add_key_status(app, route, shown).await
 }
 
-/// Says of an API key whether it works.
+/// Sets `status` of an API key, which says whether it works. Other types are left alone.
 async fn add_key_status(app: &App, route: &RestRoute, shown: &mut Json) -> Result<(), ApiFailure> {
     if let (ApiKeyRecord::TYPE, Some(id)) = (route.type_name, shown["id"].as_str()) {
         let standing = app.control.authentication().standing(id).await?;
@@ -354,6 +362,7 @@ async fn destroy(
     let force = query.flag(FORCE.name, false)?;
     let type_name = TypeName::from(route.type_name);
     let id = ids.item(&app, &principal, route).await?.to_owned();
+    // The owner is looked up first, while the object still exists.
     let owner = owner(&app, &type_name, &id).await?;
     let control = app.control.clone();
     detached(async move { control.resources().delete(&principal, &type_name, &id, force).await }).await?;
@@ -366,6 +375,7 @@ async fn destroy(
     }
 }
 
+/// Runs an action on an item, with its body if it takes one.
 async fn act(
     app: App,
     principal: Principal,
@@ -396,7 +406,7 @@ async fn act(
     marked(RequestEffect::Changed, &of, owner.as_ref(), status, answer)
 }
 
-/// The ids in a path, by parameter. Those that are not even text are not among them.
+/// The ids in a path, by parameter. It is empty if one of them is not valid UTF-8.
 struct PathIds(BTreeMap<String, String>);
 
 /// The item whose collection the path goes through.
@@ -450,6 +460,7 @@ impl PathIds {
         Ok(id)
     }
 
+    /// Resolves the parent in the path, for a nested route. With `item`, checks that the item belongs to that parent.
     async fn parent(
         &self,
         app: &App,

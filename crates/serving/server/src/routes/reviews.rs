@@ -125,6 +125,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
+/// Plans a change and stores it as a review. With `unchanged` it only outdates the open reviews of the same source.
 async fn submit(
     State(app): State<App>,
     Caller(principal): Caller,
@@ -187,6 +188,7 @@ fn proposal(
             }
         }
     };
+    // One entry for each kind of change that a body can propose.
     let changes = [
         body.command.map(command),
         body.state_move.map(|state_move| state::move_request(state_move, query).map(Proposal::Move)),
@@ -198,6 +200,7 @@ fn proposal(
         }),
         body.delete_formation.map(|id| Ok(Proposal::DeleteFormation { id: id.into(), options })),
         body.lift.map(|lift| {
+            // A lift removes a stack's requirement of approval, or with these settings only relaxes it.
             let relaxed = Requirement { allow_self: lift.allow_self, approvers: lift.approvers };
             let remaining = (relaxed != Requirement::default()).then_some(relaxed);
             Ok(Proposal::Lift {
@@ -266,6 +269,7 @@ async fn reject(
     answer(&app, StatusCode::OK, app.control.reviews().reject(&principal, &id, body.comment).await?)
 }
 
+/// Starts the plan of an approved review. If the body has a source, its plan must have the same changes.
 async fn apply(
     State(app): State<App>,
     Caller(principal): Caller,
@@ -278,7 +282,7 @@ async fn apply(
         BodyReader::open(app.options.forma_body).or_empty().read(&app, &principal, request).await?;
     let compares = query.flag(COMPARE.name, false)? || body.command.is_some() || body.template.is_some();
     let mut source = if compares { Some(proposal(&app, &principal, body, &query)?) } else { None };
-    // Only a source without any choice of a project is compared in the review's own.
+    // A source that names no project takes the query's `default_project`. Without that, the review's project is used.
     let named = match &mut source {
         Some(Proposal::Apply(apply)) => Some(&mut apply.project_id),
         Some(Proposal::Deploy { plan, .. }) => Some(&mut plan.project_id),
@@ -303,6 +307,7 @@ async fn apply(
     answer(&app, if dry_run { StatusCode::OK } else { StatusCode::ACCEPTED }, review)
 }
 
+/// Lists the stacks that require approval.
 async fn required(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let view = |(stack, requirement): (String, Requirement)| {
@@ -316,6 +321,7 @@ async fn required(State(app): State<App>, Caller(principal): Caller, query: Quer
     json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
 }
 
+/// Makes a stack require approval. A warning from the use case is sent in a header.
 async fn require(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
     let body: wire::ApprovalRequirement =
         BodyReader::open(app.options.body).read(&app, &principal, request).await?;

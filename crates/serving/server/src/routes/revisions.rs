@@ -1,4 +1,4 @@
-//! `/formations/{formation_id}/revisions`: what its deploys applied.
+//! `/formations/{formation_id}/revisions`: the template and parameters of each deploy of a formation.
 
 use super::{Id, RouteResult, json, page};
 use crate::app::App;

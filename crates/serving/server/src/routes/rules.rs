@@ -55,6 +55,7 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
     json(StatusCode::OK, &found.into_iter().map(|(name, rule)| view(name, rule)).collect::<Vec<_>>())
 }
 
+/// Stores or replaces a rule, and returns it with its warnings.
 async fn store(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
     let reader = BodyReader::new(Gate::Admin { action: STORE, srn_type: "rule" }, app.options.body);
     let body: wire::StoreRule = reader.read(&app, &principal, request).await?;
@@ -77,6 +78,7 @@ async fn remove(
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
+/// Runs a rule over the plans of past operations, and reports those that it would have stopped or warned about.
 async fn test(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
     let body: wire::TestRule = BodyReader::open(app.options.body).read(&app, &principal, request).await?;
     let project = body.project_id.map(ProjectId::from);

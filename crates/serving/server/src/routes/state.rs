@@ -1,4 +1,4 @@
-//! `/state` and `/outputs`: the state of formae, and the outputs of their stacks.
+//! `/state` and `/outputs`: read and edit the recorded state of resources, and read the outputs of stacks.
 
 use super::formae::{PROJECT, applied};
 use super::{BodyReader, RouteResult, detached, json};
@@ -105,6 +105,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
+/// Lists the resources in the state of a project or a formation, or the one at `address`.
 async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let address = query.text(ADDRESS.name);
@@ -130,6 +131,7 @@ pub(super) fn entry(entry: control::StateEntry) -> wire::StateEntry {
     view
 }
 
+/// Removes resources from the state, and leaves their objects alone.
 async fn remove(
     State(app): State<App>,
     Caller(principal): Caller,
@@ -156,6 +158,7 @@ async fn move_resource(
     applied(detached(async move { control.state().move_resource(&principal, &request).await }).await?)
 }
 
+/// Converts the body and query of a removal to the request of its use case.
 pub(super) fn remove_request(
     body: wire::StateCommand,
     query: &Query,
@@ -176,6 +179,7 @@ pub(super) fn remove_request(
     })
 }
 
+/// Converts the body and query of a move to the request of its use case.
 pub(super) fn move_request(
     body: wire::StateMove,
     query: &Query,
@@ -209,6 +213,7 @@ async fn outputs(State(app): State<App>, Caller(principal): Caller, query: Query
     json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
 }
 
+/// Returns the plain value of one secret output.
 async fn secret_output(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let (Some(stack), Some(name)) = (query.text(STACK.name), query.text(OUTPUT.name)) else {

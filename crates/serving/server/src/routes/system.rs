@@ -55,12 +55,13 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-/// Says nothing that a stranger could use.
+/// The liveness probe. It needs no token, so it returns only the status and the version.
 async fn health() -> RouteResult {
     json(StatusCode::OK, &serde_json::json!({ "status": "ok", "version": env!("CARGO_PKG_VERSION") }))
 }
 
-/// The cause of a failure is only logged, since anyone may ask.
+/// The readiness probe: 503 if the server is stopping, its key was rotated or the store fails. The store's error is
+/// only logged, since anyone may ask.
 async fn ready(State(app): State<App>) -> RouteResult {
     let reason = match tokio::time::timeout(PROBE, app.control.instance().probe_store()).await {
         _ if app.options.shutdown.is_triggered() => "The server is stopping",
@@ -76,6 +77,7 @@ async fn ready(State(app): State<App>) -> RouteResult {
 }
 
 async fn metrics(State(app): State<App>, Caller(principal): Caller) -> RouteResult {
+    // This also checks the caller's permission, so it comes first.
     let vitals = app.control.monitoring().vitals(&principal).await?;
     let Some(monitor) = &app.options.monitor else {
         let message = "This process has no metrics: they need `formwork server start`, built with the feature `telemetry`";
@@ -85,6 +87,7 @@ async fn metrics(State(app): State<App>, Caller(principal): Caller) -> RouteResu
         .into_response())
 }
 
+/// Returns the OpenAPI document, with the routes of extensions.
 async fn document(State(app): State<App>) -> RouteResult {
     json(StatusCode::OK, &document_of(&table_with(&app.options.extensions), &table()))
 }

@@ -99,6 +99,7 @@ pub(crate) fn table() -> Vec<Endpoint> {
     all.extend(routes::resources::endpoints());
     all.extend(routes::progress::endpoints());
     all.extend(routes::system::endpoints());
+    // The parameters that all routes which plan or start operations share are added here, once.
     for endpoint in all
         .iter_mut()
         .filter(|endpoint| formwork_api::accepts_project_rules(endpoint.method.as_str(), &endpoint.path))

@@ -43,6 +43,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
+/// Creates a token, and returns its plaintext this one time.
 async fn create(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
     let reader = BodyReader::in_project(Gate::CreateToken, app.options.body);
     let body: IssueToken = reader.read(&app, &principal, request).await?;
@@ -70,6 +71,7 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
     page(shown, found.total, slice, |item| item)
 }
 
+/// Revokes a token, and warns about the keys and tokens that stop working with it.
 async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
     let ended = app.control.tokens().delete(&principal, &id).await?;
     Ok(warn_of_ended(StatusCode::NO_CONTENT.into_response(), &ended))

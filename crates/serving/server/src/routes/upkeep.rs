@@ -73,6 +73,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
+/// Reads the live objects, refreshes the state from them, and reports the drift.
 async fn synchronize(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
     let reader = BodyReader::in_project(Gate::PlanForma, app.options.forma_body).or_empty();
     let body: wire::Synchronize = reader.read(&app, &principal, request).await?;
@@ -99,6 +100,7 @@ fn view(seen: control::Synchronized) -> wire::Synchronized {
     }
 }
 
+/// Converts a group of objects that the sync skipped, with the reason.
 fn unseen(unseen: control::SkippedObjects) -> wire::Unseen {
     let (what, name) = match unseen.place {
         control::SkipScope::Stack(name) => ("stack", name),
@@ -111,6 +113,7 @@ fn unseen(unseen: control::SkippedObjects) -> wire::Unseen {
     wire::Unseen { what: what.to_owned(), name, resources: unseen.resources as u64, reason: unseen.reason }
 }
 
+/// Starts the destroy of each stack whose time to live is up, and lists the command or the error for each.
 async fn check_ttl(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let control = app.control.clone();
@@ -127,6 +130,7 @@ async fn check_ttl(State(app): State<App>, Caller(principal): Caller, query: Que
     json(StatusCode::OK, &acted.into_iter().map(view).collect::<Vec<_>>())
 }
 
+/// Reconciles a stack by its policy. The status is 202 if that starts an operation, and otherwise 200.
 async fn reconcile(
     State(app): State<App>,
     Caller(principal): Caller,
@@ -144,6 +148,7 @@ async fn reconcile(
     json(status, &wire::StackReconciled { command_id: begun.map(|id| id.to_string()) })
 }
 
+/// Gives up the targets that have been unreachable for too long.
 async fn reap(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let control = app.control.clone();

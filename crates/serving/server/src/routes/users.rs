@@ -134,6 +134,7 @@ const CREDENTIALS_BODY: usize = 8 << 10;
 /// Creates the first user. The caller must come over the data directory's socket, or bring an admin's token.
 async fn bootstrap(State(app): State<App>, peer: Peer, request: Request) -> RouteResult {
     let caller = authentication::caller(&app, request.headers()).await;
+    // The owner's socket needs no token, but a token that is sent over it must be an admin's.
     if !peer.is_owner() || request.headers().contains_key(axum::http::header::AUTHORIZATION) {
         let gate = Gate::Admin { action: "users:CreateUser", srn_type: "user" };
         app.control.gatekeeper().check(&caller?.0, &gate).await?;
@@ -149,6 +150,7 @@ async fn login(State(app): State<App>, Source(source): Source, request: Request)
     json(StatusCode::OK, &views::login(login))
 }
 
+/// Returns the user of the request's credential.
 async fn me(State(app): State<App>, Caller(principal): Caller) -> RouteResult {
     json(StatusCode::OK, &shown(app.control.users().current(&principal).await?))
 }
@@ -174,11 +176,13 @@ async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> 
     json(StatusCode::OK, &shown(app.control.users().get(&principal, &id).await?))
 }
 
+/// Deletes a user, and warns about the keys and tokens that stop working too.
 async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
     let ended = app.control.users().delete(&principal, &id).await?;
     Ok(warn_of_ended(StatusCode::NO_CONTENT.into_response(), &ended))
 }
 
+/// Changes a user's role, password or CI accounts. It warns about keys and tokens that outlive the old password.
 async fn update(
     State(app): State<App>,
     Caller(principal): Caller,
@@ -222,6 +226,7 @@ async fn create_service_account(
     json(StatusCode::CREATED, &shown(account))
 }
 
+/// Replaces the policies that are attached to a user.
 async fn attach(
     State(app): State<App>,
     Caller(principal): Caller,

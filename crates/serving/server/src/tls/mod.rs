@@ -86,6 +86,7 @@ impl Tls {
     }
 }
 
+/// Answers a plain HTTP request with 400, and drains the connection.
 async fn reject_plain(stream: &mut TcpStream) -> io::Result<()> {
     let message = "This port requires TLS: use an `https://` URL";
     stream
@@ -109,6 +110,7 @@ impl Changes {
         Self { handled: digest, previous: digest }
     }
 
+    /// Records a reading. Returns whether it equals the previous one and has not been handled yet.
     fn has_settled_on(&mut self, digest: Option<u64>) -> bool {
         let is_stable = std::mem::replace(&mut self.previous, digest) == digest;
         is_stable && std::mem::replace(&mut self.handled, digest) != digest

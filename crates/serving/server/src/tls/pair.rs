@@ -85,6 +85,7 @@ pub(super) struct Pair {
 }
 
 impl Pair {
+    /// A hash of both files, only to detect that they have changed.
     pub(super) fn digest(&self) -> u64 {
         let mut hasher = DefaultHasher::new();
         (self.certificate.expose(), self.key.expose()).hash(&mut hasher);
@@ -100,6 +101,7 @@ impl Files {
         Ok(Pair { certificate: file("certificate", &self.certificate)?, key: file("key", &self.key)? })
     }
 
+    /// Parses the chain and the key into a server configuration, and checks that they belong together.
     pub(super) fn config(&self, pair: &Pair) -> Result<ServerConfig, TlsError> {
         let Self { certificate, key } = self.clone();
         let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pair.certificate.expose()).collect();
@@ -123,6 +125,7 @@ impl Files {
     }
 }
 
+/// Reads a regular file of at most `MAX_FILE` bytes.
 fn read(path: &Path) -> io::Result<Secret<Vec<u8>>> {
     // A pipe could be read only once, and opening one may block for ever.
     let found = fs::metadata(path)?;

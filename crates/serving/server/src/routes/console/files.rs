@@ -1,4 +1,4 @@
-//! `/ui/`: the files of the console. They hold no data, so anyone may read them.
+//! `/ui/`: the static files of the web console, a single-page application. They hold no data, so anyone may read them.
 
 use crate::app::App;
 use crate::endpoint::Endpoint;
@@ -20,7 +20,8 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; i
                       base-uri 'self'; form-action 'self'; frame-ancestors 'none'";
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
-    // A page loads many files at once, which would use up the places of strangers.
+    // A page loads many files at once, which would exhaust the small pool for unauthenticated requests. So these
+    // routes use the ordinary pool.
     [("/ui", get(redirect)), (CONSOLE, get(file)), ("/ui/{*path}", get(file))]
         .map(|(path, handler)| Endpoint { pace: Pace::Prompt, ..Endpoint::page(Method::GET, path, handler) })
         .into()
@@ -31,16 +32,18 @@ fn base(app: &App) -> String {
     format!("{}{CONSOLE}", site::public(&app.options).map_or("", PublicUrl::prefix))
 }
 
+/// Redirects `/ui` to `/ui/`, and keeps the query.
 async fn redirect(State(app): State<App>, uri: Uri) -> Redirect {
     let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
     Redirect::to(&format!("{}{query}", base(&app)))
 }
 
-/// Serves a file. Any other path is a screen, which the scripts of the index draw.
+/// Serves a file. Any other path gets `index.html`, whose scripts draw the screen for that path.
 async fn file(State(app): State<App>, uri: Uri) -> RouteResult {
     let read = |path: &str| app.options.console.and_then(|read| read(path));
     let path = uri.path().strip_prefix(CONSOLE).unwrap_or_default();
     let policies = [(header::CONTENT_SECURITY_POLICY, POLICY), (header::REFERRER_POLICY, "same-origin")];
+    // The index is never served as it is, because its `{{base}}` must be filled in.
     if path != INDEX
         && let Some(content) = read(path)
     {
@@ -50,7 +53,7 @@ async fn file(State(app): State<App>, uri: Uri) -> RouteResult {
         let message = "The console has no `index.html`. Correct or unset `FORMWORK_CONSOLE_DIR`.";
         ApiFailure::new(WireCode::ResourceNotFound, message)
     })?;
-    // The rest of HTML's syntax is percent-encoded in the path of a URL.
+    // Only these two need escaping: HTML's other special characters are percent-encoded in a URL's path.
     let base = base(&app).replace('&', "&amp;").replace('\'', "&#39;");
     let page = String::from_utf8_lossy(&index).replace("{{base}}", &base);
     Ok((policies, [(header::CONTENT_TYPE, media_type(INDEX))], page).into_response())

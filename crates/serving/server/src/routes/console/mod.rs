@@ -53,6 +53,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
+/// Lists the ways to sign in: by password, and through each identity provider.
 async fn options(State(app): State<App>) -> RouteResult {
     let mut options = wire::ConsoleOptions::default();
     options.password = app.control.sign_in().accepts_passwords() && app.control.users().has_users().await?;
@@ -67,6 +68,7 @@ async fn options(State(app): State<App>) -> RouteResult {
     json(StatusCode::OK, &options)
 }
 
+/// Creates a code that signs a browser in as the caller, with a link if the server knows its own address.
 async fn link(
     State(app): State<App>,
     Caller(principal): Caller,
@@ -87,6 +89,7 @@ async fn link(
     json(StatusCode::CREATED, &link)
 }
 
+/// Signs a browser in with a password or a link's code, and sets the login cookie.
 async fn login(State(app): State<App>, Source(source): Source, request: Request) -> RouteResult {
     let headers = request.headers().clone();
     let body: wire::ConsoleLogin = BodyReader::open(LOGIN_BODY).read_open(&app, request).await?;
@@ -113,6 +116,7 @@ async fn login(State(app): State<App>, Source(source): Source, request: Request)
     Ok(LOGIN.set(&site, Some(&token), StatusCode::NO_CONTENT.into_response()))
 }
 
+/// Ends the login in the cookie, and deletes the cookie.
 async fn logout(State(app): State<App>, headers: HeaderMap) -> RouteResult {
     let site = site::of(&app.options, &headers)?;
     cookies::end_login(&app.control, &site, &headers).await?;

@@ -133,6 +133,7 @@ async fn delete_provider(State(app): State<App>, Caller(principal): Caller, Id(i
 async fn create_rule(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
     let wire::CreateSignOnRule { name, provider_id, conditions, role, policy_ids, project_id } =
         reader(&app, "sign-on-rules:CreateSignOnRule", RULE).read(&app, &principal, request).await?;
+    // A new rule's settings have the form of an update, so one conversion serves both.
     let settings = wire::UpdateSignOnRule {
         name: Some(name),
         conditions: Some(conditions),
@@ -179,6 +180,7 @@ fn rule_change(body: wire::UpdateSignOnRule) -> RuleChange {
     }
 }
 
+/// Converts an identity provider to its form in a response, which only says whether there is a client secret.
 fn provider(Provider { id, doc, created_at, updated_at, .. }: Provider) -> wire::IdentityProvider {
     let (client, id_claim) = match doc.audience {
         Audience::People(client) => (Some(client), None),

@@ -64,6 +64,7 @@ fn destination(return_to: Option<&str>) -> Result<Destination, ApiFailure> {
         return Ok(Destination::Device);
     }
     let path = target.split(['?', '#']).next().unwrap_or_default().to_ascii_lowercase();
+    // A browser resolves `..`, even percent-encoded, and reads `\` as `/`. Either could lead out of the console.
     let leaves = path.split('/').any(|segment| segment.replace("%2e", ".") == "..");
     let is_plain = target.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'\\');
     if target.starts_with(CONSOLE) && target.len() <= MOST_PATH_BYTES && is_plain && !leaves {
@@ -74,6 +75,7 @@ fn destination(return_to: Option<&str>) -> Result<Destination, ApiFailure> {
     )))
 }
 
+/// Begins a sign-in: redirects to the identity provider, or shows a page on which to choose one.
 async fn start(State(app): State<App>, Source(source): Source, query: Query, headers: HeaderMap) -> Response {
     let answer: RouteResult = async {
         let party = party(&app)?;
@@ -107,6 +109,7 @@ async fn callback(
     let answer: RouteResult = async {
         let party = party(&app)?;
         let site = party.public_url();
+        // The cookie binds the sign-in to the browser that began it.
         let browser = SIGN_IN.read(site, &headers).ok_or_else(|| {
             let message =
                 "This sign-in has expired, or began in another browser or at another address. Start again.";
@@ -128,6 +131,7 @@ async fn callback(
     or_page(&app, START, answer)
 }
 
+/// Shows who is signed in, or that nobody is.
 async fn signed_in(State(app): State<App>, headers: HeaderMap) -> Response {
     let answer: RouteResult = async {
         let site = party(&app)?.public_url();
@@ -144,6 +148,7 @@ async fn signed_in(State(app): State<App>, headers: HeaderMap) -> Response {
     or_page(&app, START, answer)
 }
 
+/// Ends the login in the cookie, and deletes the cookie.
 async fn sign_out(State(app): State<App>, headers: HeaderMap) -> Response {
     let answer: RouteResult = async {
         let site = party(&app)?.public_url();
@@ -154,7 +159,8 @@ async fn sign_out(State(app): State<App>, headers: HeaderMap) -> Response {
     or_page(&app, SIGNED_IN, answer)
 }
 
-/// The code is never taken from the address: the person must copy it from a terminal of their own (RFC 8628 §5.4).
+/// Shows the form for a terminal's code, after a sign-in if necessary. The code is never taken from the address: the
+/// person must copy it from a terminal of their own (RFC 8628 §5.4).
 async fn ask_for_code(State(app): State<App>, headers: HeaderMap) -> Response {
     let answer: RouteResult = async {
         let site = party(&app)?.public_url();
@@ -169,6 +175,7 @@ async fn ask_for_code(State(app): State<App>, headers: HeaderMap) -> Response {
     or_page(&app, ACTIVATE, answer)
 }
 
+/// Handles the form with a terminal's code. Without a decision it asks for confirmation, and with one it records it.
 async fn activate(State(app): State<App>, Source(source): Source, request: Request) -> Response {
     let (head, body) = request.into_parts();
     let answer: RouteResult = async {

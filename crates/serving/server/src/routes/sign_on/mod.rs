@@ -28,7 +28,8 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     all
 }
 
-/// The server as a client of identity providers. It never takes its own address from a request's `Host`.
+/// The server's OpenID Connect client (relying party), or an error if sign-on is not configured. Its address is the
+/// configured one, never a request's `Host`.
 fn party(app: &App) -> Result<&RelyingParty, ApiFailure> {
     app.options.sign_on.as_deref().ok_or_else(|| {
         ApiFailure::new(

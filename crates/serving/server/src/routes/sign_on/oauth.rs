@@ -45,6 +45,7 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
+/// Begins a CLI's sign-in, and returns its codes and the page on which a person confirms them.
 async fn device(State(app): State<App>, Source(source): Source) -> RouteResult {
     let verification_uri = party(&app)?.public_url().join(super::browser::ACTIVATE);
     let codes = app.control.sign_in().start_device(&source).await?;
@@ -88,6 +89,7 @@ async fn token(State(app): State<App>, Source(source): Source, request: Request)
             );
         }
     };
+    // An error that has an OAuth code is sent in OAuth's form, and any other in the API's.
     match outcome {
         Ok(signed_in) => json(StatusCode::OK, &issued(signed_in)),
         Err(error) => match error.meta.as_ref().and_then(|meta| meta[OAUTH_ERROR].as_str()) {

@@ -12,7 +12,7 @@ use std::fmt::{self, Write as _};
 
 const STYLE: &str = include_str!("pages.css");
 
-/// Text that stays text, in an element or in a quoted attribute.
+/// Displays a text with HTML escapes, for an element or a quoted attribute.
 struct Text<'a>(&'a str);
 
 impl fmt::Display for Text<'_> {
@@ -29,10 +29,12 @@ impl fmt::Display for Text<'_> {
 pub(super) struct Pages<'a>(pub(super) &'a PublicUrl);
 
 impl Pages<'_> {
+    /// The public URL of a path, escaped for HTML.
     fn address(self, path: &str) -> String {
         Text(&self.0.join(path)).to_string()
     }
 
+    /// The page that lists the identity providers.
     pub(super) fn choose(self, providers: &[String], return_to: Option<&str>) -> Response {
         let back = return_to.map(|path| format!("&return_to={}", Client::segment(path))).unwrap_or_default();
         let link = |name: &String| {
@@ -43,6 +45,7 @@ impl Pages<'_> {
         page("Sign in", &format!("<p>Choose your identity provider.</p>\n<ul>\n{}\n</ul>", links.join("\n")))
     }
 
+    /// The page that shows the user and the matching sign-on rules.
     pub(super) fn signed_in(self, name: &str, rules: &[String]) -> Response {
         let rules = if rules.is_empty() { "none".to_owned() } else { rules.join(", ") };
         let body = format!(
@@ -59,6 +62,7 @@ impl Pages<'_> {
         page("You are signed out", &format!("<p><a href=\"{}\">Sign in</a></p>", self.address(START)))
     }
 
+    /// The page with the form for a terminal's code.
     pub(super) fn ask_for_code(self, name: &str) -> Response {
         let body = format!(
             "<p>You are {}.</p>\n<form method=\"post\" action=\"{}\">\n\
@@ -71,6 +75,7 @@ impl Pages<'_> {
         page("Sign in a terminal", &body)
     }
 
+    /// The page on which a person confirms or declines a terminal's sign-in. `browser` is this browser's address.
     pub(super) fn confirm(self, asked: &DeviceRequest, browser: &str) -> Response {
         let code = Text(&asked.user_code);
         let name = Text(&asked.name);
@@ -109,6 +114,7 @@ pub(super) fn failure(failure: ApiFailure, again: Option<&str>) -> Response {
     (status, page("Sign-in failed", &body)).into_response()
 }
 
+/// A whole HTML page, with a content security policy that allows only its own style. `body` must be escaped already.
 fn page(title: &'static str, body: &str) -> Response {
     let nonce = hex(&random_bytes::<16>());
     let html = format!(
