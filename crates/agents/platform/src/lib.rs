@@ -83,7 +83,7 @@ pub use rest::{
     page_where, rest_routes, rest_schema,
 };
 pub use route::{
-    ActionBody, ActionField, ActionMethod, DeleteStatus, Listed, RestAction, RestParent, RestRoute,
+    ActionBody, ActionField, ActionMethod, DeleteStatus, RelatedList, RestAction, RestParent, RestRoute,
     UpdateMode,
 };
 pub use tags::tags_body;

@@ -79,7 +79,7 @@ pub struct RestAction {
     /// The HTTP status if it succeeds.
     pub status: u16,
     /// For one that answers a page of other items: which.
-    pub lists: Option<Listed>,
+    pub lists: Option<RelatedList>,
     /// Whether it shows to whoever may do it what only readers of the item may see, so that it takes
     /// reading it too.
     pub reads: bool,
@@ -87,7 +87,7 @@ pub struct RestAction {
 
 /// The items of which an action answers a page: those of a type that name this one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Listed {
+pub struct RelatedList {
     /// Their type.
     pub type_name: &'static str,
     /// Where they name it.
@@ -159,7 +159,7 @@ impl RestAction {
     }
 
     /// A `GET` action that returns a page of the objects which refer to the item.
-    pub(crate) const fn list(path: &'static str, operation: &'static str, listed: Listed) -> Self {
+    pub(crate) const fn list(path: &'static str, operation: &'static str, listed: RelatedList) -> Self {
         let mut action = Self::of(ActionMethod::Get, path, operation);
         action.lists = Some(listed);
         action

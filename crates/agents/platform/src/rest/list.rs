@@ -5,7 +5,7 @@ use crate::document::Document;
 use crate::findings::Refusal;
 use crate::platform::Platform;
 use crate::rest::{PlatformError, handlers::served};
-use crate::route::Listed;
+use crate::route::RelatedList;
 use crate::view::representation;
 use formwork_core_model::{Json, Kind, ProjectId, TypeName, WireCode};
 use formwork_store_core::{DomainError, Link, ListQuery, Page, Reader, StoreError, StoredObject};
@@ -94,7 +94,7 @@ impl Platform {
     /// [`PlatformError`].
     pub async fn rest_related(
         &self,
-        listed: &Listed,
+        listed: &RelatedList,
         item: &StoredObject,
         (limit, offset): (usize, usize),
         may_see: Option<MaySee<'_>>,
@@ -136,7 +136,7 @@ impl Platform {
     async fn page_of_tree(
         &self,
         entry: &TypeEntry,
-        listed: &Listed,
+        listed: &RelatedList,
         root: &StoredObject,
         limit: usize,
         offset: usize,
@@ -171,7 +171,7 @@ impl Platform {
 /// `VALIDATION_FAILED` if there are more than `most`; faults of the store.
 async fn children(
     reader: &dyn Reader,
-    listed: &Listed,
+    listed: &RelatedList,
     item: &StoredObject,
     most: usize,
 ) -> Result<Vec<StoredObject>, PlatformError> {
@@ -195,7 +195,7 @@ async fn children(
 pub type MaySee<'a> = &'a (dyn Fn(&StoredObject) -> bool + Send + Sync);
 
 /// The query for a page of the objects that refer to an item.
-fn referrers_query(listed: &Listed, item: &StoredObject, limit: usize, offset: usize) -> ListQuery {
+fn referrers_query(listed: &RelatedList, item: &StoredObject, limit: usize, offset: usize) -> ListQuery {
     ListQuery {
         type_name: listed.type_name.to_owned(),
         projects: item.project.iter().cloned().collect(),

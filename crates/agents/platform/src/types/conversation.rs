@@ -4,7 +4,7 @@ use super::message;
 use crate::definition::{Act, Definition, DependentRule, Dependents, PlatformType};
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
-use crate::route::{ActionBody, ActionField, Listed, RestAction, RestRoute, UpdateMode};
+use crate::route::{ActionBody, ActionField, RelatedList, RestAction, RestRoute, UpdateMode};
 use crate::tags;
 use crate::view;
 use formwork_core_model::{ImmutableRule, Json, Kind, PropertySchema, WireCode};
@@ -14,7 +14,7 @@ pub(crate) struct Conversation;
 
 const MESSAGES: &str = "ListConversationMessages";
 /// Its messages, whichever session they were sent through.
-const SAID: Listed = Listed { type_name: "message", field: "conversation_id", as_tree: false };
+const SAID: RelatedList = RelatedList { type_name: "message", field: "conversation_id", as_tree: false };
 const TAGS: [RestAction; 3] =
     tags::actions(["GetConversationTags", "ReplaceConversationTags", "MergeConversationTags"]);
 

@@ -8,7 +8,7 @@ use crate::draft::CHANGED_BY;
 use crate::marks::{PAUSED, PURGED, UNFINISHED};
 use crate::project::{ProjectSettings, TraceContentMode};
 use crate::rewrite::{clear, rewrite};
-use crate::route::{Listed, RestAction, RestRoute, UpdateMode};
+use crate::route::{RelatedList, RestAction, RestRoute, UpdateMode};
 use crate::view::{iso, representation};
 use formwork_core_model::{InstanceKey, Json, ProjectId, Timestamp};
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery};
@@ -48,7 +48,7 @@ pub(super) static GENERATION: RestRoute = RestRoute {
 };
 
 /// The traces of what an agent called, and of what that called.
-const CALLED_FROM: Listed = Listed { type_name: "trace", field: "parent_trace_id", as_tree: true };
+const CALLED_FROM: RelatedList = RelatedList { type_name: "trace", field: "parent_trace_id", as_tree: true };
 
 pub(super) static TRACE: RestRoute = RestRoute {
     gated_as: &[("RecordTrace", REPORT)],

@@ -11,8 +11,8 @@ use crate::{ControlError, JsonMap, Principal, access};
 use formwork_core_model::{ErrorCode, Json, ProjectId, TypeName, WireCode};
 use formwork_iam::Srn;
 use formwork_platform::{
-    ActionMethod, Caller, CallerKind, Listed, Made, MaySee, Platform, PlatformError, RestAction, RestList,
-    RestParent, RestRoute, shown_properties,
+    ActionMethod, Caller, CallerKind, Made, MaySee, Platform, PlatformError, RelatedList, RestAction,
+    RestList, RestParent, RestRoute, shown_properties,
 };
 use formwork_rules::Backoff;
 use formwork_store_core::{AuditRecord, Page, StoredObject};
@@ -250,7 +250,7 @@ impl Resources {
         type_name: &'a TypeName,
         id: &'a str,
         action: &'a RestAction,
-        listed: &'a Listed,
+        listed: &'a RelatedList,
         slice: (usize, usize),
     ) -> BoxFuture<'a, Result<Page<Json>, ControlError>> {
         Box::pin(async move {

@@ -20,7 +20,7 @@ use formwork_api::DeleteResult;
 use formwork_control::{Gate, Principal, UpdateMode};
 use formwork_core_model::{Json, ProjectId, TypeName, WireCode};
 use formwork_platform::{
-    ActionBody, ActionField, ActionMethod, ApiKeyRecord, DeleteStatus, Listed, RestAction, RestRoute,
+    ActionBody, ActionField, ActionMethod, ApiKeyRecord, DeleteStatus, RelatedList, RestAction, RestRoute,
     rest_routes, tags_body,
 };
 use std::collections::BTreeMap;
@@ -159,7 +159,7 @@ fn action_endpoint(route: &'static RestRoute, action: &'static RestAction) -> En
 fn list_related_endpoint(
     route: &'static RestRoute,
     action: &'static RestAction,
-    listed: &'static Listed,
+    listed: &'static RelatedList,
 ) -> Endpoint {
     let handler = get(move |State(app), Caller(principal), ids: PathIds, query: Query| {
         list_related(app, principal, route, action, listed, ids, query)
@@ -294,7 +294,7 @@ async fn list_related(
     principal: Principal,
     route: &RestRoute,
     action: &RestAction,
-    listed: &Listed,
+    listed: &RelatedList,
     ids: PathIds,
     query: Query,
 ) -> RouteResult {

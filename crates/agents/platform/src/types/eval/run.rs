@@ -7,7 +7,7 @@ use crate::definition::{
 };
 use crate::document::{Document, VERSION};
 use crate::findings::Refusal;
-use crate::route::{Listed, RestAction, RestParent, RestRoute};
+use crate::route::{RelatedList, RestAction, RestParent, RestRoute};
 use crate::versions::find_version;
 use formwork_core_model::{ImmutableRule, Json, Kind, ProjectId, PropertySchema, WireCode};
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
@@ -19,7 +19,7 @@ const PINNED: &str = "agent_version";
 const ITEMS: &str = "item_count";
 /// The most items of a run that a request waits for.
 const MOST_AWAITED: usize = 25;
-const RESULTS: Listed = Listed { type_name: "eval_result", field: "eval_run_id", as_tree: false };
+const RESULTS: RelatedList = RelatedList { type_name: "eval_result", field: "eval_run_id", as_tree: false };
 const CANCELLING: CancelSpelling =
     CancelSpelling { status: "canceled", ended_at: "finished_at", refusal: WireCode::ValidationFailed };
 

@@ -10,7 +10,7 @@ use crate::findings::Refusal;
 use crate::ids::new_id;
 use crate::node::Node;
 use crate::rewrite::rewrite;
-use crate::route::{ActionField, Listed};
+use crate::route::{ActionField, RelatedList};
 use crate::types::message;
 use crate::view::representation;
 use formwork_core_model::{Json, Kind, Path, WireCode};
@@ -24,7 +24,7 @@ pub(super) const FORKS: &str = "ListSessionForks";
 pub(super) const FROM: &str = "forked_from_session_id";
 pub(super) const POSITION: &str = "forked_from_position";
 /// The sessions that were forked from one.
-pub(super) const FORKED: Listed = Listed { type_name: "session", field: FROM, as_tree: false };
+pub(super) const FORKED: RelatedList = RelatedList { type_name: "session", field: FROM, as_tree: false };
 /// How many messages a fork may take along.
 const MOST: usize = 500;
 
