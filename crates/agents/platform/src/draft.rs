@@ -503,6 +503,7 @@ impl<'a> Draft<'a> {
         revealed: &mut RevealedSecrets,
     ) -> Result<(), DomainError> {
         let Some(project) = self.home else { return Ok(()) };
+        // The version comes first, because the mark against a pause records its number.
         if let Some(versions) = self.entry.kind().describe_versions() {
             let written = VersionedWrite {
                 key: self.key,

@@ -54,6 +54,7 @@ impl JobFailure {
                 .meta(json!({ "field": key })),
             ),
             DomainError::Refused { code, message, meta } => {
+                // The store carries a refusal's code as text.
                 let code = WireCode::parse(&code).unwrap_or(WireCode::Unknown);
                 Self::Refused(Refusal { code, message, meta })
             }

@@ -59,6 +59,7 @@ pub(crate) fn warn(type_name: &str, properties: Node<'_>, findings: &mut Finding
             }
         }
         "project_price" => {
+            // These are the only components of usage that are metered.
             let is_counted = |name: &&str| ["input_tokens", "output_tokens", "cached_tokens"].contains(name);
             if let Some(name) =
                 properties.member("component").and_then(Node::text).filter(|name| !is_counted(name))

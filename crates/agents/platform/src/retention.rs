@@ -69,6 +69,7 @@ impl Platform {
                 let answer = answer.map_err(|failure| JobFailure::of(failure, None))?;
                 let count = answer.as_u64().and_then(|count| usize::try_from(count).ok()).unwrap_or(0);
                 purged += count;
+                // A batch that is not full was the last.
                 if count < PURGED_AT_ONCE {
                     break;
                 }

@@ -85,7 +85,7 @@ pub struct RestAction {
     pub reads: bool,
 }
 
-/// The items of which an action answers a page: those of a type that name this one.
+/// The objects that an action lists: those of a type that refer to the item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RelatedList {
     /// Their type.

@@ -584,6 +584,7 @@ impl TypeRules for TypeEntry {
 fn capabilities(kind: &dyn PlatformType, definition: &Definition) -> TypeCapabilities {
     let route = definition.route;
     let action = |operation: &str| -> Arc<str> { route.permission(operation).into() };
+    // Only a type that can be both created and deleted has permissions for a deploy.
     let iam = route.create.zip(route.delete).map(|(create, delete)| IamActions {
         srn_type: definition.srn_type.into(),
         create: action(create),

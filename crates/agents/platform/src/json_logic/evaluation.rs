@@ -353,6 +353,7 @@ fn calculate(operator: &str, values: &[&Json]) -> Result<Json, Fault> {
             values.iter().filter(|value| !value.is_null()).map(|value| text(value)).collect::<String>().into()
         }
         ("merge", _) => values.iter().flat_map(|value| one_or_more(value)).cloned().collect(),
+        // `in` looks for a substring or a list element, and is false for anything else.
         ("in", [Json::String(part), Json::String(whole), ..]) => whole.contains(part.as_str()).into(),
         ("in", [item, Json::Array(all), ..]) => all.iter().any(|other| is_same(item, other)).into(),
         ("in", [_, _, ..]) => false.into(),
@@ -364,6 +365,7 @@ fn calculate(operator: &str, values: &[&Json]) -> Result<Json, Fault> {
         ("keys", [Json::Null, ..]) => return Err(Fault::InvalidArguments),
         ("keys", _) => json!([]),
         ("throw", [thrown, ..]) => {
+            // `try` passes on the first of these members that the value has, or else the whole value.
             let kind = ["type", "error", "message"].iter().find_map(|name| thrown.get(name));
             return Err(Fault::Thrown(Box::new(kind.unwrap_or(thrown).clone())));
         }

@@ -68,6 +68,7 @@ impl Platform {
         let job: DomainJob = Box::new(move |tx| {
             let id = new_id(job_entry.definition().id_prefix);
             let made = draft::create(tx, registry::catalog(), &job_entry, &key, &id, Some(&project), &given)?;
+            // The bytes are a separate object, written in the same transaction as the file.
             tx.insert(NewObject {
                 id: content_id(&id),
                 type_name: TYPE.to_owned(),

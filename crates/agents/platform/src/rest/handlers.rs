@@ -152,6 +152,7 @@ impl Platform {
                 if let Some(companion) = &companion {
                     companion.found(&object)?;
                 }
+                // The version is compared after the access check.
                 if let Some(expected) = expected_version.filter(|expected| *expected != object.version) {
                     return Err(DomainError::VersionConflict { id, expected, found: object.version });
                 }
@@ -165,6 +166,7 @@ impl Platform {
                     &cleared,
                 )?;
                 if let Some(companion) = &companion {
+                    // Access must also hold for the changed object, or the whole transaction fails.
                     companion.changed(&object)?;
                 }
                 representation(&job_entry, &object)

@@ -49,6 +49,7 @@ impl Platform {
                 actor: caller.actor.clone(),
             })
         });
+        // The fields of all prices are checked before the transaction begins.
         let given = given.collect::<Result<Vec<_>, Refusal>>()?;
         let key = self.key.clone();
         let project = project.clone();

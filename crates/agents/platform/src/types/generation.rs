@@ -148,6 +148,7 @@ fn transcript(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainError>
     if let Some(content) = shown.get("output").and_then(|output| output.get("content")) {
         messages.push(json!({ "role": "assistant", "content": content }));
     }
+    // Without a trace the transcript has no steps.
     let trace = shown["trace_id"].as_str().map(|id| tx.get(id)).transpose()?.flatten();
     let trace = trace.as_ref().map(Document::of).transpose()?.map(|trace| trace.masked()).unwrap_or_default();
     let steps = trace["steps"].as_array().map_or(&[][..], Vec::as_slice);

@@ -272,6 +272,7 @@ async fn discover(State(app): State<App>, Caller(principal): Caller, request: Re
             })
             .collect(),
     };
+    // The report is incomplete if any type could not be listed.
     json(StatusCode::OK, &super::drift::covering(&answer, !answer.left_out.is_empty()))
 }
 

@@ -113,6 +113,7 @@ async fn blame(State(app): State<App>, Caller(principal): Caller, query: Query) 
         }
         answer.properties.push(view);
     }
+    // The properties refer to these operations by id.
     for (record, about) in found.operations {
         let mut view = wire::BlamedOperation::default();
         view.id = record.id.to_string();

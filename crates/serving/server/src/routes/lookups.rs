@@ -38,6 +38,7 @@ async fn look_up(State(app): State<App>, Caller(principal): Caller, request: Req
         project_id: body.project_id.map(Into::into),
         kind,
         name: body.name,
+        // A target's configuration and the arguments may hold credentials.
         target: Secret::new(body.target.unwrap_or_default()),
         arguments: Secret::new(body.arguments.unwrap_or_default()),
         take_over: body.take_over,

@@ -191,6 +191,7 @@ fn body_schema(action: &RestAction) -> Option<(Json, bool)> {
         ActionBody::Fields(fields) => fields,
     };
     let schema = |field: &ActionField| {
+        // An optional field may also be null. A field of any JSON type gets no `type`.
         let kind = field
             .kind
             .name()

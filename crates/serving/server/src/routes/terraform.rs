@@ -54,6 +54,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
+/// Generates a forma from the targets, resources and outputs that the client has read from a Terraform state.
 async fn extract(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
     let reader = BodyReader::in_project(Gate::ApplyForma, app.options.forma_body);
     let body: wire::TerraformExtract = reader.read(&app, &principal, request).await?;
@@ -85,6 +86,7 @@ async fn extract(State(app): State<App>, Caller(principal): Caller, request: Req
     )
 }
 
+/// Exports a stack as Terraform files, in base64. They include its secrets.
 async fn export(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let Some(stack) = query.text(STACK.name) else {

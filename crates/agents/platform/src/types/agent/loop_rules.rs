@@ -53,6 +53,7 @@ fn check_stop_condition(condition: Node<'_>, at: &Path, findings: &mut Findings)
             findings.error(DiagnosticCode::InvalidValue, path, message);
         }
     };
+    // Each type is accepted in camel case and in snake case.
     match kind.and_then(Node::text) {
         Some("hasToolCall" | "has_tool_call") => {
             let holds = condition.member("tool_name").is_some_and(Node::may_be_text);

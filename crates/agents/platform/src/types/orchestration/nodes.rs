@@ -171,6 +171,7 @@ fn check_state_key(node: Node<'_>, key: &str, at: &Path, findings: &mut Findings
     }
 }
 
+/// Checks a node's `retry`: the number of attempts, and the strategy and delays of its backoff.
 fn check_retry(node: Node<'_>, at: &Path, findings: &mut Findings) {
     let Some(retry) = node.member("retry").filter(|retry| !retry.is_expression()) else { return };
     let at = at.key("retry");

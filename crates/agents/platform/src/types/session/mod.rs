@@ -276,6 +276,7 @@ fn refuse_second(tx: &mut dyn DomainTx, context: &WriteContext<'_>) -> Result<()
     if single != Some(&Json::Bool(true)) {
         return Ok(());
     }
+    // The store can filter by one link, so the actor's sessions are scanned for this agent.
     let mut query = ListQuery {
         type_name: "session".to_owned(),
         projects: vec![context.project.clone()],

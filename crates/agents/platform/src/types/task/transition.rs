@@ -80,7 +80,7 @@ pub struct Move {
 pub enum Moved {
     /// The task, in its new state.
     Done(StoredObject),
-    /// Nothing was written, because the transition to this state needs an approval: file one, and call [`hold`].
+    /// Nothing was written, because the transition to this state needs an approval: file one, and call `hold`.
     NeedsApproval(String),
 }
 

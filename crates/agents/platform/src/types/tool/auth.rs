@@ -29,6 +29,7 @@ pub(super) fn check(request: Node<'_>, at: &Path, findings: &mut Findings) {
         findings.error(DiagnosticCode::WrongType, path.clone(), format!("`{path}` must be an object"));
         return;
     }
+    // The type decides which members are required. If it is an expression, they cannot be checked yet.
     match auth.member("type") {
         Some(kind) if kind.is_expression() => {}
         Some(kind) if kind.text() == Some(SIGV4) => {

@@ -150,6 +150,7 @@ fn check_transition(
     }
     if let Some(guard) = transition.member("guard").filter(|guard| !guard.is_expression()) {
         if guard.is_object() {
+            // A guard must be valid JSON Logic, be cheap to evaluate, and read only data that exists.
             json_logic::check(guard, &at.key("guard"), findings);
             check_costs(guard, name, &at.key("guard"), findings);
             for problem in unknown_reads(guard) {

@@ -42,6 +42,7 @@ pub(super) fn check(
         let message = format!("State '{name}' stalled_after must be a positive number of seconds.");
         report(findings, DiagnosticCode::InvalidValue, at.key("stalled_after"), message);
     }
+    // The rest concerns the state's automation, which a state that waits for a person cannot have.
     let Some(on_enter) = state.member("on_enter") else { return };
     let at = at.key("on_enter");
     if kind.and_then(Node::text) == Some("human") {
@@ -65,6 +66,7 @@ fn check_dispatch(on_enter: Node<'_>, name: &str, at: &Path, findings: &mut Find
     };
     known(dispatch, DISPATCH, &at, findings);
     let kind = dispatch.member("kind");
+    // The kind decides which id is required, so nothing more can be checked while it is unknown.
     if dispatch.is_expression() || kind.is_some_and(Node::is_expression) {
         return;
     }
@@ -88,6 +90,7 @@ fn check_dispatch(on_enter: Node<'_>, name: &str, at: &Path, findings: &mut Find
     }
 }
 
+/// Checks that the number of attempts and the backoff of `retry` are within their ranges.
 fn check_retry(on_enter: Node<'_>, name: &str, at: &Path, findings: &mut Findings) {
     let Some(retry) = on_enter.member("retry").filter(|retry| !retry.is_expression()) else { return };
     let at = at.key("retry");
