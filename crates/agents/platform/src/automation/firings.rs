@@ -127,7 +127,7 @@ pub(super) fn fire(
     if let Some(earlier) = id.as_ref().map(|id| tx.get(id)).transpose()?.flatten() {
         let dropped = earlier.doc["system"]["error"]["meta"]["dropped"].as_u64().unwrap_or(0) + 1;
         let count = |document: &mut Document| {
-            drop(document.system.insert("error".to_owned(), rate_limit_error(dropped)))
+            drop(document.system.insert("error".to_owned(), rate_limit_error(dropped)));
         };
         return rewrite(tx, catalog, key, &earlier, count).map(drop);
     }
