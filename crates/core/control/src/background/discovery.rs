@@ -117,9 +117,9 @@ impl Discovery {
             let project = self.authoriser.project_to_write(p, project, ACTION).await?;
             access::check_allowed(p, &stack_request(ACTION, &project, "*"))?;
             let named: Effects = target.iter().map(|name| Effect::UseTarget((*name).to_owned())).collect();
-            let cleared = self.pipeline.authoriser.clear(p, &project, Purpose::Apply, named).await?;
+            let clearance = self.pipeline.authoriser.authorise(p, &project, Purpose::Apply, named).await?;
             // The targets that the caller may not use are treated as if they did not exist.
-            let mut closed = cleared.closed_targets(Purpose::Apply).await?;
+            let mut closed = clearance.closed_targets(Purpose::Apply).await?;
             if target.is_none() {
                 closed.extend(crate::selection::targets_of_others(&*self.reader, p, &project).await?);
             }
@@ -199,7 +199,7 @@ impl Discovery {
         all: &mut DiscoveryReport,
     ) -> Result<(), ControlError> {
         let effect = Effect::UseTarget(target.label.to_string());
-        let p = &self.pipeline.authoriser.clear(p, project, Purpose::Apply, effect.into()).await?;
+        let p = &self.pipeline.authoriser.authorise(p, project, Purpose::Apply, effect.into()).await?;
         let discoveries =
             self.pipeline.observer.discover(p, self.discover_request(p, project, target).await?).await?;
         // If the target changed during the scan, the results may describe another location.

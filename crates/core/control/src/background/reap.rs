@@ -106,8 +106,11 @@ impl Reaper {
         Box::pin(async move {
             let project = self.authoriser.project_to_write(p, project, DESTROY).await?;
             access::check_allowed(p, &stack_request(DESTROY, &project, "*"))?;
-            let p =
-                &self.pipeline.authoriser.clear(p, &project, Purpose::Destroy, Effects::default()).await?;
+            let p = &self
+                .pipeline
+                .authoriser
+                .authorise(p, &project, Purpose::Destroy, Effects::default())
+                .await?;
             // Skip the targets that the caller may not use.
             let closed = p.closed_targets(Purpose::Destroy).await?;
             let mut targets = self.reader.rows(&target_stack(&project)).await?;

@@ -263,7 +263,8 @@ impl StackPolicies {
     ) -> Result<Option<OperationId>, ControlError> {
         check_not_paused(stack)?;
         let effect = Effect::Stack(stack.doc.label.clone());
-        let p = &self.redeclarer.pipeline.authoriser.clear(p, project, Purpose::Apply, effect.into()).await?;
+        let p =
+            &self.redeclarer.pipeline.authoriser.authorise(p, project, Purpose::Apply, effect.into()).await?;
         self.stacks.confine_policy_run(p, project, &stack.doc.label).await?;
         self.redeclarer.pipeline.versions.follow([stack.id.clone()].into()).await?;
         let reaped = self.stacks.reaped(project).await?;

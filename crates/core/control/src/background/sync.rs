@@ -247,7 +247,7 @@ impl Syncer {
         is_wanted: impl Fn(&str, &Row) -> bool + Sync,
     ) -> Result<Synchronized, ControlError> {
         let effects: Effects = stacks.iter().map(StackRef::effect).collect();
-        let p = &self.pipeline.authoriser.clear(p, project, Purpose::Plan, effects).await?;
+        let p = &self.pipeline.authoriser.authorise(p, project, Purpose::Plan, effects).await?;
         let targets = self.reader.rows(&target_stack(project)).await?;
         let sync = SyncContext {
             p,

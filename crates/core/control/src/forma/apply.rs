@@ -63,7 +63,7 @@ impl Formae {
     /// One attempt: authorises, plans and checks the forma, and starts the operation if there is work to do.
     async fn apply_once(&self, p: &Principal, request: &ApplyForma) -> Result<AppliedForma, ControlError> {
         let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), APPLY).await?;
-        let p = &self.planner.clear(p, &project, Purpose::Apply, &request.forma).await?;
+        let p = &self.planner.authorise(p, &project, Purpose::Apply, &request.forma).await?;
         let assessed = self.assess_forma(p, &project, request, Intent::Run).await?;
         let mut applied = show_or_start(&self.pipeline, assessed, OperationKind::Update).await?;
         // Watch the operation, in order to restore the previous state if it fails and the request asks for

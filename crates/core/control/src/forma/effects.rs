@@ -62,7 +62,7 @@ impl FormaPlanner {
     ///
     /// # Errors
     /// `FORBIDDEN`.
-    pub(crate) async fn clear(
+    pub(crate) async fn authorise(
         &self,
         p: &Principal,
         project: &ProjectId,
@@ -73,7 +73,7 @@ impl FormaPlanner {
         stacks.extend(forma.all_outputs().filter_map(|output| output.stack).map(str::to_owned));
         let ids = stacks.iter().map(|label| stack_id(project, label)).collect();
         let clearance =
-            self.pipeline.authoriser.clear(p, project, purpose, Effects::on_stacks(stacks)).await?;
+            self.pipeline.authoriser.authorise(p, project, purpose, Effects::on_stacks(stacks)).await?;
         self.pipeline.versions.adopt_to_apply(ids).await?;
         let outputs: Vec<_> =
             forma.all_outputs().map(|output| (output.stack.unwrap_or_default(), output.value)).collect();
@@ -300,7 +300,7 @@ impl FormaStacks {
                 found => found?,
             };
             let effects = others.iter().cloned().map(Effect::Expire).collect();
-            pipeline.authoriser.clear(&author, project, Purpose::Destroy, effects).await?;
+            pipeline.authoriser.authorise(&author, project, Purpose::Destroy, effects).await?;
         }
         Ok(())
     }

@@ -185,7 +185,7 @@ impl Formae {
         intent: Intent,
     ) -> Result<(PlannedForma, String), ControlError> {
         let project = crate::access::project_of(p, request.project_id.as_ref())?;
-        let p = &self.planner.clear(p, &project, Purpose::Plan, &request.forma).await?;
+        let p = &self.planner.authorise(p, &project, Purpose::Plan, &request.forma).await?;
         let after_operation = Some(SavedAt::latest_operation(&*self.reader, &project).await?);
         let Preview { shown, prepared, places } =
             self.assess_forma(p, &project, request, intent).await?.preview()?;
@@ -354,7 +354,7 @@ impl Formae {
             let p = &self
                 .pipeline
                 .authoriser
-                .clear(p, &project, purpose, Effects::on_stacks(labels.clone()))
+                .authorise(p, &project, purpose, Effects::on_stacks(labels.clone()))
                 .await?;
             // Whoever applies the file needs all permissions that its plan needed.
             p.authorise(rest.effects).await?;
@@ -426,7 +426,7 @@ impl Formae {
             let stacks = Effects::on_stacks(labels_of(&public.plan));
             self.pipeline
                 .authoriser
-                .clear(p, &project, Purpose::Plan, stacks)
+                .authorise(p, &project, Purpose::Plan, stacks)
                 .await?
                 .authorise(rest.effects)
                 .await?;

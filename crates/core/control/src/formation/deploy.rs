@@ -90,7 +90,7 @@ impl Formations {
                 .await?;
             let permit = self.authoriser.permit(p, &Self::creating(&project), &request.name).await?;
             let p = &self
-                .clear(p, &project, Purpose::Apply, None)
+                .authorise(p, &project, Purpose::Apply, None)
                 .await?
                 .with_formation_permit(permit, &request.name);
             self.projects.check_project_exists(&project).await?;
@@ -169,7 +169,7 @@ impl Formations {
             .permit(p, &existing.access_request("formations:UpdateFormation"), id.as_str())
             .await?;
         let p = &self
-            .clear(p, &existing.project, Purpose::Apply, Some(id))
+            .authorise(p, &existing.project, Purpose::Apply, Some(id))
             .await?
             .with_formation_permit(permit, id.as_str());
         check_metadata(request.metadata.as_ref().and_then(Option::as_ref))?;

@@ -42,7 +42,7 @@ impl Formations {
                 .authoriser
                 .permit(p, &existing.access_request("formations:DeleteFormation"), id.as_str())
                 .await?;
-            let p = self.clear(p, &existing.project, Purpose::Destroy, Some(id)).await?;
+            let p = self.authorise(p, &existing.project, Purpose::Destroy, Some(id)).await?;
             let p = &p.with_formation_permit(permit, id.as_str());
             self.pipeline.locks.ensure_idle(p, &existing.id).await?;
             let mut prepared = self.prepare_deletion(&existing, options).await?;
@@ -88,7 +88,7 @@ impl Formations {
         intent: Intent,
     ) -> Result<ShownPlan, ControlError> {
         let existing = self.formation_records.get(p, id).await?;
-        let clearance = &self.clear(p, &existing.project, Purpose::Plan, Some(id)).await?;
+        let clearance = &self.authorise(p, &existing.project, Purpose::Plan, Some(id)).await?;
         let prepared = self.prepare_deletion(&existing, options).await?;
         let checks = DeleteChecks { formations: self, record: &existing };
         let assessed = self

@@ -34,7 +34,7 @@ impl Formations {
     ) -> BoxFuture<'a, Result<Discoveries, ControlError>> {
         Box::pin(async move {
             let record = self.formation_records.get(p, id).await?;
-            let p = &self.clear(p, &record.project, Purpose::Plan, Some(id)).await?;
+            let p = &self.authorise(p, &record.project, Purpose::Plan, Some(id)).await?;
             let rows = self.reader.rows(id).await?;
             let managed: BTreeSet<_> = match scope {
                 DiscoveryScope::Others => {

@@ -248,7 +248,8 @@ impl Formations {
         if let Some(record) = existing.as_ref().filter(|record| record.project != project) {
             return Err(ControlError::not_found("Formation", record.id.as_str()));
         }
-        let p = &self.clear(p, &project, Purpose::Plan, existing.as_ref().map(|record| &record.id)).await?;
+        let p =
+            &self.authorise(p, &project, Purpose::Plan, existing.as_ref().map(|record| &record.id)).await?;
         if purpose == PlanUse::CompareUnconnected {
             p.forgo_connecting();
         }
@@ -323,7 +324,7 @@ impl Formations {
     }
 
     /// Authorises a request on an existing formation, or a new one. Planning adds the effects of its template.
-    pub(super) async fn clear(
+    pub(super) async fn authorise(
         &self,
         p: &Principal,
         project: &ProjectId,
@@ -331,7 +332,7 @@ impl Formations {
         formation: Option<&StackId>,
     ) -> Result<Clearance, ControlError> {
         let effects = Effect::Formation(formation.cloned()).into();
-        let clearance = self.pipeline.authoriser.clear(p, project, purpose, effects).await?;
+        let clearance = self.pipeline.authoriser.authorise(p, project, purpose, effects).await?;
         self.pipeline.versions.follow(formation.into_iter().cloned().collect()).await?;
         Ok(clearance)
     }

@@ -235,7 +235,7 @@ impl Formations {
                 self.unchanged_formation(p, stack, request).await?;
                 check_rows_unchanged(&prepared.plan, &prepared.rows)?;
             }
-            let clearance = &self.clear(p, &prepared.plan.project, Purpose::Plan, formation).await?;
+            let clearance = &self.authorise(p, &prepared.plan.project, Purpose::Plan, formation).await?;
             let request = AssessRequest { clearance, options, intent: Intent::Preview };
             self.pipeline.assessor.check_state(prepared, request).await
         };
@@ -364,7 +364,7 @@ impl Formations {
                     .map_err(|_| ControlError::not_found("Plan", &hash.to_string()))?;
             }
             let permit = self.permit_apply(p, &saved, &request, name).await?;
-            let p = self.clear(p, &saved.project, Purpose::Apply, request.formation.as_ref()).await?;
+            let p = self.authorise(p, &saved.project, Purpose::Apply, request.formation.as_ref()).await?;
             check_planned_for(request.environment.as_ref(), options)?;
             let versions = request.versions.take();
             self.pipeline.versions.restore_plan(&saved.plan, versions, &request.provider_versions).await?;

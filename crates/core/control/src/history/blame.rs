@@ -215,7 +215,7 @@ impl History {
         row: &Row,
         listed: &[(String, Row)],
     ) -> Result<Option<ResourceDrift>, ControlError> {
-        let p = &self.pipeline.authoriser.clear(p, project, Purpose::Plan, effect.into()).await?;
+        let p = &self.pipeline.authoriser.authorise(p, project, Purpose::Plan, effect.into()).await?;
         let unread = |reason: &str| {
             self.pipeline.describer.describe_drift(row, DriftFound::Unreadable(reason.to_owned()), &[])
         };

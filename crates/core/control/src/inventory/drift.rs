@@ -133,7 +133,7 @@ impl DriftReports {
             let p = &self
                 .pipeline
                 .authoriser
-                .clear(p, &project, Purpose::Plan, Effect::Stack(label.to_owned()).into())
+                .authorise(p, &project, Purpose::Plan, Effect::Stack(label.to_owned()).into())
                 .await?;
             let stack = self.stacks.known_stack(&project, label).await?;
             let Some(record) = &stack.record else { return Err(ControlError::not_found("Stack", label)) };
@@ -155,7 +155,8 @@ impl DriftReports {
         Box::pin(async move {
             let record = self.formation_records.get(p, id).await?;
             let effect = Effect::Formation(Some(id.clone()));
-            let p = &self.pipeline.authoriser.clear(p, &record.project, Purpose::Plan, effect.into()).await?;
+            let p =
+                &self.pipeline.authoriser.authorise(p, &record.project, Purpose::Plan, effect.into()).await?;
             self.pipeline.locks.ensure_idle(p, &record.id).await?;
             let found = self.drift_of(p, &record.project, id, &record.doc.name).await?;
             Ok(FormationDrift { formation: id.clone(), checked: found.checked, resources: found.resources })
@@ -181,7 +182,7 @@ impl DriftReports {
             }
             stacks.sort_by(|left, right| (&left.name, &left.id).cmp(&(&right.name, &right.id)));
             let effects: Effects = stacks.iter().map(StackRef::effect).collect();
-            let p = &self.pipeline.authoriser.clear(p, &project, Purpose::Plan, effects).await?;
+            let p = &self.pipeline.authoriser.authorise(p, &project, Purpose::Plan, effects).await?;
             let mut all = ProjectDrift::default();
             for stack in stacks {
                 match self.drift_of(p, &project, &stack.id, &stack.name).await {

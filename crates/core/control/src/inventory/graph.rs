@@ -120,7 +120,7 @@ impl FormaGraphs {
     ) -> BoxFuture<'a, Result<FormaGraph, ControlError>> {
         Box::pin(async move {
             let project = access::project_of(p, project)?;
-            let p = self.planner.clear(p, &project, Purpose::Plan, forma).await?;
+            let p = self.planner.authorise(p, &project, Purpose::Plan, forma).await?;
             self.projects.check_project_exists(&project).await?;
             let mut desired = desired(
                 forma,

@@ -52,7 +52,7 @@ impl Lookups {
     ) -> BoxFuture<'a, Result<Lookup, ControlError>> {
         Box::pin(async move {
             let project = access::project_of(p, request.project_id.as_ref())?;
-            let p = &self.pipeline.authoriser.clear_lookup(p, &project, Purpose::Plan).await?;
+            let p = &self.pipeline.authoriser.authorise_lookup(p, &project, Purpose::Plan).await?;
             self.projects.check_project_exists(&project).await?;
             match request.kind {
                 LookupKind::Data if Lookup::names_capabilities(&request.name) => {
@@ -77,7 +77,7 @@ impl Lookups {
     ) -> BoxFuture<'a, Result<Vec<(String, Lookup)>, ControlError>> {
         Box::pin(async move {
             let project = access::project_of(p, request.project_id.as_ref())?;
-            let p = &self.pipeline.authoriser.clear_lookup(p, &project, Purpose::Destroy).await?;
+            let p = &self.pipeline.authoriser.authorise_lookup(p, &project, Purpose::Destroy).await?;
             let question = match request.kind {
                 LookupKind::Data => self.planner.data_question(&project, request)?.asked,
                 LookupKind::Stack | LookupKind::Formation => WantedOutputs::of(request)?.asked,

@@ -16,7 +16,7 @@ impl EffectAuthoriser {
     ///
     /// # Errors
     /// `FORBIDDEN`.
-    pub(crate) async fn clear_lookup(
+    pub(crate) async fn authorise_lookup(
         self: &Arc<Self>,
         principal: &Principal,
         project: &ProjectId,
@@ -28,7 +28,7 @@ impl EffectAuthoriser {
         };
         let only_applies = purpose.action() == PLAN && !may(purpose) && may(Purpose::Apply);
         let purpose = if only_applies { Purpose::Apply } else { purpose };
-        self.clear(principal, project, purpose, Effect::NoStack.into()).await
+        self.authorise(principal, project, purpose, Effect::NoStack.into()).await
     }
 }
 

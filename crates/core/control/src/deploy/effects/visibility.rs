@@ -27,7 +27,7 @@ impl EffectAuthoriser {
         principal: &Principal,
         project: &ProjectId,
     ) -> Result<BTreeSet<String>, ControlError> {
-        self.clear(principal, project, Purpose::List, Effects::default())
+        self.authorise(principal, project, Purpose::List, Effects::default())
             .await?
             .closed_targets(Purpose::List)
             .await

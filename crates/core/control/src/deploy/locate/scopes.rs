@@ -75,7 +75,7 @@ impl<'a> Scopes<'a> {
         Self { clearance: Some(clearance), ..Self::new(locator, ScopeSource::Plugins) }
     }
 
-    /// Also resolves the names of targets that do not exist yet. The caller must have been cleared to connect to them.
+    /// Also resolves the names of targets that do not exist yet. The caller must be authorised to connect to them.
     pub(crate) fn with_new_targets(self, stand_ins: impl Iterator<Item = Endpoint>) -> Self {
         Self { new_targets: stand_ins.collect(), ..self }
     }

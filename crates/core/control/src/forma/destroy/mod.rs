@@ -416,8 +416,11 @@ impl Formae {
             Some(forma) => self.pipeline.versions.adopt(ids(&stack_labels(forma))).await?,
             None => self.pipeline.versions.follow(ids(&stacks)).await?,
         }
-        let p =
-            self.pipeline.authoriser.clear(p, project, Purpose::Destroy, Effects::on_stacks(stacks)).await?;
+        let p = self
+            .pipeline
+            .authoriser
+            .authorise(p, project, Purpose::Destroy, Effects::on_stacks(stacks))
+            .await?;
         if let DestroySelector::Stack(stack) = &request.what {
             self.stacks.confine_policy_run(&p, project, stack).await?;
         }

@@ -3,7 +3,7 @@
 //! The caller needs the right to read the secrets of the stack, and of every other stack whose secrets it was sent. The
 //! secrets of a target need the right to send them elsewhere; without that they are left out.
 //!
-//! A *row* is the stored state of one resource. An *effect* is an action that needs a permission; to *clear* or *cover*
+//! A *row* is the stored state of one resource. An *effect* is an action that needs a permission; to *authorise*
 //! it is to check that permission. An object's *private bytes* are the encrypted state that its plugin keeps with it.
 
 mod declarations;
@@ -65,7 +65,7 @@ impl State {
             let p = &self
                 .pipeline
                 .authoriser
-                .clear(p, project, Purpose::Apply, effects.into_iter().collect())
+                .authorise(p, project, Purpose::Apply, effects.into_iter().collect())
                 .await?;
             self.pipeline.versions.follow([stack_id(project, stack)].into()).await?;
             let records = self.records(p, project, stack).await?;

@@ -152,7 +152,7 @@ impl Formae {
         read: &SavedRead,
     ) -> Result<Json, ControlError> {
         // The effects of a read are not those of the operation, so it has a clearance of its own.
-        let clearance = self.pipeline.authoriser.clear_lookup(p, project, Purpose::Plan).await?;
+        let clearance = self.pipeline.authoriser.authorise_lookup(p, project, Purpose::Plan).await?;
         let request = LookUp {
             project_id: Some(project.clone()),
             kind: LookupKind::Data,

@@ -44,7 +44,7 @@ impl State {
         }
         let Some(group) = row.current.as_ref() else { return Ok(()) };
         let effects = Effects::on_stacks([stack.clone()]);
-        let clearance = &self.pipeline.authoriser.clear(p, project, Purpose::Plan, effects).await?;
+        let clearance = &self.pipeline.authoriser.authorise(p, project, Purpose::Plan, effects).await?;
         let context = EditContext { clearance, project, targets: &[] };
         // Removing nothing makes the plugin list the objects in its state.
         let unchanged = Edit::Remove(Vec::new());

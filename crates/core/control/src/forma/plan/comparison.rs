@@ -27,7 +27,7 @@ impl Formae {
             return Ok(Some("it is for another tenant".to_owned()));
         }
         let purpose = if request.options.dry_run { Purpose::Plan } else { Purpose::Apply };
-        let clearance = self.planner.clear(p, project, purpose, &request.forma).await?;
+        let clearance = self.planner.authorise(p, project, purpose, &request.forma).await?;
         let preview = self.assess_forma(&clearance, project, request, Intent::Preview).await?.preview()?;
         let difference = self.difference(&saved, &preview.prepared);
         if difference.is_none() || saved.may_connect || !clearance.may_connect() {

@@ -231,7 +231,7 @@ impl Formae {
     ) -> BoxFuture<'a, Result<PlannedForma, ControlError>> {
         Box::pin(async move {
             let project = access::project_of(p, request.project_id.as_ref())?;
-            let p = &self.planner.clear(p, &project, Purpose::Plan, &request.forma).await?;
+            let p = &self.planner.authorise(p, &project, Purpose::Plan, &request.forma).await?;
             let shown = self.assess_forma(p, &project, request, Intent::Preview).await?.preview()?.shown;
             Ok(PlannedForma { lookups: request.forma.lookups.clone(), ..shown.into() })
         })

@@ -31,7 +31,7 @@ impl Formae {
     ) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
             let project = access::project_of(p, project)?;
-            let p = self.planner.clear(p, &project, Purpose::Plan, forma).await?;
+            let p = self.planner.authorise(p, &project, Purpose::Plan, forma).await?;
             check_no_repetition(forma)?;
             let targets = self.reader.rows(&target_stack(&project)).await?;
             let request = DesireRequest {

@@ -275,7 +275,7 @@ impl Restorer {
         let caller = self.caller_of(&record).await?;
         let effects = Effects::on_stacks(super::start::labels_of(&plan));
         let clearance =
-            self.pipeline.authoriser.clear(&caller, &plan.project, Purpose::Apply, effects).await?;
+            self.pipeline.authoriser.authorise(&caller, &plan.project, Purpose::Apply, effects).await?;
         self.pipeline.versions.follow(note.doc.stacks.clone()).await?;
         let inputs = arming::RestoreInputs::open(&self.key, &note.doc)?;
         let mut survey = self.survey(apply, plan, &inputs, deletes).await?;

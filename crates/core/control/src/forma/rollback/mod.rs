@@ -83,7 +83,7 @@ impl Formae {
         let p = &self
             .pipeline
             .authoriser
-            .clear(p, &project, purpose, Effect::Stack(request.stack.clone()).into())
+            .authorise(p, &project, purpose, Effect::Stack(request.stack.clone()).into())
             .await?;
         self.projects.check_project_exists(&project).await?;
         let (prepared, checks) = self.prepare_rollback(p, &project, request).await?;

@@ -65,7 +65,7 @@ impl Formae {
         let p = &self
             .pipeline
             .authoriser
-            .clear(p, &project, purpose, Effect::Stack(stack.clone()).into())
+            .authorise(p, &project, purpose, Effect::Stack(stack.clone()).into())
             .await?;
         let address = format!("{stack}/{}", row.label);
         let mut prepared = Box::pin(self.prepare_rotation(p, &project, request, row)).await?;
@@ -85,7 +85,7 @@ impl Formae {
         generator: Row,
     ) -> Result<bool, ControlError> {
         let effect = Effect::Stack(stack.to_owned());
-        let p = &self.pipeline.authoriser.clear(p, project, Purpose::Plan, effect.into()).await?;
+        let p = &self.pipeline.authoriser.authorise(p, project, Purpose::Plan, effect.into()).await?;
         let mut input = self.input_of(p, project, generator).await?;
         self.planner.add_due_rotations(p, &mut input, self.clock.now()).await?;
         Ok(!input.rotations.draws.is_empty() || !input.rotations.behind.is_empty())

@@ -152,7 +152,7 @@ impl State {
             let reading =
                 Effect::Secret { stack: stack.to_owned(), reference: format!("{stack}/outputs.{name}") };
             // The right to plan is not enough: a plan shows no secret.
-            let p = &self.pipeline.authoriser.clear(p, project, Purpose::Apply, reading.into()).await?;
+            let p = &self.pipeline.authoriser.authorise(p, project, Purpose::Apply, reading.into()).await?;
             let named = self.stacks.known_stack(project, stack).await?;
             let doc = named.doc().cloned().unwrap_or_default();
             let not_found = || {

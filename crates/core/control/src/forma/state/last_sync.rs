@@ -49,7 +49,7 @@ impl Formae {
     ) -> BoxFuture<'a, Result<Vec<Divergence>, ControlError>> {
         Box::pin(async move {
             let project = access::project_of(p, project)?;
-            let p = self.planner.clear(p, &project, Purpose::Plan, forma).await?;
+            let p = self.planner.authorise(p, &project, Purpose::Plan, forma).await?;
             let request = DesireRequest {
                 project: &project,
                 mode: Mode::Reconcile,

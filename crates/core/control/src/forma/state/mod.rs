@@ -274,7 +274,7 @@ impl State {
         let edited = chosen.iter().copied().chain(objects.iter().map(|named| named.group));
         let stacks: BTreeSet<String> = edited.map(|(stack, _)| stack.clone()).collect();
         let effects = Effects::on_stacks(stacks.clone());
-        let p = &self.pipeline.authoriser.clear(p, &project, Purpose::Destroy, effects).await?;
+        let p = &self.pipeline.authoriser.authorise(p, &project, Purpose::Destroy, effects).await?;
         let known = self.stacks.stacks_labelled(&project, &stacks).await?;
         self.pipeline.versions.follow(known.iter().map(|stack| stack.id.clone()).collect()).await?;
         let mut warnings =

@@ -75,7 +75,7 @@ impl State {
         let p = &self
             .pipeline
             .authoriser
-            .clear(p, &project, Purpose::Apply, Effects::on_stacks(labels.clone()))
+            .authorise(p, &project, Purpose::Apply, Effects::on_stacks(labels.clone()))
             .await?;
 
         let known = self.stacks.stacks_labelled(&project, &labels).await?;

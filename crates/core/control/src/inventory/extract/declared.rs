@@ -50,7 +50,7 @@ impl Extractor {
         for target in requests.iter().filter_map(|(row, _)| row.target()) {
             effects.add_use(target.as_str());
         }
-        let p = &self.pipeline.authoriser.clear(p, project, Purpose::List, effects).await?;
+        let p = &self.pipeline.authoriser.authorise(p, project, Purpose::List, effects).await?;
         let mut answers = self
             .pipeline
             .importer

@@ -24,7 +24,7 @@ impl Extractor {
         if !input.resources.iter().any(lacks_content) {
             return Ok(());
         }
-        let p = &self.pipeline.authoriser.clear(p, project, Purpose::Apply, Effects::default()).await?;
+        let p = &self.pipeline.authoriser.authorise(p, project, Purpose::Apply, Effects::default()).await?;
         let closed = p.closed_targets(Purpose::Apply).await?;
         let stack = target_stack(project);
         let id = |position: usize| RowId::from(position.to_string());

@@ -77,7 +77,7 @@ impl Extractor {
         Box::pin(async move {
             let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), APPLY).await?;
             let effect = Effect::Stack(request.stack.clone());
-            let p = &self.pipeline.authoriser.clear(p, &project, Purpose::Apply, effect.into()).await?;
+            let p = &self.pipeline.authoriser.authorise(p, &project, Purpose::Apply, effect.into()).await?;
             self.projects.check_project_exists(&project).await?;
             let options = ExtractForma {
                 project_id: None,

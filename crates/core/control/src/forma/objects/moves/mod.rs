@@ -98,7 +98,7 @@ impl State {
         // Authorise the source first. The destination can be parsed only once the plugin has described the
         // objects.
         let effects = Effects::on_stacks([source.0.clone()]);
-        let clearance = &self.pipeline.authoriser.clear(p, project, Purpose::Apply, effects).await?;
+        let clearance = &self.pipeline.authoriser.authorise(p, project, Purpose::Apply, effects).await?;
         self.pipeline.locks.ensure_idle(clearance, &source.1.stack).await?;
         self.pipeline.versions.follow([source.1.stack.clone()].into()).await?;
         let moving = ObjectMove {
