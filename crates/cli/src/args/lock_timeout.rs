@@ -1,5 +1,6 @@
 //! `--lock-timeout` and `--message`, on every command that starts an operation or previews one.
 
+use super::command_paths::edit_commands;
 use clap::{Arg, ArgMatches, Command};
 use std::time::Duration;
 
@@ -25,12 +26,7 @@ const COMMANDS: [&[&str]; 13] = [
 
 /// Adds `--lock-timeout` and `--message` to their commands, and `--parallelism` and `--emergency` where those apply.
 pub(super) fn add_flag(tree: Command) -> Command {
-    add_below(tree, &[])
-}
-
-/// Adds the flags to the command at `path` if it is listed, and otherwise descends towards those that are.
-fn add_below(command: Command, path: &[&str]) -> Command {
-    if COMMANDS.contains(&path) {
+    edit_commands(tree, &COMMANDS, |command, path| {
         let flag = Arg::new(FLAG)
             .long(FLAG)
             .value_name("DURATION")
@@ -43,14 +39,7 @@ fn add_below(command: Command, path: &[&str]) -> Command {
             .value_parser(parse_message)
             .help("Describe the change, for the history and for reviewers");
         let emergency = super::emergency::flag(&command, path);
-        return command.arg(flag).arg(message).args(super::parallelism::flag(path)).args(emergency);
-    }
-    if !COMMANDS.iter().any(|known| known.starts_with(path)) {
-        return command;
-    }
-    command.mut_subcommands(|below| {
-        let name = below.get_name().to_owned();
-        add_below(below, &[path, &[name.as_str()]].concat())
+        command.arg(flag).arg(message).args(super::parallelism::flag(path)).args(emergency)
     })
 }
 

@@ -5,6 +5,7 @@ mod all_commands;
 mod chart;
 mod chat;
 mod command;
+mod command_paths;
 mod common_flags;
 mod console;
 mod drift;

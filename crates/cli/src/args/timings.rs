@@ -1,10 +1,11 @@
 //! `--timings`, on every command that plans or reads resources.
 
+use super::command_paths::edit_commands;
 use clap::{Arg, ArgAction, ArgMatches, Command};
 
 const FLAG: &str = "timings";
 
-/// The commands, each by its path. They also show their progress while they plan.
+/// The commands that have the flag, each by its path. The caller of [`parsed`] also gives exactly these a status line.
 const COMMANDS: [&[&str]; 16] = [
     &["apply"],
     &["plan"],
@@ -26,21 +27,9 @@ const COMMANDS: [&[&str]; 16] = [
 
 /// Adds the flag to its commands.
 pub(super) fn add_flag(tree: Command) -> Command {
-    add_below(tree, &[])
-}
-
-/// Adds the flag to the command at `path` if it is listed, and otherwise descends towards those that are.
-fn add_below(command: Command, path: &[&str]) -> Command {
-    if COMMANDS.contains(&path) {
+    edit_commands(tree, &COMMANDS, |command, _| {
         let flag = Arg::new(FLAG).long(FLAG).action(ArgAction::SetTrue);
-        return command.arg(flag.help("Print where the command's time went, on stderr"));
-    }
-    if !COMMANDS.iter().any(|known| known.starts_with(path)) {
-        return command;
-    }
-    command.mut_subcommands(|below| {
-        let name = below.get_name().to_owned();
-        add_below(below, &[path, &[name.as_str()]].concat())
+        command.arg(flag.help("Print where the command's time went, on stderr"))
     })
 }
 
