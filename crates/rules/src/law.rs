@@ -16,7 +16,8 @@ pub enum Law {
 }
 
 impl Law {
-    /// The laws of the safety check, which `cargo xtask sweep edits` tests.
+    /// The laws of the safety check, which `cargo xtask sweep edits` tests. [`Effects`](Self::Effects) is left out: it
+    /// is about authorisation, and the random tests with several tenants cover it.
     pub const ALL: [Self; 4] = [Self::OneOwner, Self::Contents, Self::Place, Self::Unread];
 
     /// The law's name in `FORMWORK_TEST_WITHOUT_LAW`.

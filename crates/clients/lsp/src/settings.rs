@@ -24,7 +24,8 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// The editor's settings, with these of the command line where it has none.
+    /// Parses the settings that the editor has `sent`. Only `environment` and `project_id` fall back to `self`, the
+    /// command line's settings, if they are missing or empty. `live_state` is on if either side turns it on.
     pub(crate) fn overridden_by(&self, sent: &Value) -> serde_json::Result<Self> {
         let sent = sent.get("formwork").unwrap_or(sent);
         let own = if sent.is_object() { Self::deserialize(sent)? } else { Self::default() };

@@ -1,5 +1,8 @@
 //! Stores a target's *scope*, the id of the cluster or account that has its resources, and compares it with the scope
 //! that the plugin reports.
+//!
+//! A *target* is a configured connection to a provider. Its *row* is its entry in the state, in which `sent` has the
+//! properties that were last applied.
 
 use formwork_core_model::{Failure, Path, ProjectId, Row, RowId, Stored, canonical_bytes, sha256_hex};
 use formwork_plugin::Scope;
@@ -42,6 +45,7 @@ struct ScopeDoc {
 
 #[derive(Serialize, Deserialize)]
 struct NextDoc {
+    /// The digest of the old configuration. `scope` applies after the target's configuration has changed from it.
     after: String,
     scope: Option<String>,
 }
@@ -54,8 +58,8 @@ impl Record for ScopeDoc {
 /// The scope of a target after a running operation has reconfigured it. Until then, calls go to the old place.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct PendingScope {
-    /// The digest of the old configuration.
-    after: String,
+    /// The digest of the configuration before the change.
+    old_config_digest: String,
     /// `None` if the first call records it.
     scope: Option<Scope>,
 }
@@ -83,26 +87,26 @@ impl ScopeRecord {
     ///
     /// # Errors
     /// The store fails.
-    pub async fn read(reader: &dyn Reader, target: &RowId) -> Result<Self, StoreError> {
+    pub async fn read_stored(reader: &dyn Reader, target: &RowId) -> Result<Self, StoreError> {
         Ok(Self::parse(reader.object(&record_id(target)).await?)?)
     }
 
-    /// Reads the record that holds for a target's configuration.
+    /// Reads a target's record, and resolves its pending scope against the target's present configuration.
     ///
     /// # Errors
     /// The store fails.
-    pub async fn of(reader: &dyn Reader, target: &Row) -> Result<Self, StoreError> {
-        Ok(Self::read(reader, &target.id).await?.settled(target))
+    pub async fn read_effective(reader: &dyn Reader, target: &Row) -> Result<Self, StoreError> {
+        Ok(Self::read_stored(reader, &target.id).await?.resolve_pending(target))
     }
 
-    /// Like [`of`](Self::of), for a request that may replace the record. A damaged record becomes a scope that matches
-    /// no target, so that only `--take-over` accepts the target's present scope.
+    /// Like [`read_effective`](Self::read_effective), for a request that may replace the record. A damaged record
+    /// becomes a scope that matches no target, so that only `--take-over` accepts the target's present scope.
     ///
     /// # Errors
     /// The store fails.
-    pub async fn to_replace(reader: &dyn Reader, target: &Row) -> Result<Self, StoreError> {
+    pub async fn read_for_replacement(reader: &dyn Reader, target: &Row) -> Result<Self, StoreError> {
         match Self::parse(reader.object(&record_id(&target.id)).await?) {
-            Ok(record) => Ok(record.settled(target)),
+            Ok(record) => Ok(record.resolve_pending(target)),
             Err(error) => Ok(Self::new(Some(Scope::new(format!("the damaged record {}", error.id))))),
         }
     }
@@ -112,9 +116,10 @@ impl ScopeRecord {
         ObjectWrite::Delete { id: record_id(target) }
     }
 
-    /// The record that holds for a target's configuration, without a pending change. A deleted target has none.
+    /// Adopts the pending scope if the target has been reconfigured, and drops it otherwise. A deleted target gets the
+    /// empty record.
     #[must_use]
-    pub fn settled(self, target: &Row) -> Self {
+    pub fn resolve_pending(self, target: &Row) -> Self {
         target.current.as_ref().map_or_else(Self::default, |object| self.for_properties(&object.sent))
     }
 
@@ -122,7 +127,7 @@ impl ScopeRecord {
     /// and otherwise the present one.
     pub(crate) fn for_properties(self, target: &Stored) -> Self {
         match self.next {
-            Some(next) if next.after != config_digest(target) => Self::new(next.scope),
+            Some(next) if next.old_config_digest != config_digest(target) => Self::new(next.scope),
             _ => Self { next: None, ..self },
         }
     }
@@ -130,8 +135,10 @@ impl ScopeRecord {
     /// Announces the scope that the target has once its configuration is no longer the present one.
     #[must_use]
     pub fn until_reconfigured(self, target: &Row, scope: Option<Scope>) -> Self {
-        let next =
-            target.current.as_ref().map(|object| PendingScope { after: config_digest(&object.sent), scope });
+        let next = target
+            .current
+            .as_ref()
+            .map(|object| PendingScope { old_config_digest: config_digest(&object.sent), scope });
         Self { next, ..self }
     }
 
@@ -144,7 +151,8 @@ impl ScopeRecord {
             (Some(recorded), Ok(now)) if *recorded == now || now.is_empty() && self.allows_unknown => {
                 Standing::Same
             }
-            // An upgrade has given the provider its first settings, and the target uses none of them.
+            // `is_only_place` marks the scope of a provider without settings, whose targets all lead to one place. If
+            // an upgrade adds settings, the provider reports no scope, but a target that sets none has not moved.
             (Some(recorded), Ok(now))
                 if now.is_empty() && recorded.is_only_place() && sets_nothing(target) =>
             {
@@ -188,7 +196,7 @@ impl ScopeRecord {
     ) -> Result<(), DomainError> {
         let mut record = Self::parse(tx.get(&record_id(target))?)?;
         let place = match &mut record.next {
-            Some(next) if next.after != config_digest(properties) => &mut next.scope,
+            Some(next) if next.old_config_digest != config_digest(properties) => &mut next.scope,
             _ => &mut record.scope,
         };
         if place.is_some() {
@@ -205,7 +213,10 @@ impl ScopeRecord {
         Ok(Self {
             scope: scope.map(Scope::new),
             allows_unknown,
-            next: next.map(|next| PendingScope { after: next.after, scope: next.scope.map(Scope::new) }),
+            next: next.map(|next| PendingScope {
+                old_config_digest: next.after,
+                scope: next.scope.map(Scope::new),
+            }),
             original: Some(record.original),
         })
     }
@@ -216,8 +227,10 @@ impl ScopeRecord {
             return None;
         }
         let text = |scope: &Option<Scope>| scope.as_ref().map(|scope| scope.as_str().to_owned());
-        let next =
-            self.next.as_ref().map(|next| NextDoc { after: next.after.clone(), scope: text(&next.scope) });
+        let next = self
+            .next
+            .as_ref()
+            .map(|next| NextDoc { after: next.old_config_digest.clone(), scope: text(&next.scope) });
         let doc = ScopeDoc { scope: text(&self.scope), allows_unknown: self.allows_unknown, next };
         let mut object = doc.new_object(&record_id(target), Some(project));
         if let Some(original) = &self.original {
@@ -250,7 +263,8 @@ mod tests {
     #[test]
     fn an_announced_scope_holds_only_once_the_configuration_has_changed() {
         let at = |host: &str| Stored::Plain(json!({ "config": { "Host": host } }));
-        let next = PendingScope { after: config_digest(&at("old")), scope: Some(Scope::new("b")) };
+        let next =
+            PendingScope { old_config_digest: config_digest(&at("old")), scope: Some(Scope::new("b")) };
         let record = ScopeRecord { next: Some(next), ..ScopeRecord::new(Some(Scope::new("a"))) };
         assert_eq!(record.clone().for_properties(&at("old")), ScopeRecord::new(Some(Scope::new("a"))));
         assert_eq!(record.for_properties(&at("new")), ScopeRecord::new(Some(Scope::new("b"))));

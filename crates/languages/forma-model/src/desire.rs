@@ -214,8 +214,10 @@ impl Forma {
     /// Their Pkl schema does not mark them. `catalog` is called only if the forma has such resources. The same goes for a
     /// Kubernetes Secret in the class of custom resources.
     pub fn guard_credentials<C: Catalog>(&mut self, catalog: impl Fn() -> Arc<C>) {
-        for resource in
-            self.resources.iter_mut().filter(|resource| crate::platform::has(resource.type_name.as_str()))
+        for resource in self
+            .resources
+            .iter_mut()
+            .filter(|resource| crate::platform::is_platform_type(resource.type_name.as_str()))
         {
             if let Some(rules) = catalog().get(&resource.type_name) {
                 let places = rules.sensitive(&resource.properties);

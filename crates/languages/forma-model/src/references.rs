@@ -56,7 +56,7 @@ impl Envelope {
 
     /// The reference to the whole resource; `None` unless it names a resource and its type.
     pub fn of_whole_resource(self) -> Option<Self> {
-        let is_platforms = platform::has(platform::type_name(self.type_name.as_deref()?));
+        let is_platforms = platform::is_platform_type(platform::type_name(self.type_name.as_deref()?));
         let property = is_platforms.then(|| platform::ID.into());
         (self.is_of_resource() && self.label.is_some()).then_some(Self {
             property,
@@ -86,7 +86,7 @@ impl Envelope {
                 label: label.as_ref().into(),
             },
         };
-        let part = match (platform::has(type_name), property) {
+        let part = match (platform::is_platform_type(type_name), property) {
             // No property means `.res` itself, as in `dependsOn { bucket.res }`.
             (false, "") | (true, platform::ID) => RefPath::NativeId,
             (false, _) => RefPath::Property(path(property)),
@@ -127,7 +127,7 @@ pub(crate) fn envelope(reference: &Ref) -> Json {
     }
     match &reference.path {
         RefPath::Property(path) => put("$property", dotted(path).into()),
-        RefPath::NativeId if platform::has(type_name) => put("$property", platform::ID.into()),
+        RefPath::NativeId if platform::is_platform_type(type_name) => put("$property", platform::ID.into()),
         RefPath::NativeId | RefPath::Output(_) => {}
     }
     put("$visibility", if reference.visibility == Visibility::Opaque { "Opaque" } else { "Clear" }.into());

@@ -174,6 +174,7 @@ impl Kind for Database {
         &["name", "encoding", "collation", "characterType"]
     }
 
+    /// If the outcome of a create is unknown, the object is looked up by its name.
     fn capabilities(&self) -> TypeCapabilities {
         let lookup = LookupRule::ByNativeId(Path::of(["name"]));
         // Copying a template may take its time.

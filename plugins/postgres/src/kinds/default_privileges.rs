@@ -3,7 +3,7 @@
 use super::acl::{
     GrantTarget, PUBLIC, Privilege, PrivilegeSet, expects_nothing, grantee_oid, owner_keeps_privileges,
 };
-use super::{Kind, found_by};
+use super::{Kind, with_lookup_by};
 use crate::failure::Failure;
 use crate::id::Id;
 use crate::properties::{Change, read};
@@ -187,8 +187,9 @@ impl Kind for DefaultPrivileges {
         &["database", "owner", "schema", "objectType", "role"]
     }
 
+    /// If the outcome of a create is unknown, the object is looked up by these properties.
     fn capabilities(&self) -> TypeCapabilities {
-        found_by(&["database", "owner", "objectType", "role"])
+        with_lookup_by(&["database", "owner", "objectType", "role"])
     }
 
     fn check(&self, desired: &Json) -> Result<(), Failure> {
@@ -262,6 +263,7 @@ impl Kind for DefaultPrivileges {
     }
 
     /// Lists the default privileges, other than the owner's, that differ from PostgreSQL's own.
+    /// The query runs in each database. `parts` is the id without its first part, the database's name.
     fn list_query(&self) -> &'static str {
         "SELECT ARRAY[o.rolname::text, coalesce(n.nspname::text, ''), \
              CASE d.defaclobjtype WHEN 'r' THEN 'TABLES' WHEN 'S' THEN 'SEQUENCES' WHEN 'f' THEN 'FUNCTIONS' \

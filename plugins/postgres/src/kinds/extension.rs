@@ -1,7 +1,7 @@
 //! The resource type `POSTGRES::Database::Extension`: an installed extension, with its version and schema.
 
 use super::common::text_of;
-use super::{Kind, found_by};
+use super::{Kind, with_lookup_by};
 use crate::failure::Failure;
 use crate::id::Id;
 use crate::properties::{Change, read};
@@ -37,8 +37,9 @@ impl Kind for Extension {
         &["database", "name"]
     }
 
+    /// If the outcome of a create is unknown, the object is looked up by these properties.
     fn capabilities(&self) -> TypeCapabilities {
-        found_by(&["database", "name"])
+        with_lookup_by(&["database", "name"])
     }
 
     fn check(&self, desired: &Json) -> Result<(), Failure> {
@@ -102,6 +103,7 @@ impl Kind for Extension {
         session.run(&format!("DROP EXTENSION IF EXISTS {}", name.quoted())).await
     }
 
+    /// The query runs in each database. `parts` is the id without its first part, the database's name.
     fn list_query(&self) -> &'static str {
         "SELECT ARRAY[extname::text] AS parts, NULL AS parent FROM pg_extension"
     }

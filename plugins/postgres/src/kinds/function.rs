@@ -2,7 +2,7 @@
 
 use super::common::{set_comment, set_owner};
 use super::settings::{self, Settings};
-use super::{Kind, found_by};
+use super::{Kind, with_lookup_by};
 use crate::align::align;
 use crate::expression::{Expression, TypeText};
 use crate::failure::Failure;
@@ -263,8 +263,9 @@ impl Kind for Function {
         &["database", "schema", "name", "returns", "returnsSet"]
     }
 
+    /// If the outcome of a create is unknown, the object is looked up by these properties.
     fn capabilities(&self) -> TypeCapabilities {
-        found_by(&["database", "schema", "name", "arguments"])
+        with_lookup_by(&["database", "schema", "name", "arguments"])
     }
 
     fn check(&self, desired: &Json) -> Result<(), Failure> {
@@ -354,6 +355,7 @@ impl Kind for Function {
         session.run(&format!("DROP FUNCTION IF EXISTS {function}")).await
     }
 
+    /// The query runs in each database. `parts` is the id without its first part, the database's name.
     fn list_query(&self) -> &'static str {
         // Functions whose body is a text: not those in C, nor those of PostgreSQL or of extensions.
         "SELECT ARRAY[n.nspname::text, p.proname::text, oidvectortypes(p.proargtypes)] AS parts, \

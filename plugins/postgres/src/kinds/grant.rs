@@ -6,7 +6,7 @@ use super::acl::{
     GrantTarget, Privilege, PrivilegeSet, expects_nothing, grantee_oid, owner_keeps_privileges,
 };
 use super::securable::ObjectType;
-use super::{Kind, found_by};
+use super::{Kind, with_lookup_by};
 use crate::borrow;
 use crate::failure::Failure;
 use crate::id::Id;
@@ -194,8 +194,9 @@ impl Kind for Grant {
         &["database", "objectType", "schema", "object", "arguments", "role"]
     }
 
+    /// If the outcome of a create is unknown, the object is looked up by these properties.
     fn capabilities(&self) -> TypeCapabilities {
-        found_by(&["database", "objectType", "object", "role"])
+        with_lookup_by(&["database", "objectType", "object", "role"])
     }
 
     fn check(&self, desired: &Json) -> Result<(), Failure> {
@@ -291,6 +292,7 @@ impl Kind for Grant {
         found.change(session, PrivilegeSet::default()).await
     }
 
+    /// The query runs in each database. `parts` is the id without its first part, the database's name.
     fn list_query(&self) -> &'static str {
         // Not those that come with every new object, nor those within what PostgreSQL and extensions bring.
         "WITH s AS (SELECT oid, nspname FROM pg_namespace \

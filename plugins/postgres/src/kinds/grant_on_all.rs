@@ -180,6 +180,7 @@ impl Kind for GrantOnAll {
         &["database", "schema", "objectType", "role"]
     }
 
+    /// If the outcome of a create is unknown, the create is repeated.
     fn capabilities(&self) -> TypeCapabilities {
         // A repeated create changes nothing and gives the same answer, which is all that a token promises.
         TypeCapabilities { lookup: LookupRule::Token, ..TypeCapabilities::of_plugin() }
@@ -252,6 +253,7 @@ impl Kind for GrantOnAll {
         found.change(session, &PrivilegeSet::default()).await
     }
 
+    /// The query runs in each database. `parts` is the id without its first part, the database's name.
     fn list_query(&self) -> &'static str {
         // The roles that were granted something on an object of the schema.
         "SELECT DISTINCT ARRAY[n.nspname::text, o.kind, coalesce(r.rolname::text, 'public')] AS parts, \

@@ -147,8 +147,9 @@ pub(crate) fn kind(name: &str) -> Result<&'static dyn Kind, Failure> {
     found.copied().ok_or_else(|| Failure::invalid(format!("there is no type `{name}`")))
 }
 
-/// The capabilities of a type whose objects can be looked up by these properties, which together are unique.
-fn found_by(properties: &[&str]) -> TypeCapabilities {
+/// The default capabilities, with a lookup by these properties, which together are unique. The engine uses the lookup
+/// to find an object whose create has no known outcome.
+fn with_lookup_by(properties: &[&str]) -> TypeCapabilities {
     let lookup = LookupRule::ByUnique(properties.iter().map(|name| Path::of([*name])).collect());
     TypeCapabilities { lookup, ..TypeCapabilities::of_plugin() }
 }

@@ -1,7 +1,7 @@
 //! The resource type `POSTGRES::Database::Publication`: the tables and operations that logical replication publishes.
 
 use super::common::{set_comment, set_owner, text_of};
-use super::{Kind, found_by};
+use super::{Kind, with_lookup_by};
 use crate::expression::Expression;
 use crate::failure::Failure;
 use crate::id::Id;
@@ -86,12 +86,12 @@ impl Properties {
     }
 
     /// The publication as SQL names it: `PUBLICATION "name"`.
-    fn object(&self) -> String {
+    fn sql_name(&self) -> String {
         format!("PUBLICATION {}", self.name.quoted())
     }
 
-    /// The objects, as they follow FOR and SET; empty if there are none.
-    fn objects(&self) -> String {
+    /// The published tables and schemas, as they follow `FOR` and `SET`; empty if there are none.
+    fn members_clause(&self) -> String {
         let tables: Vec<_> = self.tables.iter().flatten().map(Table::sql).collect();
         let schemas: Vec<_> = self.schemas.iter().flatten().map(Name::quoted).collect();
         let parts = [("TABLE", tables), ("TABLES IN SCHEMA", schemas)];
@@ -104,12 +104,12 @@ impl Properties {
 
     /// The `CREATE PUBLICATION` statement, under the quoted `name`.
     fn create(&self, name: &str) -> String {
-        let objects = self.objects();
+        let members = self.members_clause();
         let mut sql = format!("CREATE PUBLICATION {name}");
         if self.all_tables == Some(true) {
             sql.push_str(" FOR ALL TABLES");
-        } else if !objects.is_empty() {
-            add(&mut sql, format_args!(" FOR {objects}"));
+        } else if !members.is_empty() {
+            add(&mut sql, format_args!(" FOR {members}"));
         }
         let options = options(self.publish.as_deref(), self.publish_via_partition_root);
         if options.is_empty() { sql } else { format!("{sql} WITH ({options})") }
@@ -156,6 +156,7 @@ impl Kind for Publication {
         "POSTGRES::Database::Publication"
     }
 
+    /// The id consists of the database's name and the publication's.
     fn id_part_count(&self) -> usize {
         2
     }
@@ -164,8 +165,9 @@ impl Kind for Publication {
         &["database", "name", "allTables"]
     }
 
+    /// If the outcome of a create is unknown, the object is looked up by these properties.
     fn capabilities(&self) -> TypeCapabilities {
-        found_by(&["database", "name"])
+        with_lookup_by(&["database", "name"])
     }
 
     fn check(&self, desired: &Json) -> Result<(), Failure> {
@@ -175,8 +177,8 @@ impl Kind for Publication {
     async fn create(&self, session: &Session, change: &Change<'_>) -> Result<Id, Failure> {
         let declared = Properties::read(change.desired)?;
         session.run(&declared.create(&declared.name.quoted())).await?;
-        set_owner(session, &declared.object(), declared.owner.as_ref(), None).await?;
-        set_comment(session, &declared.object(), change, declared.comment.as_ref(), None).await?;
+        set_owner(session, &declared.sql_name(), declared.owner.as_ref(), None).await?;
+        set_comment(session, &declared.sql_name(), change, declared.comment.as_ref(), None).await?;
         Ok(Id::of([declared.database.as_str(), declared.name.as_str()]))
     }
 
@@ -231,18 +233,18 @@ impl Kind for Publication {
         change: &Change<'_>,
     ) -> Result<(), Failure> {
         let declared = Properties::read(change.desired)?;
-        let object = declared.object();
+        let object = declared.sql_name();
         // Whether a property is declared, or its declaration has just been removed.
         let touched = |name| change.wanted(name, change.desired.get(name), &Json::Null).is_some();
         if touched("tables") || touched("schemas") {
-            let objects = declared.objects();
-            // `SET` needs at least one object, so the current ones are dropped one by one.
-            if objects.is_empty() {
-                for sql in drops(&object, current)? {
+            let members = declared.members_clause();
+            // `SET` needs at least one member, so the current ones are dropped one by one.
+            if members.is_empty() {
+                for sql in drop_member_statements(&object, current)? {
                     session.run(&sql).await?;
                 }
             } else {
-                session.run(&format!("ALTER {object} SET {objects}")).await?;
+                session.run(&format!("ALTER {object} SET {members}")).await?;
             }
         }
         let all = vec![Operation::Insert, Operation::Update, Operation::Delete, Operation::Truncate];
@@ -261,13 +263,14 @@ impl Kind for Publication {
         session.run(&format!("DROP PUBLICATION IF EXISTS {}", name.quoted())).await
     }
 
+    /// The query runs in each database. `parts` is the id without its first part, the database's name.
     fn list_query(&self) -> &'static str {
         "SELECT ARRAY[pubname::text] AS parts, NULL AS parent FROM pg_publication"
     }
 }
 
 /// The statements that take everything out of a publication.
-fn drops(object: &str, current: &Json) -> Result<Vec<String>, Failure> {
+fn drop_member_statements(object: &str, current: &Json) -> Result<Vec<String>, Failure> {
     let name =
         |text: Option<&str>| Name::try_from(text.unwrap_or_default().to_owned()).map_err(Failure::invalid);
     let mut sql = Vec::new();

@@ -166,6 +166,7 @@ impl Kind for Role {
         &["name"]
     }
 
+    /// If the outcome of a create is unknown, the object is looked up by its name.
     fn capabilities(&self) -> TypeCapabilities {
         let lookup = LookupRule::ByNativeId(Path::of(["name"]));
         // A role cannot be dropped while it owns or may use anything, so a renamed role is created first.

@@ -1,7 +1,7 @@
 //! The resource type `POSTGRES::Database::Schema`: a schema with its owner and comment.
 
 use super::common::{set_comment, set_owner};
-use super::{Kind, found_by, irreplaceable};
+use super::{Kind, irreplaceable, with_lookup_by};
 use crate::failure::Failure;
 use crate::id::Id;
 use crate::properties::{Change, read};
@@ -43,8 +43,9 @@ impl Kind for Schema {
         &["database", "name"]
     }
 
+    /// If the outcome of a create is unknown, the object is looked up by these properties.
     fn capabilities(&self) -> TypeCapabilities {
-        irreplaceable(found_by(&["database", "name"]), "a schema")
+        irreplaceable(with_lookup_by(&["database", "name"]), "a schema")
     }
 
     fn check(&self, desired: &Json) -> Result<(), Failure> {
@@ -87,6 +88,7 @@ impl Kind for Schema {
         session.run(&format!("DROP SCHEMA IF EXISTS {}", name.quoted())).await
     }
 
+    /// The query runs in each database. `parts` is the id without its first part, the database's name.
     fn list_query(&self) -> &'static str {
         // The schemas of temporary tables are left out, since they come and go.
         "SELECT ARRAY[nspname::text] AS parts, NULL AS parent FROM pg_namespace \

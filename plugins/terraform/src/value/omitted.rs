@@ -24,8 +24,8 @@ pub(crate) fn redacted(block: &Block, state: &Value, hidden: &SecretPatterns) ->
     properties
 }
 
-/// Names the secrets that differ from those of the stored state. This serves an object whose last response, from an earlier
-/// release, has no stand-ins to compare with.
+/// Lists in `properties` the secrets that differ from those of the stored state. It is needed if an object's last
+/// response was recorded by an earlier release of Formwork, and so has no stand-ins to compare with.
 pub(crate) fn report_changes(block: &Block, stored: &Value, hidden: &SecretPatterns, properties: &mut Json) {
     if let Some(changed) = changed(&stand_ins(block, stored, hidden), &properties[OMITTED_SECRETS]) {
         properties[CHANGED_SECRETS] = changed;

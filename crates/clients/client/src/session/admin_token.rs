@@ -25,10 +25,12 @@ pub(super) async fn register(
     };
     let home = Home { id: id.text.clone(), is_new: id.is_new, place, host: Some(host), path: Some(path) };
     let mut token = directory.admin_token()?;
+    // `None` if the token is already registered.
     let mut registration = control.tokens().register(&token, &home).await?;
     if registration == Some(Registration::Revoked) {
         token = directory.renew_admin_token()?;
-        // The directory's own record is gone, so any record in the same place is another directory's.
+        // A new directory takes over the record of an earlier one in the same place, whose token then stops working.
+        // `is_new: false` prevents that: this directory's own record is gone, so any such record is another one's.
         registration = control.tokens().register(&token, &Home { is_new: false, ..home }).await?;
         context.notify(Notice::AdminTokenRenewed(&directory.admin_token_file()));
     }

@@ -237,7 +237,7 @@ impl Calls {
 
     /// Reads the scope that is recorded for a target's current properties.
     async fn scope_record(&self, target: &StoredTarget) -> Result<ScopeRecord, Misplaced> {
-        let record = ScopeRecord::read(&*self.store.reader(), &target.row).await;
+        let record = ScopeRecord::read_stored(&*self.store.reader(), &target.row).await;
         Ok(record.map_err(|error| Misplaced::unstored(&error))?.for_properties(&target.sent))
     }
 }
@@ -256,7 +256,7 @@ impl Observer {
         for (name, stack) in used {
             let Some(target) = target_row(request.targets.iter(), stack, name) else { continue };
             checks.push(async move {
-                let record = match ScopeRecord::of(&*self.store.reader(), target).await {
+                let record = match ScopeRecord::read_effective(&*self.store.reader(), target).await {
                     Ok(record) => record,
                     Err(error) => return Some((name.clone(), Misplaced::unstored(&error))),
                 };

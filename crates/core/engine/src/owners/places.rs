@@ -245,7 +245,7 @@ impl OwnerSearch {
             return Ok(scope.clone());
         }
         let reader = self.observer.store.reader();
-        let mut scope = ScopeRecord::of(&*reader, target).await?.scope;
+        let mut scope = ScopeRecord::read_effective(&*reader, target).await?.scope;
         if scope.is_none() {
             if !may_ask {
                 // Not remembered: another row of that target may be within reach.

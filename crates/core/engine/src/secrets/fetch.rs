@@ -106,7 +106,7 @@ impl SecretFetcher<'_> {
             return Ok(());
         }
         let TargetLocation::Target(target) = location else { return Ok(()) };
-        let record = ScopeRecord::read(&*self.store.reader(), &target.row).await;
+        let record = ScopeRecord::read_stored(&*self.store.reader(), &target.row).await;
         let record = record.map_err(|error| unreadable(&error))?.for_properties(&target.sent);
         if record.scope.is_none() {
             return Ok(());

@@ -49,7 +49,8 @@ impl Walk<'_, '_, '_> {
         let stack = self.label_of(value, "stack")?;
         let target = self.label_of(value, "target")?;
         // Platform resources and generators have no target, which the empty label stands for.
-        let needs_none = crate::platform::has(schema.type_name.as_str()) || is_generator(&schema.type_name);
+        let needs_none =
+            crate::platform::is_platform_type(schema.type_name.as_str()) || is_generator(&schema.type_name);
         let target = target.or_else(|| needs_none.then(Arc::default));
         let target = target.or_else(|| {
             let (namespace, _) = schema.type_name.as_str().split_once("::")?;

@@ -7,7 +7,7 @@ mod review;
 mod widening;
 
 use super::common::{set_comment, set_owner};
-use super::{Kind, found_by, irreplaceable};
+use super::{Kind, irreplaceable, with_lookup_by};
 use crate::call::Call;
 use crate::failure::Failure;
 use crate::id::Id;
@@ -35,13 +35,14 @@ impl Kind for Table {
         &["database", "schema"]
     }
 
+    /// If the outcome of a create is unknown, the object is looked up by these properties.
     fn capabilities(&self) -> TypeCapabilities {
         let capabilities = TypeCapabilities {
             // An index of a large table takes its time.
             timeout_millis: 300_000,
             // A rename returns another id.
             replacement: Replacement::Discovered,
-            ..found_by(&["database", "schema", "name"])
+            ..with_lookup_by(&["database", "schema", "name"])
         };
         irreplaceable(capabilities, "a table")
     }
@@ -135,6 +136,7 @@ impl Kind for Table {
         session.run(&format!("DROP TABLE IF EXISTS {}", qualified(&name(1)?, &name(2)?))).await
     }
 
+    /// The query runs in each database. `parts` is the id without its first part, the database's name.
     fn list_query(&self) -> &'static str {
         // Ordinary tables that somebody made: not those of PostgreSQL, of extensions, or of partitions.
         "SELECT ARRAY[n.nspname::text, c.relname::text] AS parts, n.nspname::text AS parent \

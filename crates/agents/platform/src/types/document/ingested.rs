@@ -1,5 +1,8 @@
 //! Documents whose text comes from an uploaded file. The agent runtime extracts it; these functions keep the
 //! document, its file, its chunks and its queue entry in step.
+//!
+//! A stored document has its user's `properties`, and a *system part*: the map `system`, with the platform's own
+//! bookkeeping. A *sealed* property is an encrypted secret, and `key` is the installation's encryption key.
 
 use super::{CONTENT, FILE_ID, chunks, config_of, file, text_of, write_chunks};
 use crate::automation::queue::{self, Kind};
@@ -16,7 +19,7 @@ use formwork_store_core::{DomainError, DomainTx, NewObject, StoredObject, Unread
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, json};
 
-/// Where the system part has the [`Ingestion`].
+/// The key of the [`Ingestion`] in a document's system part.
 const STATE: &str = "ingestion";
 /// All chunks are written in one transaction, so their number and bytes are limited.
 const MOST_CHUNKS: usize = 20_000;
@@ -122,7 +125,7 @@ impl Ingestion {
     }
 }
 
-/// Checks some properties of a document.
+/// Validates the given properties of a document. Required ones may be missing.
 pub(crate) fn check(catalog: &PlatformCatalog, properties: &Json) -> Result<(), DomainError> {
     let entry = catalog.require("document")?;
     let mut findings = Findings::default();
@@ -189,8 +192,8 @@ pub(super) fn place(stored: &mut Document, path: Option<&str>) {
     file::put_path(&mut stored.system, path.as_deref());
 }
 
-/// Gives a document its text, in which a form feed ends a page, and cuts it by `changes`, which are its other
-/// new properties. A refusal has written nothing.
+/// Stores a document's extracted text and the property values in `changes`, then splits the text into chunks with the
+/// resulting chunk settings. A form feed in the text ends a page. If validation fails, nothing has been written.
 pub(crate) fn finish(
     tx: &mut dyn DomainTx,
     catalog: &PlatformCatalog,

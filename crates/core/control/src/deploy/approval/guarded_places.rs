@@ -128,7 +128,7 @@ impl Approvals {
     pub(in crate::deploy) async fn stored_place(&self, target: &Row) -> Result<Place, ControlError> {
         let Some(object) = &target.current else { return Ok(Place::default()) };
         let mut place = Place::of(&Config::stored(&object.sent), self.locator.catalog.hints());
-        place.scope = match ScopeRecord::of(&*self.reader, target).await {
+        place.scope = match ScopeRecord::read_effective(&*self.reader, target).await {
             // A damaged scope record must not block the takeover that repairs it. The address is still compared.
             Err(StoreError::Object(DomainError::Unreadable(_))) => None,
             record => record?.scope.map(|scope| scope.to_string()),

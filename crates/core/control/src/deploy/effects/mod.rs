@@ -4,8 +4,8 @@
 //! permission each needs. [`Clearance::authorise`] is the one place that checks them.
 //!
 //! **Architecture invariant:** the functions of the pipeline that connect to a target, finish a plan or start one take
-//! a [`Clearance`], which only [`EffectAuthoriser::authorise`] creates. The first guard derives the effects again from the
-//! plan.
+//! a [`Clearance`], which only [`EffectAuthoriser::authorise`] creates. The first guard derives the effects again from
+//! the plan.
 //!
 //! An effect is *covered* once it is authorised and added to the clearance. A *formation* is a deployed template.
 

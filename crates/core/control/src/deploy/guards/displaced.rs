@@ -108,7 +108,7 @@ impl<'a> TargetChange<'a> {
         let assessor = context.assessor;
         let digest = |value: &Json| assessor.key.digest(&canonical_bytes(value));
         let unset = digest(&Json::Null);
-        let record = ScopeRecord::to_replace(&*assessor.reader, target).await?;
+        let record = ScopeRecord::read_for_replacement(&*assessor.reader, target).await?;
         let scope = record.scope.as_ref().and_then(known);
         let arrival = match places.found.get(target.label.as_str()) {
             Some(PlaceFinding::Arrived(arrival)) => Some(arrival),

@@ -80,7 +80,7 @@ impl Locator {
             }
             let step = plan.steps.iter().find(|step| configures(step) && step.label.as_str() == name);
             if let Some(target) = rows.iter().find(|row| is_target_named(row, name)) {
-                let before = ScopeRecord::to_replace(&*self.reader, target).await?;
+                let before = ScopeRecord::read_for_replacement(&*self.reader, target).await?;
                 let (mut after, next) = with_arrival(before.clone(), arrival);
                 if step.is_some() && (is_released || next.is_some()) {
                     after = after.until_reconfigured(target, next);
@@ -141,7 +141,7 @@ pub(crate) async fn scope_records(
         if target.current.is_none() {
             writes.push(Displacements::deletion(&target.id));
         }
-        let stored = match ScopeRecord::read(reader, &target.id).await {
+        let stored = match ScopeRecord::read_stored(reader, &target.id).await {
             // A damaged record must not keep the operation from ending. It stays as long as its target does.
             Err(StoreError::Object(DomainError::Unreadable(error))) => {
                 tracing::warn!("{error}");
@@ -152,7 +152,7 @@ pub(crate) async fn scope_records(
             }
             stored => stored?,
         };
-        let settled = stored.clone().settled(target);
+        let settled = stored.clone().resolve_pending(target);
         if settled != stored {
             writes.extend(settled.writes(&ending.plan.project, &target.id));
         }

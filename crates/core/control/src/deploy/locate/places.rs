@@ -256,9 +256,9 @@ impl Locator {
     /// A target's record. A damaged one is an error, unless a takeover replaces it.
     async fn scope_record(&self, target: &Row, take_over: bool) -> Result<ScopeRecord, StoreError> {
         if take_over {
-            ScopeRecord::to_replace(&*self.reader, target).await
+            ScopeRecord::read_for_replacement(&*self.reader, target).await
         } else {
-            ScopeRecord::of(&*self.reader, target).await
+            ScopeRecord::read_effective(&*self.reader, target).await
         }
     }
 

@@ -391,7 +391,7 @@ pub(crate) fn is_target_named(row: &Row, name: &str) -> bool {
 
 /// The scope that was last recorded for a target.
 pub(crate) async fn recorded(reader: &dyn Reader, target: &RowId) -> Result<Option<Scope>, StoreError> {
-    Ok(ScopeRecord::read(reader, target).await?.scope)
+    Ok(ScopeRecord::read_stored(reader, target).await?.scope)
 }
 
 /// The scope that a plugin reports now, unless it is empty or the target cannot be reached.

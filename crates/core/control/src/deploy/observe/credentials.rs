@@ -66,7 +66,7 @@ impl Observer {
             {
                 self.host.check_host_access(clearance, desired, rows, &[], true).await?;
                 let endpoint = Endpoint { row: target.clone(), secrets };
-                let record = ScopeRecord::of(&*self.reader, target).await?;
+                let record = ScopeRecord::read_effective(&*self.reader, target).await?;
                 let finding = self.locator.find(&desired.project, target, &record, Some(&endpoint)).await?;
                 if (record.scope.is_none() || matches!(finding, PlaceFinding::Same))
                     && self

@@ -135,7 +135,7 @@ impl Importer {
 impl Locator {
     /// Checks a stored target, if it has a record to compare with.
     async fn find_recorded(&self, project: &ProjectId, target: &Row) -> Result<PlaceFinding, ControlError> {
-        let record = ScopeRecord::of(&*self.reader, target).await?;
+        let record = ScopeRecord::read_effective(&*self.reader, target).await?;
         if record.scope.is_none() || !Law::Place.is_enforced() {
             return Ok(PlaceFinding::Same);
         }

@@ -115,14 +115,18 @@ pub(crate) fn entry(listed @ (stack, row): &ListedRow) -> StateEntry {
 
 /// A row as the planner must see it to forget it: every object is retained, and no earlier call is left to settle.
 fn retained(mut row: Row) -> Row {
+    // An intent records a provider call whose outcome is unknown. If the row has no object yet, assume that the call
+    // created one.
     if let Some(intent) = row.intent.take() {
         row.current.get_or_insert_with(|| Object {
             native_id: intent.native_id.unwrap_or_else(|| NativeId::new("")),
             type_name: intent.type_name,
             target: intent.target,
             deletion_policy: DeletionPolicy::Retain,
+            // No response (`echo`) was recorded, so the properties that were sent stand in for it.
             echo: intent.sent.clone(),
             sent: intent.sent,
+            // The object has never been read, so it has no drift, and no digests of earlier secrets (`kept_marks`).
             observed: None,
             drifted_since: None,
             kept_marks: std::collections::BTreeMap::new(),
@@ -136,11 +140,16 @@ fn retained(mut row: Row) -> Row {
     row
 }
 
-/// The warning for a content that only the state knows to be secret, and which the discovery of others would therefore read.
+/// Warns if forgetting a row would expose a secret in its object's content, such as the text of a file.
+///
+/// The plugin got the content as plain text, so only this row records that it is secret. Without the row, discovery
+/// (the scan for unmanaged objects) in any project can read and store it. There is no warning if the object's Unix
+/// permissions let only its owner read it.
 fn exposed_content(row: &Row, hints: &PluginHints) -> Option<Diagnostic> {
     let object = row.current.as_ref()?;
     let is_secret =
         |path: &Path| matches!(object.sent.at(path), Some(Stored::Leaf(leaf)) if leaf.digest().is_some());
+    // A content hint names the properties that hold an object's content. `echo` is the provider's last response.
     let content = hints.contents(&object.type_name).iter().find(|content| {
         content.property_paths().iter().any(is_secret) && !content.is_owner_only(&object.echo)
     })?;
@@ -276,7 +285,10 @@ impl State {
         let effects = Effects::on_stacks(stacks.clone());
         let p = &self.pipeline.authoriser.authorise(p, &project, Purpose::Destroy, effects).await?;
         let known = self.stacks.stacks_labelled(&project, &stacks).await?;
+        // Use the plugin versions that these stacks were last applied with.
         self.pipeline.versions.follow(known.iter().map(|stack| stack.id.clone()).collect()).await?;
+        // Reject stacks that were applied from another project directory or environment, unless the request takes them
+        // over. A removal is checked like a reconcile; `None`, because it has no forma (Pkl source).
         let mut warnings =
             Origin::of(&request.options).check(Mode::Reconcile, &NamedStack::docs(&known), None)?;
         let going: BTreeSet<RowId> = chosen.iter().map(|(_, row)| row.id.clone()).collect();
@@ -309,6 +321,7 @@ impl State {
         prepared
             .rows
             .extend(all.into_iter().flat_map(|(_, rows)| rows).filter(|row| going.contains(&row.id)));
+        // Add the removals of single objects, except from groups that are removed as a whole.
         objects.retain(|named| !going.contains(&named.group.1.id));
         Box::pin(self.add_removals(p, &objects, &mut prepared)).await?;
         prepared.hash = prepared.plan.hash();

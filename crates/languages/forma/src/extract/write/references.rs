@@ -168,7 +168,7 @@ impl ValueWriter<'_, '_> {
         };
         let path = match &to.path {
             RefPath::Property(path) => path,
-            RefPath::NativeId if type_name.is_some_and(|name| platform::has(name.as_str())) => {
+            RefPath::NativeId if type_name.is_some_and(|name| platform::is_platform_type(name.as_str())) => {
                 &Path::of([platform::ID])
             }
             RefPath::NativeId => &Path::root(),
@@ -220,7 +220,7 @@ impl ValueWriter<'_, '_> {
         let mut say =
             |name: &str, value| members.push(Member::from(MemberKind::Property(name.into(), value)));
         say("label", Code::text(label));
-        let prefix = if platform::has(type_name) { platform::PREFIX } else { "" };
+        let prefix = if platform::is_platform_type(type_name) { platform::PREFIX } else { "" };
         say("type", Code::text(format!("{prefix}{type_name}")));
         say("stack", Code::text(stack));
         if !path.segments().is_empty() {
