@@ -117,7 +117,7 @@ fn large_values(report: &mut String, binary: &Path, kilobytes: usize) -> Result<
     let mut command = Command::new(binary);
     command.args(APPLY).current_dir(project.home.path()).env_clear().env("HOME", project.home.path());
     let [own, plugin] = peak_memory(command)?;
-    // Check that the files exist, since a failed apply would also need little memory.
+    // The figure counts only if the apply has created every file.
     for file in 1..=LARGE_FILES {
         let path = project.home.path().join(format!("f{file}"));
         fs::metadata(&path).map_err(file_error(&path))?;

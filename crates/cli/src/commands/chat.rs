@@ -86,7 +86,7 @@ async fn agent_id(client: &Client, arguments: &Chat) -> Result<String, CommandEr
         [one] => Ok(one.clone()),
         [] => Err(CommandError::Unavailable(format!(
             "no agent is named `{name}`; run `{} list-agents`",
-            crate::ui::hint::program()
+            ui::hint::program()
         ))),
         _ => Err(CommandError::Argument(format!(
             "several agents are named `{name}`; use one of {}",

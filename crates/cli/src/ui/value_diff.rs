@@ -260,7 +260,7 @@ impl DiffWriter {
     fn write_nested(&mut self, old: &Value, new: &Value, unordered: bool, indent: usize) {
         match (old, new) {
             (Value::Object(was), Value::Object(is)) if members(new).is_some() => {
-                self.write_object(was, is, indent)
+                self.write_object(was, is, indent);
             }
             (Value::Array(old), Value::Array(new)) if unordered => self.write_set(old, new, indent),
             (Value::Array(old), Value::Array(new)) => self.write_list(old, new, indent),
