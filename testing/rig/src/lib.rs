@@ -4,6 +4,7 @@
 //! `cargo xtask rig` installs them. Every server listens on loopback and ends with the process that started it, even after
 //! a SIGKILL. A test passes the result of a constructor to [`or_skip`].
 
+mod aws;
 mod cluster;
 mod console;
 mod delay;
@@ -17,6 +18,7 @@ mod sign_on;
 mod sweep;
 mod terraform;
 
+pub use aws::copy_aws_plugin;
 pub use cluster::Cluster;
 pub use console::console_tests;
 pub use environment::close_environment;

@@ -1,6 +1,6 @@
 //! A Formwork project with providers, in a home of its own and a closed environment.
 
-use crate::{RigError, Terraform, close_environment};
+use crate::{RigError, Terraform, close_environment, copy_aws_plugin};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -33,6 +33,15 @@ impl Project {
                 project.command(&format!("provider add hashicorp/{name} --mirror")).arg(&mirror),
             )?;
         }
+        Ok(project)
+    }
+
+    /// Makes a project that has the AWS provider, from the installation that [`copy_aws_plugin`] shares.
+    pub fn with_aws(formwork: &Path, variables: &[(&'static str, String)]) -> Result<Self, RigError> {
+        let project = Self::new(formwork, &[], variables)?;
+        copy_aws_plugin(formwork, project.home())?;
+        let mirror = Terraform::locate()?.mirror();
+        crate::output_of(project.command("provider add hashicorp/aws --mirror").arg(mirror))?;
         Ok(project)
     }
 

@@ -11,7 +11,7 @@ mod page;
 use crate::common::{Home, PATIENCE, finish_within};
 use crate::plugins::processes::{repository, script, write_program};
 use formwork_example_handler::{Options, Service, router};
-use formwork_rig::{Part, Terraform, close_environment, or_skip};
+use formwork_rig::{Part, Terraform, close_environment, copy_aws_plugin, or_skip};
 use formwork_store::testing::TestPostgres;
 use formwork_test_server::{RouterServer, free_port};
 use page::Page;
@@ -28,6 +28,8 @@ const SERVER: &str = "127.0.0.1:5047";
 
 /// A page that starts this program needs the AWS provider too.
 const EMULATOR: &str = "moto_server";
+
+const AWS_PROVIDER: &str = "hashicorp/aws";
 
 /// The emulator's port in the pages, which is replaced too.
 const EMULATOR_PORT: &str = "5000";
@@ -102,7 +104,7 @@ fn shell_for(page: &Page, site: &Site<'_>) -> Option<Command> {
     let mut needs: Vec<&str> = page.needs.iter().map(String::as_str).collect();
     if page.script.contains(EMULATOR) {
         path.push(or_skip(Part::Moto.locate())?.join("bin"));
-        needs.push("hashicorp/aws");
+        needs.push(AWS_PROVIDER);
     }
     if let Some(server) = site.postgres {
         bash.env("PGHOST", server.directory());
@@ -120,6 +122,9 @@ fn shell_for(page: &Page, site: &Site<'_>) -> Option<Command> {
             // No registry can be reached, so the page must find its provider installed.
             provider => {
                 let mirror = or_skip(Terraform::locate())?.mirror();
+                if provider == AWS_PROVIDER {
+                    or_skip(copy_aws_plugin(Path::new(env!("CARGO_BIN_EXE_formwork")), home))?;
+                }
                 let mut add = site.home.command(&["provider", "add", provider, "--mirror"]);
                 close_environment(&mut add, home).arg(mirror);
                 finish_within(add.spawn().expect("it starts"), PATIENCE * 4).ok();
@@ -206,22 +211,7 @@ fn every_command_of_the_readme_the_tutorials_and_the_examples_works() {
 fn the_aws_tutorials_work_against_the_emulator() {
     let pages: Vec<PathBuf> = walkthroughs().into_iter().filter(|file| needs_emulator(file)).collect();
     assert!(!pages.is_empty());
-    let mut failures = Vec::new();
-    let mut previous: Option<Home> = None;
-    for file in &pages {
-        let home = Home::called("formwork");
-        // Installing the provider takes a minute of processor time, so each home hands it on to the next.
-        if let Some(installed) = previous.as_ref().map(|home| home.data().join("plugins"))
-            && installed.exists()
-        {
-            fs::create_dir_all(home.data()).expect("created");
-            fs::rename(installed, home.data().join("plugins")).expect("moved");
-        }
-        let site = Site { home: &home, directory: home.path(), handler: HANDLER, postgres: None };
-        failures.extend(run_page(file, &site));
-        previous = Some(home);
-    }
-    assert_none(failures.into_iter());
+    assert_none(pages.iter().filter_map(|file| run_alone(file, None)));
 }
 
 #[test]
