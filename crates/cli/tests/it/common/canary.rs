@@ -2,6 +2,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
@@ -21,9 +22,22 @@ fn spellings(canary: &str) -> Vec<Vec<u8>> {
 
 /// The canaries that some bytes hold, however they are spelled.
 pub fn found(canaries: &[&'static str], bytes: &[u8]) -> Vec<&'static str> {
-    let contains = |part: &[u8]| bytes.windows(part.len()).any(|window| window == part);
-    let is_in = |canary: &&&str| spellings(canary).iter().any(|spelling| contains(spelling));
-    canaries.iter().filter(is_in).copied().collect()
+    // The tests are unoptimised and search megabytes, so one pass looks for all spellings.
+    let mut by_first_byte: [Vec<(&str, Vec<u8>)>; 256] = [const { Vec::new() }; 256];
+    for &canary in canaries {
+        for spelling in spellings(canary) {
+            by_first_byte[usize::from(spelling[0])].push((canary, spelling));
+        }
+    }
+    let mut present = BTreeSet::new();
+    for (at, &byte) in bytes.iter().enumerate() {
+        for (canary, spelling) in &by_first_byte[usize::from(byte)] {
+            if bytes[at..].starts_with(spelling) {
+                present.insert(*canary);
+            }
+        }
+    }
+    canaries.iter().copied().filter(|canary| present.contains(canary)).collect()
 }
 
 /// The canaries that the files of a directory hold, with the files.
