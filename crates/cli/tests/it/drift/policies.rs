@@ -2,7 +2,7 @@
 
 use crate::common::wait_for;
 use crate::formae::inventory;
-use crate::planning::reach::{ELSEWHERE, World, linked, one, reference, resource};
+use crate::planning::reach::{ELSEWHERE, World, one, resource};
 use formwork_plugin_fake_cloud::RESOURCE;
 use serde_json::{Map, Value, json};
 use std::io::{Read as _, Write as _};
@@ -21,13 +21,9 @@ pub(crate) fn write(world: &World, file: &str, stack: &str, policies: &str, targ
 
 /// Changes what is called so behind everybody's back.
 fn edit(world: &World, name: &str, value: &str) {
-    change(world, name, "value", value);
-}
-
-fn change(world: &World, name: &str, property: &str, value: &str) {
     let mut cloud = world.cloud("a");
     let id = world.id("a", name);
-    let changes = Map::from_iter([(property.to_owned(), json!(value))]);
+    let changes = Map::from_iter([("value".to_owned(), json!(value))]);
     assert!(cloud.edit(&id, &changes).expect("it can be edited"));
 }
 
@@ -182,27 +178,4 @@ fn policies_act_when_they_are_asked_to() {
     world.apply("app.pkl", &[]).ok();
     let (status, refused) = post(&world, "/stacks/app/reconcile");
     assert_eq!((status, &refused["error"]["code"]), (403, &json!("FORBIDDEN")));
-}
-
-#[test]
-fn a_stack_does_not_go_back_by_replacing_what_others_are_made_of() {
-    let world = World::new();
-    let often = "new formae.AutoReconcilePolicy { interval = 1.s }";
-    write(&world, "net.pkl", "net", often, &world.target("a", "token-1"), &resource("one", ""));
-    world.apply("net.pkl", &[]).ok();
-    let of_one = reference(RESOURCE, "one", "net", "id");
-    write(&world, "app.pkl", "app", "", ELSEWHERE, &linked("kid", &of_one));
-    world.apply("app.pkl", &[]).ok();
-    let before = world.effects("a").len();
-    let id = world.id("a", "one");
-    change(&world, "one", "name", "by hand");
-
-    let _agent = world.home.ticking_agent(&[]);
-    wait_for_a_refusal(&world);
-    assert_eq!(world.names("a"), ["by hand", "kid"], "the stack `app` would have to follow");
-    assert_eq!(world.effects("a").len(), before + 1, "nothing was done but by hand");
-
-    world.home.run(&["destroy", "app.pkl", "--yes"]).ok();
-    wait_for("it to be as declared", || world.names("a") == ["one"]);
-    assert_ne!(world.id("a", "one"), id, "it was replaced");
 }

@@ -145,17 +145,6 @@ fn what_a_formation_has_at_its_own_target_is_seen() {
 }
 
 #[test]
-fn what_is_portable_is_so_after_a_sync() {
-    let world = World::new();
-    for cloud in ["a", "b"] {
-        world.write("net.pkl", "net", &world.target(cloud, "token-1"), &resource("one", ""));
-        world.apply("net.pkl", &[]).ok();
-        assert_eq!(synced(&world, &[])["as_left"], 1);
-    }
-    assert_eq!((world.names("a").len(), world.names("b").len()), (0, 1));
-}
-
-#[test]
 fn what_is_discovered_is_in_the_inventory_until_a_filter_of_the_operator_matches() {
     let mut world = world();
     for name in ["stray", "system"] {

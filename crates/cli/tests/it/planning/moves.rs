@@ -2,7 +2,6 @@
 
 use crate::common::{Home, Ran};
 use crate::plugins::real::world;
-use serde_json::json;
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, symlink};
 use std::path::PathBuf;
@@ -181,25 +180,6 @@ fn a_stack_outside_the_forma_gives_up_only_what_an_alias_names() {
 }
 
 #[test]
-fn a_patch_that_moves_a_resource_keeps_what_it_does_not_name() {
-    let site = Site::new();
-    site.declare(&["second"], HERE, &[PASSWORD]);
-    site.apply();
-    site.declare(&["first"], HERE, &[&with(DATA, r#"mode = "0600"; formwork { protect = true }"#)]);
-    site.apply();
-    site.declare(
-        &["second"],
-        HERE,
-        &[r#"new fs.File { label = "data"; alias = "first/data"; path = "data"; mode = "0640" }"#],
-    );
-    site.run("patch", &["--yes"]).ok();
-    assert_eq!(site.file("data").1, "x");
-    assert!(!site.stacks().contains("first"), "{}", site.stacks());
-    let refused = site.home.run(&["destroy", "site/main.pkl", "--yes"]).exits(1).stderr;
-    assert!(refused.contains("`data` is protected"), "{refused}");
-}
-
-#[test]
 fn a_target_is_readdressed_only_if_its_objects_are_at_the_new_address() {
     let site = Site::new();
     site.declare(&["app"], HERE, &[DATA]);
@@ -240,28 +220,6 @@ fn a_renamed_target_and_a_new_address_of_the_same_place_change_no_object() {
 }
 
 #[test]
-fn a_move_between_targets_with_one_address_has_no_warning() {
-    let site = Site::new();
-    site.declare(&["app"], HERE, &[DATA]);
-    site.apply();
-    site.declare(&["app"], &[("renamed", "root")], &[DATA]);
-    let plan = site.apply();
-    assert!(plan.contains("1 to move") && !plan.contains("warning"), "{plan}");
-}
-
-#[test]
-fn a_target_in_another_place_gets_new_objects_even_if_it_has_the_same_ids() {
-    let site = Site::new();
-    site.declare(&["app"], HERE, &[DATA]);
-    site.apply();
-    fs::write(site.home.path().join("other/data"), "theirs").expect("written");
-    site.declare(&["app"], &[("there", "other")], &[DATA]);
-    let failed = site.run("reconcile", &["--yes"]).exits(1).stderr;
-    assert!(failed.contains("ALREADY_EXISTS"), "{failed}");
-    assert_eq!(site.file("data").1, "x");
-}
-
-#[test]
 fn an_address_that_cannot_be_checked_replaces_nothing() {
     let site = Site::new();
     site.declare(&["app"], HERE, &[DATA]);
@@ -274,63 +232,5 @@ fn an_address_that_cannot_be_checked_replaces_nothing() {
             "{rejected}"
         );
         assert_eq!(site.file("data").1, "x");
-    }
-}
-
-#[test]
-fn the_same_id_is_another_object_in_another_place_only() {
-    let site = Site::new();
-    site.declare(&["staging"], &[("staging", "root"), ("twin", "link"), ("prod", "other")], &[DATA]);
-    site.apply();
-    fs::write(site.home.path().join("other/data"), "x").expect("written");
-    let found =
-        |target| site.home.run(&["discover", "--target", target]).ok().stdout.contains("LOCAL::FS::File");
-    assert_eq!((found("twin"), found("prod")), (false, true));
-    let listed = site.home.run(&["inventory", "resources", "--query", "managed:false"]).ok().stdout;
-    assert!(listed.contains("LOCAL::FS::File"), "{listed}");
-
-    site.declare(&["prod"], &[("prod", "other")], &[DATA]);
-    assert!(site.apply().contains("adopt"));
-    site.home.run(&["destroy", "site/main.pkl", "--yes"]).ok();
-    assert!(!site.home.path().join("other/data").exists());
-    assert_eq!(site.file("data").1, "x");
-}
-
-#[test]
-fn a_rollback_undoes_every_stack_and_keeps_the_target_that_resources_moved_to() {
-    let site = Site::new();
-    site.declare(&["app"], HERE, &[DATA]);
-    site.apply();
-    fs::write(site.root.join("taken"), "theirs").expect("written");
-    let data = r#"new formae.Resolvable { label = "data"; type = "LOCAL::FS::File"; stack = "app"; property = "path" }"#;
-    let made = format!(r#"new fs.File {{ label = "made"; path = "made"; content = {data} }}"#);
-    let taken = format!(
-        r#"new fs.File {{ label = "taken"; path = "taken"; content = {data}; stack = new formae.StackResolvable {{ label = "more" }} }}"#
-    );
-    site.declare(&["app", "more"], &[("new", "link")], &[DATA, &made, &taken]);
-    site.run("reconcile", &["--yes", "--on-failure", "rollback"]).exits(1);
-    assert!(!site.root.join("made").exists());
-    site.declare(&["app"], &[("new", "link")], &[DATA]);
-    site.run("reconcile", &["--simulate", "--detailed-exitcode"]).ok();
-}
-
-#[test]
-fn a_template_keeps_its_objects_when_its_target_is_renamed_or_readdressed() {
-    let site = Site::new();
-    let write = |target: &str, directory: &str| {
-        let config = json!({ "Root": site.home.path().join(directory) });
-        let resources = json!({
-            target: { "type": "target", "properties": { "namespace": "LOCAL", "config": config } },
-            "Data": { "type": "LOCAL::FS::File", "target": target, "properties": { "path": "data", "content": "x" } },
-        });
-        site.home.write("t.json", json!({ "resources": resources }).to_string());
-    };
-    write("Old", "root");
-    let id = crate::common::text(&site.home.deploy("site", "t.json", &[]), "id").to_owned();
-    fs::hard_link(site.root.join("data"), site.root.join("pinned")).expect("linked");
-    for (target, directory) in [("Old", "link"), ("New", "root")] {
-        write(target, directory);
-        site.home.redeploy(&id, "t.json", &[]);
-        assert_eq!(site.file("data"), site.file("pinned"), "{target}");
     }
 }

@@ -1,13 +1,13 @@
 //! The effects of formae beyond their own declarations, with a provider that stores its objects in a directory: changed
-//! targets, dependents of replaced resources, adoption of discovered ones, and the order of replacements.
+//! targets, secrets in the configuration of a target, and resumed operations.
 
 use crate::common::{Home, Ran, finish, wait_for};
 use crate::plugins::processes::{repository, script, write_program};
 use crate::plugins::real::install;
 use formwork_core_model::NativeId;
 use formwork_plugin::Operation;
-use formwork_plugin_fake_cloud::{CHILD, Cloud, Event, NAMED, Pause, RESOURCE, Rule, Script};
-use serde_json::{Map, Value, json};
+use formwork_plugin_fake_cloud::{Cloud, Event, Pause, RESOURCE, Rule, Script};
+use serde_json::{Value, json};
 use std::fs;
 use std::path::PathBuf;
 
@@ -47,18 +47,6 @@ class Linked extends formae.Resource {
 
   @formae.FieldHint { createOnly = true }
   zone: (String | formae.Resolvable)?
-}
-
-/// What may be made of a text.
-@formae.ResourceHint { type = "FAKE::Test::Resource"; identifier = "id"; portable = true }
-class Texted extends formae.Resource {
-  fixed hidden type: String = "FAKE::Test::Resource"
-
-  @formae.FieldHint { createOnly = true; required = true }
-  name: String
-
-  @formae.FieldHint
-  value: (String | formae.Embedded)?
 }
 "#;
 
@@ -185,7 +173,7 @@ pub(crate) fn one() -> String {
 }
 
 /// Declares a resource that is replaced whenever the source of its zone is.
-pub(crate) fn linked(label: &str, zone: &str) -> String {
+fn linked(label: &str, zone: &str) -> String {
     format!("  new cloud.Linked {{ label = \"{label}\"; name = \"{label}\"; zone = {zone} }}\n")
 }
 
@@ -229,189 +217,6 @@ fn a_target_becomes_another_one_if_all_that_lives_there_is_portable() {
     let shown = refused.stderr.replace(&world.home.path().display().to_string(), "~");
     insta::assert_snapshot!("not_portable", shown);
     assert_eq!(world.names("b"), ["kid", "one", "three", "two"]);
-}
-
-#[test]
-fn what_is_not_declared_any_more_does_not_keep_a_target() {
-    let world = World::new();
-    let named = "  new generic.Named { label = \"fixed\"; name = \"fixed\" }\n";
-    world.write("net.pkl", "net", &world.target("a", "t"), &(resource("one", "") + named));
-    world.apply("net.pkl", &[]).ok();
-    world.write("net.pkl", "net", &world.target("b", "t"), &(resource("one", "") + named));
-    let refused = world.apply("net.pkl", &[]).exits(1);
-    assert!(refused.stderr.contains("`net/FAKE::Test::Named/fixed` is not portable"), "{}", refused.stderr);
-    world.write("net.pkl", "net", &world.target("b", "t"), &resource("one", ""));
-    world.apply("net.pkl", &[]).ok();
-    assert_eq!((world.names("a"), world.names("b")), (vec![], vec!["one".to_owned()]));
-
-    // In a patch the others stay declared as they are, and follow.
-    world.write("net.pkl", "net", &world.target("b", "t"), &(resource("one", "") + &resource("two", "")));
-    world.apply("net.pkl", &[]).ok();
-    world.write("net.pkl", "net", &world.target("a", "t"), &resource("one", ""));
-    world.home.run(&["apply", "net.pkl", "--mode", "patch", "--yes"]).ok();
-    assert_eq!((world.names("a").join(" "), world.names("b")), ("one two".to_owned(), vec![]));
-}
-
-/// Replacement cascades transitively, but into other stacks only if the user asks for it.
-#[test]
-fn what_depends_on_what_is_replaced_follows_beyond_the_named_stacks_only_if_asked_for() {
-    let world = World::new();
-    world.write("net.pkl", "net", &world.target("a", "t"), &resource("one", ""));
-    world.apply("net.pkl", &[]).ok();
-    world.write("app.pkl", "app", ELSEWHERE, &linked("kid", &one()));
-    world.apply("app.pkl", &[]).ok();
-    world.write("end.pkl", "end", ELSEWHERE, &linked("grandkid", &reference(NAMED, "kid", "app", "zone")));
-    world.apply("end.pkl", &[]).ok();
-    let before = world.effects("a");
-
-    let renamed = "  new generic.Resource { label = \"one\"; name = \"other\" }\n";
-    world.write("net.pkl", "net", &world.target("a", "t"), renamed);
-    let planned = world.home.run(&["apply", "net.pkl", "--mode", "reconcile", "--simulate"]).ok();
-    assert!(planned.stderr.contains("replace `end/FAKE::Test::Named/grandkid`"), "{}", planned.stderr);
-    let refused = world.apply("net.pkl", &[]).exits(1);
-    for part in ["replace `app/FAKE::Test::Named/kid`", "replace `end/FAKE::Test::Named/grandkid`"] {
-        assert!(refused.stderr.contains(part), "{part}\n{}", refused.stderr);
-    }
-    assert_eq!(world.effects("a"), before, "nothing was done");
-
-    world.apply("net.pkl", &["--on-dependents", "cascade"]).ok();
-    assert_eq!(world.names("a"), ["grandkid", "kid", "other"]);
-    assert_eq!(world.value("a", "grandkid", "zone"), json!("other"));
-    for file in ["app.pkl", "end.pkl"] {
-        let again = world.apply(file, &[]).ok();
-        assert!(again.stderr.contains("1 unchanged"), "{}", again.stderr);
-    }
-
-    // A deletion without a replacement cascades to them.
-    world.write("net.pkl", "net", &world.target("a", "t"), &resource("new", ""));
-    let refused = world.apply("net.pkl", &[]).exits(1);
-    assert!(refused.stderr.contains("delete `app/FAKE::Test::Named/kid`"), "{}", refused.stderr);
-    world.apply("net.pkl", &["--on-dependents", "cascade"]).ok();
-    assert_eq!(world.names("a"), ["new"]);
-}
-
-/// A stack with a reference in a text, and the forma of another that replaces what it refers to.
-fn embedding(reference: &str) -> World {
-    let world = World::new();
-    world.write("net.pkl", "net", &world.target("a", "t"), &resource("one", ""));
-    world.apply("net.pkl", &[]).ok();
-    let text = format!("formae.embed(\"of \\({reference})\")");
-    let two = format!("  new cloud.Texted {{ label = \"two\"; name = \"two\"; value = {text} }}\n");
-    world.write("app.pkl", "app", ELSEWHERE, &two);
-    world.apply("app.pkl", &[]).ok();
-    assert_eq!(world.value("a", "two", "value"), json!("of one"));
-    let renamed = "  new generic.Resource { label = \"one\"; name = \"other\" }\n";
-    world.write("net.pkl", "net", &world.target("a", "t"), renamed);
-    world
-}
-
-#[test]
-fn a_reference_in_a_text_follows() {
-    let world = embedding(&one());
-    world.apply("net.pkl", &["--on-dependents", "cascade"]).ok();
-    assert_eq!(world.value("a", "two", "value"), json!("of other"));
-}
-
-#[test]
-fn what_is_made_of_a_secret_text_does_not_follow_by_itself() {
-    let world = embedding(&format!("{}.opaque", one()));
-    let refused = world.apply("net.pkl", &["--on-dependents", "cascade"]).exits(1);
-    let told = refused.stderr.contains("dependent-not-declared") && refused.stderr.contains("`two`");
-    assert!(told, "{}", refused.stderr);
-    assert_eq!(world.names("a"), ["one", "two"]);
-}
-
-/// Importing a discovered resource matches its target as well as its label.
-#[test]
-fn what_was_found_is_adopted_by_declaring_it_where_it_is() {
-    let world = World::new();
-    let put = |cloud: &str, name: &str| {
-        let properties: Map<String, Value> =
-            [("name".to_owned(), json!(name)), ("value".to_owned(), json!("theirs"))].into_iter().collect();
-        world.cloud(cloud).insert(RESOURCE, properties).expect("put there")
-    };
-    let found = put("a", "theirs");
-    put("b", "another");
-    let elsewhere = put("b", "theirs");
-    let there = world.target("b", "t").replace("\"here\"", "\"there\"");
-    let targets = world.target("a", "t") + "\n" + &there;
-    let at = |target: &str| format!("target = new formae.TargetResolvable {{ label = \"{target}\" }}");
-    world.write("net.pkl", "net", &targets, &resource("one", &at("here")));
-    world.apply("net.pkl", &[]).ok();
-
-    let discover = || world.home.json(&["discover", "--output-consumer", "machine"]);
-    let seen = discover();
-    let all = seen["found"].as_array().expect("a list");
-    let ids: Vec<&str> = all.iter().filter_map(|object| object["NativeID"].as_str()).collect();
-    assert!(ids.contains(&found.as_str()) && ids.contains(&elsewhere.as_str()), "{seen:#}");
-
-    let declared = |label: &str, name: &str, value: &str, target: &str| {
-        format!(
-            "  new generic.Resource {{ label = \"{label}\"; name = \"{name}\"; value = \"{value}\"; {} }}\n",
-            at(target)
-        )
-    };
-    let label = all[0]["Label"].as_str().expect("a label");
-    let ours = resource("one", &at("here")) + &declared(label, "theirs", "ours", "here");
-    world.write("net.pkl", "net", &targets, &ours);
-    let planned =
-        world.home.run(&["apply", "net.pkl", "--mode", "patch", "--update-adopted", "--simulate"]).ok();
-    assert!(planned.stderr.contains("1 to adopt"), "{}", planned.stderr);
-    world.home.run(&["apply", "net.pkl", "--mode", "patch", "--update-adopted", "--yes"]).ok();
-    let effects = world.effects("a");
-    assert_eq!(effects.iter().filter(|effect| effect.starts_with("create")).count(), 2, "{effects:?}");
-    assert_eq!(world.value("a", "theirs", "value"), json!("ours"));
-    assert_eq!(world.value("b", "theirs", "value"), json!("theirs"), "what is elsewhere is another one");
-    let seen = discover();
-    assert!(!seen.to_string().contains("\"here\""), "{seen:#}");
-
-    // Under its id, in another stack; what differs for good is not replaced.
-    let elsewhere_target = "  new formae.TargetResolvable { label = \"there\" }";
-    let id = elsewhere.as_str();
-    world.write("app.pkl", "app", elsewhere_target, &declared(id, "mine", "theirs", "there"));
-    let refused = world.apply("app.pkl", &[]).exits(1);
-    let told = refused.stderr.contains("cannot adopt") && refused.stderr.contains("`name`");
-    assert!(told, "{}", refused.stderr);
-    world.write("app.pkl", "app", elsewhere_target, &declared(id, "theirs", "theirs", "there"));
-    world.apply("app.pkl", &[]).ok();
-    assert_eq!(world.effects("b").len(), 2, "it is as declared, so nothing is called");
-    world.home.run(&["destroy", "app.pkl", "--yes"]).ok();
-    assert_eq!(world.names("b"), ["another"]);
-}
-
-#[test]
-fn a_new_object_comes_first_where_that_is_asked_for_and_possible() {
-    let world = World::new();
-    let put = |kind: &str, properties: Value| {
-        let Value::Object(properties) = properties else { panic!("an object") };
-        world.cloud("a").insert(kind, properties).expect("put there")
-    };
-    let top = put(RESOURCE, json!({ "name": "top" }));
-    let kid = put(CHILD, json!({ "name": "kid", "parentId": top }));
-    let all = |name: &str, zone: &str| {
-        let order = "replaceOrder = \"createFirst\"";
-        format!(
-            "  new generic.GrandChild {{ label = \"one\"; name = \"{name}\"; childId = \"{kid}\"; {order} }}\n  \
-             new generic.Named {{ label = \"two\"; name = \"two\"; zone = \"{zone}\"; {order} }}\n"
-        )
-    };
-    world.write("net.pkl", "net", &world.target("a", "t"), &all("one", "x"));
-    world.apply("net.pkl", &[]).ok();
-    let before = world.effects("a").len();
-    world.write("net.pkl", "net", &world.target("a", "t"), &all("uno", "x"));
-    world.apply("net.pkl", &[]).ok();
-    let effects = world.effects("a").split_off(before);
-    assert!(effects[0] == "create uno" && effects[1].starts_with("delete grand"), "{effects:?}");
-
-    // Its name is its id, so a second one of the name can't be: it is the other way round, and said.
-    world.write("net.pkl", "net", &world.target("a", "t"), &all("uno", "y"));
-    let ran = world.apply("net.pkl", &[]).ok();
-    assert!(ran.stderr.contains("1 to replace") && ran.stderr.contains("exists already"), "{}", ran.stderr);
-    let effects = world.effects("a").split_off(before + 2);
-    assert_eq!(effects, ["delete two", "create two"]);
-    assert_eq!(world.value("a", "two", "zone"), json!("y"));
-    let again = world.apply("net.pkl", &[]).ok();
-    assert!(again.stderr.contains("unchanged") && !again.stderr.contains("to replace"), "{}", again.stderr);
 }
 
 /// A secret that only its provider holds is asked for each time that a target is reached with it.

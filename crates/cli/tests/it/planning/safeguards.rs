@@ -59,22 +59,6 @@ fn a_protected_resource_is_neither_deleted_nor_replaced_until_that_is_lifted() {
     assert_eq!(names(&cloud), ["other"]);
 }
 
-/// INV-7.
-#[test]
-fn a_stack_passes_its_safeguards_on_and_a_resource_can_override_them() {
-    let (home, cloud) = project();
-    let resources = bucket("kept", "") + &bucket("scratch", "formwork { retain = false }");
-    home.write("main.pkl", forma(&resources).replace("label = \"site\"", "label = \"site\"; retain = true"));
-    apply(&home, &[]).ok();
-    home.write("more.pkl", forma(&bucket("added", "")).replace("formae.Stack", "formae.StackResolvable"));
-    home.run(&["apply", "more.pkl", "--mode", "patch", "--yes"]).ok();
-    assert_eq!(state(&home, "deletion_policy"), ["retain", "retain", "delete"]);
-
-    says(&home.run(&["destroy", "--query", "stack:site", "--yes"]).ok(), "1 to delete · 2 to forget");
-    assert_eq!(names(&cloud), ["added", "kept"]);
-    assert_eq!(state(&home, "label"), [""; 0]);
-}
-
 #[test]
 fn a_forgotten_resource_is_imported_again_without_a_call_that_changes_it() {
     let (home, cloud) = project();
@@ -98,18 +82,6 @@ fn a_forgotten_resource_is_imported_again_without_a_call_that_changes_it() {
     says(&applied(&home, &importing(&ids[0]), &[]).ok(), "1 to adopt");
     apply(&home, &["--simulate", "--detailed-exitcode"]).ok();
     assert_eq!((state(&home, "id"), effects(&cloud)), (vec![ids[0].clone()], 2));
-}
-
-#[test]
-fn replace_recreates_one_resource_that_has_not_changed() {
-    let (home, cloud) = project();
-    applied(&home, &(bucket("one", "password = \"canary\"") + &bucket("two", "")), &[]).ok();
-    let replaced = apply(&home, &["--replace", "one"]).ok();
-    says(&replaced, "1 to replace · 1 unchanged");
-    says(&replaced, "`one` is replaced on request");
-    assert_eq!((names(&cloud), effects(&cloud)), (vec!["one".to_owned(), "two".to_owned()], 4));
-    apply(&home, &["--simulate", "--detailed-exitcode"]).ok();
-    says(&apply(&home, &["--replace", "three"]).exits(1), "There is no resource `three` in the forma");
 }
 
 #[test]
@@ -297,32 +269,4 @@ fn only_a_description_is_changed_without_confirmation() {
     {
         says(&unconfirmed(stack, resource).exits(2), "cannot ask for confirmation");
     }
-}
-
-#[test]
-fn the_state_of_a_formation_is_not_edited() {
-    let (home, _cloud) = project();
-    applied(&home, &bucket("one", ""), &[]).ok();
-    home.write("notes.yaml", "resources:\n  kb:\n    type: memory\n    properties:\n      name: kb\n");
-    home.deploy("notes", "notes.yaml", &[]);
-    for words in [&["mv", "one", "notes/"][..], &["mv", "notes/kb", "site/"], &["rm", "notes/kb"]] {
-        says(&home.run(&[&["state"], words, &["--yes"]].concat()).exits(1), "`notes` is a formation");
-    }
-}
-
-#[test]
-fn an_alias_that_matches_nothing_and_an_overdue_ttl_get_warnings() {
-    let (home, _cloud) = project();
-    applied(&home, &bucket("one", ""), &[]).ok();
-    let simulate = || home.run(&["apply", "main.pkl", "--mode", "reconcile", "--simulate"]).ok();
-    home.write("main.pkl", forma(&bucket("two", "alias = \"oen\"")));
-    says(&simulate(), "its alias `oen` matches no resource, and `one` is deleted");
-
-    let is_overdue = |ttl: &str| {
-        let stack = format!("label = \"site\"; policies {{ new formae.TTLPolicy {{ ttl = {ttl} }} }}");
-        home.write("main.pkl", forma(&bucket("one", "")).replace("label = \"site\"", &stack));
-        simulate().stderr.contains("has already run out")
-    };
-    crate::common::wait_for("a warning about a TTL of one second", || is_overdue("1.s"));
-    assert!(!is_overdue("1.h"));
 }

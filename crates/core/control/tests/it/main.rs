@@ -45,6 +45,7 @@ mod secrecy;
 mod secret_forms;
 mod shared_targets;
 mod state;
+mod two_clouds;
 mod unread;
 mod unused_targets;
 mod whole_numbers;
