@@ -114,5 +114,6 @@ async def test_an_endless_computation_does_not_delay_completion(tmp_path: Path) 
         await asyncio.sleep(1)
         assert "Directory" in [item.label for item in await it.complete(main, text.index("File = new"))]
         assert not check.done()
-        [stopped] = await check
+        [stopped, notice] = await check
         assert "timed out" in stopped.message and stopped.severity == types.DiagnosticSeverity.Warning
+        assert "errors may be missing" in notice.message and notice.severity == types.DiagnosticSeverity.Information

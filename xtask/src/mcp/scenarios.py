@@ -37,14 +37,14 @@ def from_search_to_apply(world: World) -> None:
         assert size(client.result({})) < 12_000
         found = client.call("search_types", query="file")["types"][0]
         example = client.call("describe_type", type=found["type"])["example"]
-        example = example.replace('root = "…"', f'root = "{world.files}"')
+        example = example.replace('root = "/example"', f'root = "{world.files}"')
         forma = world.project / "main.pkl"
         forma.write_text(
-            example.replace('path = "…"', 'path = "a.txt"; contnet = "one"')
+            example.replace('path = "example"', 'path = "a.txt"; contnet = "one"')
         )
         (error,) = client.attempt("validate", {})["errors"]
         assert error["file"] == "main.pkl" and error["line"], error
-        assert "content" in error["notes"], error
+        assert "`content`" in error["hint"], error
         assert error["code"] in client.call("explain", code=error["code"])["text"]
         forma.write_text(forma.read_text().replace("contnet", "content"))
         assert client.call("validate")["valid"]
