@@ -104,8 +104,10 @@ fn require_static(binary: &Path) -> Result<(), TaskError> {
 fn contents(binary: &Path, version: &str, notices: String) -> Result<Vec<File>, TaskError> {
     let formwork = |arguments: &[&str]| output(&binary.to_string_lossy(), arguments);
     let help = formwork(&["--help"])?;
+    // The main help leaves the commands for teams and servers to a page of their own.
+    let pages = format!("{help}\n{}", formwork(&["help", "teams"])?);
     let mut commands = Vec::new();
-    for command in listed(&help, &formwork(&["list-commands"])?) {
+    for command in listed(&pages, &formwork(&["list-commands"])?) {
         commands.push((command, formwork(&[command, "--help"])?));
     }
     let mut files = vec![
