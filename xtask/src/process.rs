@@ -1,5 +1,6 @@
 //! Child processes that a task starts, watches and kills.
 
+use formwork_rig::is_step_progress;
 use std::io::{self, BufRead as _, BufReader};
 use std::process::{Child, Command, ExitStatus, Stdio};
 
@@ -41,7 +42,7 @@ pub(crate) fn kill_after_progress(command: &mut Command, lines: u64) -> io::Resu
     let mut process = Process::start(command.stderr(Stdio::piped()))?;
     let stderr = process.0.stderr.take();
     let printed = stderr.into_iter().flat_map(|stderr| BufReader::new(stderr).lines());
-    let mut progress = printed.map_while(Result::ok).filter(|line| line.starts_with(['…', '✓']));
+    let mut progress = printed.map_while(Result::ok).filter(|line| is_step_progress(line));
     // This blocks until that line arrives or the output ends.
     progress.nth(usize::try_from(lines - 1).unwrap_or_default());
     process.0.kill()?;

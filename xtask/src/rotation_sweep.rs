@@ -5,7 +5,7 @@ use crate::process::Process;
 use crate::{TaskError, cargo};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use formwork_rig::{Cluster, close_environment};
+use formwork_rig::{Cluster, close_environment, is_step_progress};
 use formwork_store::testing::TestPostgres;
 use std::fs;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -226,10 +226,7 @@ impl Sweep {
     fn kill(&self, line: &str, lines: u64, delay: Duration) -> io::Result<bool> {
         let progress = || -> io::Result<u64> {
             let log = fs::read(self.log())?;
-            Ok(String::from_utf8_lossy(&log)
-                .lines()
-                .map(|line| u64::from(line.starts_with(['…', '✓'])))
-                .sum())
+            Ok(String::from_utf8_lossy(&log).lines().map(|line| u64::from(is_step_progress(line))).sum())
         };
         let wanted = progress()? + lines;
         let mut process = Process::start(&mut self.command(line)?)?;

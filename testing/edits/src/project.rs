@@ -3,7 +3,7 @@
 use crate::Error;
 use crate::backend::Variables;
 use crate::prompt::Prompt;
-use formwork_rig::{close_environment, output_of};
+use formwork_rig::{close_environment, is_step_progress, output_of};
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs;
 use std::io::{self, BufRead as _, BufReader};
@@ -165,7 +165,7 @@ impl<'a> Project<'a> {
         let must_be_killed = loop {
             match printed.recv_timeout(TIME_LIMIT.saturating_sub(started.elapsed())) {
                 Ok(line) => {
-                    progress += usize::from(line.starts_with(['…', '✓']));
+                    progress += usize::from(is_step_progress(&line));
                     if line.starts_with('✗') {
                         progress_at_failure.get_or_insert(progress);
                     }
@@ -223,5 +223,13 @@ mod tests {
             ["  ± LOCAL::FS::File  config   at target here", "  ~ LOCAL::FS::File  index", "      ± a b"];
         let ran = Ran { exit_code: Some(0), lines: lines.map(str::to_owned).into() };
         assert_eq!(ran.replaced().collect::<Vec<_>>(), ["config"]);
+    }
+
+    #[test]
+    fn the_status_line_of_a_plan_is_not_a_step() {
+        assert!(is_step_progress("… create LOCAL::FS::File a"));
+        assert!(is_step_progress("✓ create LOCAL::FS::File a  a.txt"));
+        assert!(!is_step_progress("… 15s  reading 560/1000"));
+        assert!(!is_step_progress("Plan for stack site   1 to create"));
     }
 }

@@ -4,7 +4,7 @@
 //! would not fail but make a second object. The round's apply is killed twice, and must then finish without a flag.
 
 use crate::delay::Delay;
-use crate::{Moto, Project, RigError};
+use crate::{Moto, Project, RigError, is_step_progress};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::io::{BufRead as _, BufReader};
 use std::num::NonZeroU16;
@@ -119,7 +119,7 @@ fn kill(mut apply: Command, delay: &Delay, moment: Moment) -> Result<Option<usiz
     let mut said = String::new();
     let lines = printed.by_ref().map_while(Result::ok).inspect(|line| said.extend([line, "\n"]));
     lines
-        .filter(|line| line.starts_with(['…', '✓']) || line.starts_with("recovering"))
+        .filter(|line| is_step_progress(line) || line.starts_with("recovering"))
         .nth(usize::try_from(moment.lines).unwrap_or_default());
     let deadline = Instant::now() + PATIENCE;
     while delay.in_flight() < moment.requests && Instant::now() < deadline {

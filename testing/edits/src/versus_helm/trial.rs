@@ -8,6 +8,7 @@ use super::{Clusters, Comparison, Failure, MINOR, Report};
 use crate::Error;
 use crate::kubernetes::objects::Objects;
 use crate::project::{Program, Project, Ran};
+use formwork_rig::is_step_progress;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -253,7 +254,7 @@ impl Trial<'_> {
             None
         };
         self.chart.add_failure(None)?;
-        let has_begun = |ran: &Ran| ran.lines.iter().any(|line| line.starts_with(['…', '✓']));
+        let has_begun = |ran: &Ran| ran.lines.iter().any(|line| is_step_progress(line));
         if edit.is_some() && !applied.as_ref().is_some_and(has_begun) {
             let reason = applied.as_ref().map_or(output, error_of);
             self.log(&format!("{title}: not compared: {:.300}", reason.replace('\n', " ")));
