@@ -215,14 +215,15 @@ mod tests {
     }
 
     #[test]
-    fn an_entry_of_the_wrong_size_is_called_longer_or_shorter() {
-        for (declared, comparison) in [(100_u32, "longer"), (6000, "shorter")] {
+    fn an_entry_of_the_wrong_size_is_called_larger_or_shorter() {
+        // The zip library itself rejects an entry that is too large.
+        for (declared, comparison) in [(100_u32, "larger"), (6000, "shorter")] {
             let mut bytes = packed(&[("a.pkl", &[7; 5000])]);
             while let Some(at) = bytes.windows(4).position(|window| window == 5000_u32.to_le_bytes()) {
                 bytes[at..at + 4].copy_from_slice(&declared.to_le_bytes());
             }
-            let message = format!("an entry is {comparison} than the directory says");
-            assert_eq!(open(bytes).err(), Some(ArchiveError::Damaged(message)));
+            let Err(ArchiveError::Damaged(message)) = open(bytes) else { panic!("{declared} is accepted") };
+            assert!(message.contains(&format!("is {comparison} than")), "{message}");
         }
     }
 

@@ -7,7 +7,7 @@ use formwork_formation::{Limits, check, parse};
 /// A correct template. Each case breaks one part of it, and its hint must spell out that very part.
 const CORRECT: &str = r#"
 parameters:
-  Team: { type: string }
+  Team: { type: string, default: ops }
 resources:
   Notes: { type: memory, deletion_policy: retain, properties: { name: { "param": "Team" } } }
   Hook: { type: webhook, depends_on: [Notes], properties: { name: { sub: "${Team}-$${other}" } } }
