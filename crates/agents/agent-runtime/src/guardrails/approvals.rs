@@ -1,5 +1,5 @@
 //! The record of an approval, and how one is filed. An approval holds a tool call, a node or a transition until a
-//! person decides on it, which `crate::approvals` handles.
+//! person decides on it, which the top-level module `approvals` handles.
 
 use crate::events::{self, Event};
 use crate::{Record, Result, Tx};
