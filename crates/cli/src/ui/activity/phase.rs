@@ -13,6 +13,7 @@ pub(crate) enum Phase {
     Opening,
     Evaluating,
     /// Expanding charts and manifests.
+    #[cfg_attr(not(feature = "kubernetes"), allow(dead_code, reason = "there are no charts"))]
     Expanding,
     /// Waiting for a response. The server's own phases divide it further.
     Requesting,
