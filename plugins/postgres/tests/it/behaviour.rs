@@ -5,6 +5,7 @@ use formwork_model::Json;
 use formwork_plugin::{OperationErrorCode, OperationStatus, ResourcePlugin as _};
 use formwork_plugin_postgres::PostgresPlugin;
 use serde_json::json;
+use std::time::{Duration, Instant};
 
 fn table(fixture: &Fixture, columns: Json) -> Json {
     let mut declared = json!({ "database": fixture.database, "schema": "app", "name": "t" });
@@ -342,7 +343,17 @@ async fn many_calls_at_once_do_not_get_in_each_others_way() {
     assert_eq!(done, 20);
     let used = "SELECT count(*)::text FROM pg_stat_activity WHERE application_name = 'formwork' \
         AND datname = current_database()";
-    assert!(fixture.ask(used).await.parse::<u32>().unwrap() <= 8);
+    // The server lists a closed connection until its process has ended. The wait is shorter than the time for which the
+    // pool keeps an idle connection, so a pool without a bound still fails.
+    let deadline = Instant::now() + Duration::from_secs(10);
+    loop {
+        let connections: u32 = fixture.ask(used).await.parse().unwrap();
+        if connections <= 8 {
+            break;
+        }
+        assert!(Instant::now() < deadline, "{connections} connections stay open");
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
     // The same object is made once.
     let twice = json!({ "database": fixture.database, "name": "once" });
     let both = [0; 4].map(|_| Box::pin(fixture.create("POSTGRES::Database::Schema", twice.clone())));
