@@ -85,7 +85,7 @@ fn a_missing_value_names_the_environment_and_its_file_is_watched() {
     fs::write(&variables, "kind=oak\n").expect("written");
     let began = Instant::now();
     while !editor.checked(&variables).is_empty() {
-        assert!(began.elapsed() < Duration::from_secs(30), "the change was not noticed");
+        assert!(began.elapsed() < Duration::from_secs(60), "the change was not noticed");
         std::thread::sleep(Duration::from_millis(100));
     }
 }

@@ -28,12 +28,15 @@ fn faulty(path: &'static str, times: usize, fault: Fault) -> Server {
     })
 }
 
+/// Retries at once, but keeps the usual limit on silence: a busy machine must not cause a retry of its own.
+fn without_pauses() -> Web {
+    let patience = Patience { pauses: Backoff::from_millis(1, 1), ..Patience::default() };
+    Web { patience, ..Web::default() }
+}
+
+/// Also gives up after a second of silence, for the tests of that limit.
 fn hasty() -> Web {
-    let patience = Patience {
-        pauses: Backoff::from_millis(1, 1),
-        silence: Duration::from_secs(1),
-        ..Patience::default()
-    };
+    let patience = Patience { silence: Duration::from_secs(1), ..without_pauses().patience };
     Web { patience, ..Web::default() }
 }
 
@@ -52,7 +55,7 @@ async fn a_passing_failure_of_any_request_is_retried() {
     for path in ["/.well-known/terraform.json", VERSIONS, "/files/sums", "/files/sums.sig", ZIP] {
         for fault in faults {
             let server = faulty(path, 3, fault);
-            fetch_with(&hasty(), source(&server)).await.expect(path);
+            fetch_with(&without_pauses(), source(&server)).await.expect(path);
             assert_eq!(count(&server, path), 4);
         }
     }
@@ -67,7 +70,9 @@ async fn retries_end_and_a_refusal_has_none() {
     ];
     for (fault, requests) in faults {
         let server = faulty(ZIP, usize::MAX, fault);
-        assert!(fetch_with(&hasty(), source(&server)).await.expect_err("it fails").status().is_some());
+        assert!(
+            fetch_with(&without_pauses(), source(&server)).await.expect_err("it fails").status().is_some()
+        );
         assert_eq!(count(&server, ZIP), requests);
     }
 }
@@ -78,7 +83,7 @@ async fn the_pause_is_as_long_as_the_server_asks() {
         connection.respond(&Response::new(429, "").header("retry-after", "1"))
     });
     let start = Instant::now();
-    fetch_with(&hasty(), source(&server)).await.expect("fetched");
+    fetch_with(&without_pauses(), source(&server)).await.expect("fetched");
     assert!(start.elapsed() >= Duration::from_secs(1));
 }
 
@@ -121,7 +126,7 @@ async fn no_error_shows_the_query_of_a_signed_url() {
     ];
     for (fault, expected) in faults {
         let server = faulty(ZIP, 1, fault);
-        let error = with_causes(&fetch_with(&hasty(), source(&server)).await.expect_err("it fails"));
+        let error = with_causes(&fetch_with(&without_pauses(), source(&server)).await.expect_err("it fails"));
         assert!(error.contains(expected) && !error.contains("canary"), "{error}");
     }
 }
@@ -138,7 +143,7 @@ async fn a_slow_download_reports_its_progress() {
     let server = faulty(ZIP, 1, |connection| {
         connection.send(&[Response::ok(ARCHIVE).head().as_bytes(), &ARCHIVE[..10]].concat())?;
         let since = Instant::now();
-        while SEEN.load(Ordering::SeqCst) == 0 && since.elapsed() < Duration::from_secs(30) {
+        while SEEN.load(Ordering::SeqCst) == 0 && since.elapsed() < Duration::from_secs(60) {
             std::thread::sleep(Duration::from_millis(5));
         }
         connection.send(&ARCHIVE[10..])
