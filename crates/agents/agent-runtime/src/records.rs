@@ -7,6 +7,7 @@ use formwork_platform::{ProjectSettings, records};
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject, UniqueKey};
 use serde::de::DeserializeOwned;
 use serde_json::Map;
+use std::any::Any;
 use tokio::sync::oneshot;
 
 /// How many objects are read at once.
@@ -165,14 +166,28 @@ impl Tx<'_> {
     }
 }
 
+/// A job of [`Runtime::write`], with its own type and that of its value erased.
+type ErasedJob = Box<dyn FnOnce(&mut Tx<'_>) -> Result<ErasedValue> + Send>;
+type ErasedValue = Box<dyn Any + Send>;
+
 impl Runtime {
     /// Runs a job in one transaction. If it fails, nothing is written.
     pub async fn write<T: Send + 'static>(
         &self,
         job: impl FnOnce(&mut Tx<'_>) -> Result<T> + Send + 'static,
     ) -> Result<T> {
+        let erased: ErasedJob = Box::new(move |tx| {
+            let value: ErasedValue = Box::new(job(tx)?);
+            Ok(value)
+        });
+        let value = self.write_erased(erased).await?;
+        Ok(*value.downcast::<T>().expect("the value is the one that the job returned"))
+    }
+
+    /// The body of [`Self::write`]. It is not generic, so that it is compiled once and not for every job.
+    async fn write_erased(&self, job: ErasedJob) -> Result<ErasedValue> {
         let key = self.key.clone();
-        // The store's job can return only JSON, so the typed outcome comes back through a channel.
+        // The store's job can return only JSON, so the outcome comes back through a channel.
         let (sender, mut receiver) = oneshot::channel();
         let causes = crate::causes::current();
         let committed = self.store.domain(
