@@ -31,6 +31,18 @@ impl Route {
     where
         F: Future<Output = Result<Reply>> + Send + 'static,
     {
+        let boxed: Handler = Box::new(move |runtime, call| Box::pin(handler(runtime, call)));
+        Self::with_boxed_handler(method, path, operation_id, summary, boxed)
+    }
+
+    /// The body of [`Self::new`]. It is not generic, so that it is compiled once and not for every handler.
+    fn with_boxed_handler(
+        method: Method,
+        path: &'static str,
+        operation_id: &'static str,
+        summary: &'static str,
+        handler: Handler,
+    ) -> Self {
         let spec = RouteSpec {
             method,
             path,
@@ -44,7 +56,7 @@ impl Route {
             errors: vec![400, 401, 403, 404],
             admission: Admission::Prompt,
         };
-        Self { spec, handler: Box::new(move |runtime, call| Box::pin(handler(runtime, call))) }
+        Self { spec, handler }
     }
 
     /// Documents the action that the handler checks.
