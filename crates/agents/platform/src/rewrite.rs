@@ -18,6 +18,17 @@ pub(crate) fn rewrite(
 ) -> Result<StoredObject, DomainError> {
     let mut document = Document::of(object)?;
     change(&mut document);
+    write_document(tx, catalog, key, object, &document)
+}
+
+/// Writes the changed document. It is not generic, so that it is compiled once and not for every change.
+fn write_document(
+    tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
+    key: &InstanceKey,
+    object: &StoredObject,
+    document: &Document,
+) -> Result<StoredObject, DomainError> {
     // Keys and links are derived from the decrypted properties.
     let opened = document.open(key, &object.id);
     let properties = opened.properties.expose();
@@ -25,7 +36,7 @@ pub(crate) fn rewrite(
     let changed = tx.update(ObjectChange {
         id: object.id.clone(),
         expected_version: Some(object.version),
-        doc: encode_over(&document, &object.doc),
+        doc: encode_over(document, &object.doc),
         keys: entry.map(|entry| entry.kind().build_unique_keys(properties)).unwrap_or_default(),
         links: entry.map(|entry| entry.links(properties, &document.system)).unwrap_or_default(),
     })?;
