@@ -62,6 +62,17 @@ pub(crate) fn emit_lazily(
     event: &Event<'_>,
     data: impl FnOnce() -> Result<Json, DomainError>,
 ) -> Result<usize, DomainError> {
+    emit_boxed(tx, catalog, key, event, Box::new(data))
+}
+
+/// The body of [`emit_lazily`]. It is not generic, so that it is compiled once and not for every caller.
+fn emit_boxed(
+    tx: &mut dyn DomainTx,
+    catalog: &PlatformCatalog,
+    key: &InstanceKey,
+    event: &Event<'_>,
+    data: Box<dyn FnOnce() -> Result<Json, DomainError> + '_>,
+) -> Result<usize, DomainError> {
     let all = |type_name: &str| {
         let type_name = type_name.to_owned();
         let projects = vec![event.project.clone()];
