@@ -6,6 +6,7 @@ use formwork_api as wire;
 use formwork_core_model::Json;
 use formwork_platform::{RestRoute, UpdateMode, openapi_schemas, rest_routes};
 use serde_json::{Map, json};
+use utoipa::openapi::{RefOr, Schema};
 use utoipa::{PartialSchema, ToSchema};
 
 /// Builds the document of a table of routes. `own` has the server's routes without those of extensions.
@@ -415,7 +416,12 @@ fn add<T: ToSchema + PartialSchema>(all: &mut Map<String, Json>) {
     let mut referred = Vec::new();
     T::schemas(&mut referred);
     referred.push((T::name().into_owned(), T::schema()));
-    for (name, schema) in referred {
+    insert_schemas(all, referred);
+}
+
+/// Adds schemas by name. It is not generic, so that it is compiled once and not for every type.
+fn insert_schemas(all: &mut Map<String, Json>, schemas: Vec<(String, RefOr<Schema>)>) {
+    for (name, schema) in schemas {
         // A schema has string keys only and always serialises.
         all.insert(name, serde_json::to_value(schema).unwrap_or_default());
     }
