@@ -21,7 +21,12 @@ struct BodyFields {
 
 impl BodyFields {
     fn of<T: PartialSchema>() -> Self {
-        match T::schema() {
+        Self::of_schema(T::schema())
+    }
+
+    /// The body of [`Self::of`]. It is not generic, so that it is compiled once and not for every type.
+    fn of_schema(schema: RefOr<Schema>) -> Self {
+        match schema {
             RefOr::T(Schema::Object(object)) => {
                 Self { fields: object.properties.into_keys().collect(), required: object.required }
             }
@@ -75,10 +80,16 @@ pub(crate) fn parse_json(bytes: &[u8]) -> Result<Json, ApiFailure> {
 
 /// Deserialises a body as the route's type. Unknown fields are reported first, then missing ones, then wrong types.
 pub(crate) fn shaped<T: DeserializeOwned + PartialSchema>(body: Json) -> Result<T, RejectedBody> {
+    let body = check_shape(body, &BodyFields::of::<T>())?;
+    serde_path_to_error::deserialize(&body)
+        .map_err(|error| RejectedBody { failure: wrong_type_error(&error), read: Some(body) })
+}
+
+/// Returns the body if it is an object with no unknown or missing field.
+fn check_shape(body: Json, shape: &BodyFields) -> Result<Json, RejectedBody> {
     let Json::Object(members) = &body else {
         return Err(ApiFailure::validation("The body must be a JSON object").into());
     };
-    let shape = BodyFields::of::<T>();
     let unknown: Vec<&str> =
         members.keys().map(String::as_str).filter(|name| !shape.fields.contains(*name)).collect();
     let missing: Vec<&str> = shape
@@ -90,8 +101,7 @@ pub(crate) fn shaped<T: DeserializeOwned + PartialSchema>(body: Json) -> Result<
     if let Some(failure) = ApiFailure::of_fields(&unknown, &missing) {
         return Err(RejectedBody { failure, read: Some(body) });
     }
-    serde_path_to_error::deserialize(&body)
-        .map_err(|error| RejectedBody { failure: wrong_type_error(&error), read: Some(body) })
+    Ok(body)
 }
 
 /// The error for a value of the wrong type. It names the field and does not quote the value, which may be a secret.
