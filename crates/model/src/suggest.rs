@@ -27,6 +27,11 @@ impl Suggest {
         wrong: &str,
         candidates: impl IntoIterator<Item = &'c str>,
     ) -> Option<&'c str> {
+        self.search(wrong, &mut candidates.into_iter())
+    }
+
+    /// The body of [`Self::nearest`]. It is not generic, so that it is compiled once and not for every caller.
+    fn search<'c>(&mut self, wrong: &str, candidates: &mut dyn Iterator<Item = &'c str>) -> Option<&'c str> {
         if wrong.len() > LONGEST {
             return None;
         }
