@@ -5,6 +5,7 @@ use serde::de::value::{MapDeserializer, SeqDeserializer, StringDeserializer};
 use serde::de::{self, DeserializeOwned, IntoDeserializer, Visitor};
 use serde::forward_to_deserialize_any;
 use std::fmt;
+use std::sync::Arc;
 
 /// Why a value isn't of a Rust type.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -79,7 +80,7 @@ fn map<'de, 'a, V: Visitor<'de>>(
     entries: impl Iterator<Item = (Key<'a>, &'a Tree)>,
     visitor: V,
 ) -> Result<V::Value, DeserializeError> {
-    let mut entries = MapDeserializer::new(entries.map(|(key, value)| (key, Value(value))));
+    let mut entries = MapDeserializer::new(entries.map(with_deserializer));
     let value = visitor.visit_map(&mut entries)?;
     entries.end()?;
     Ok(value)
@@ -96,7 +97,9 @@ fn amount<'de, V: Visitor<'de>>(
         pkl_data::number::Number::Float(value) => Tree::Float(value),
     };
     let unit = Tree::string(unit);
-    map([(Key::Name("value"), &number), (Key::Name("unit"), &unit)].into_iter(), visitor)
+    let entries = [(Key::Name("value"), &number), (Key::Name("unit"), &unit)];
+    // The same type of iterator as in `dynamic`, so that the two share one copy of the visitor's code.
+    map(entries.iter().copied(), visitor)
 }
 
 impl<'de> de::Deserializer<'de> for Value<'_> {
@@ -123,12 +126,8 @@ impl<'de> de::Deserializer<'de> for Value<'_> {
                 visitor.visit_seq(SeqDeserializer::new(numbers.iter()))
             }
             Tree::List(items) | Tree::Set(items) | Tree::Listing(items) => sequence(items, visitor),
-            Tree::Map(entries) | Tree::Mapping(entries) => {
-                map(entries.iter().map(|(key, value)| (Key::Value(key), value)), visitor)
-            }
-            Tree::Typed(typed) => {
-                map(typed.properties.iter().map(|(name, value)| (Key::Name(name), value)), visitor)
-            }
+            Tree::Map(entries) | Tree::Mapping(entries) => map(entries.iter().map(keyed), visitor),
+            Tree::Typed(typed) => map(typed.properties.iter().map(property), visitor),
             Tree::Dynamic(members) => dynamic(members, visitor),
             Tree::Class(name) | Tree::TypeAlias(name) => visitor.visit_string(name.to_string()),
             Tree::Function { .. } => Err(de::Error::custom("a function has no Rust value")),
@@ -162,12 +161,8 @@ impl<'de> de::Deserializer<'de> for Value<'_> {
         }
         // A variant with content is an object whose only key is the variant's name.
         let entries: Vec<(Key<'_>, &Tree)> = match self.0 {
-            Tree::Map(entries) | Tree::Mapping(entries) => {
-                entries.iter().map(|(key, value)| (Key::Value(key), value)).collect()
-            }
-            Tree::Typed(typed) => {
-                typed.properties.iter().map(|(name, value)| (Key::Name(name), value)).collect()
-            }
+            Tree::Map(entries) | Tree::Mapping(entries) => entries.iter().map(keyed).collect(),
+            Tree::Typed(typed) => typed.properties.iter().map(property).collect(),
             Tree::Dynamic(members) => members.iter().filter_map(named).collect(),
             _ => Vec::new(),
         };
@@ -182,6 +177,24 @@ impl<'de> de::Deserializer<'de> for Value<'_> {
         bool i8 i16 i32 i64 i128 u8 u16 u32 u64 u128 f32 f64 char str string bytes byte_buf unit
         unit_struct seq tuple tuple_struct map struct identifier ignored_any
     }
+}
+
+// The next three are functions because a closure would have a different type for each visitor, and the iterator and
+// serde's `MapDeserializer` would be compiled again for each.
+
+/// The key of an entry, and the deserializer of its value.
+fn with_deserializer<'a>((key, value): (Key<'a>, &'a Tree)) -> (Key<'a>, Value<'a>) {
+    (key, Value(value))
+}
+
+/// The key and value of an entry of a `Map` or `Mapping`.
+fn keyed((key, value): &(Tree, Tree)) -> (Key<'_>, &Tree) {
+    (Key::Value(key), value)
+}
+
+/// The key and value of a property of a typed object.
+fn property((name, value): &(Arc<str>, Tree)) -> (Key<'_>, &Tree) {
+    (Key::Name(name), value)
 }
 
 /// The key and value of a property or entry; `None` for an element.
@@ -203,7 +216,7 @@ fn dynamic<'de, V: Visitor<'de>>(members: &[Member], visitor: V) -> Result<V::Va
     if entries.len() < members.len() {
         return Err(de::Error::custom("an object with both elements and named members has no Rust value"));
     }
-    map(entries.into_iter(), visitor)
+    map(entries.iter().copied(), visitor)
 }
 
 /// A key of a map.
