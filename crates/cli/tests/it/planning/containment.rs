@@ -98,6 +98,7 @@ fn the_contents_of_a_replaced_database_are_replaced_with_it() {
         project.server.execute("contained", "INSERT INTO app.orders VALUES (2)");
         let stderr = apply("", &["--replace", label]).ok().stderr;
         assert!(stderr.contains(&format!("{count} to replace")), "{stderr}");
+        assert!(stderr.contains(&format!("`{label}` is replaced on request")), "{stderr}");
         assert_eq!(project.rows("app"), "0");
     }
     apply("", &["--simulate", "--detailed-exitcode"]).ok();

@@ -59,6 +59,22 @@ fn a_protected_resource_is_neither_deleted_nor_replaced_until_that_is_lifted() {
     assert_eq!(names(&cloud), ["other"]);
 }
 
+/// INV-7.
+#[test]
+fn a_stack_passes_its_safeguards_on_and_a_resource_can_override_them() {
+    let (home, cloud) = project();
+    let resources = bucket("kept", "") + &bucket("scratch", "formwork { retain = false }");
+    home.write("main.pkl", forma(&resources).replace("label = \"site\"", "label = \"site\"; retain = true"));
+    apply(&home, &[]).ok();
+    home.write("more.pkl", forma(&bucket("added", "")).replace("formae.Stack", "formae.StackResolvable"));
+    home.run(&["apply", "more.pkl", "--mode", "patch", "--yes"]).ok();
+    assert_eq!(state(&home, "deletion_policy"), ["retain", "retain", "delete"]);
+
+    says(&home.run(&["destroy", "--query", "stack:site", "--yes"]).ok(), "1 to delete · 2 to forget");
+    assert_eq!(names(&cloud), ["added", "kept"]);
+    assert_eq!(state(&home, "label"), [""; 0]);
+}
+
 #[test]
 fn a_forgotten_resource_is_imported_again_without_a_call_that_changes_it() {
     let (home, cloud) = project();
@@ -269,4 +285,12 @@ fn only_a_description_is_changed_without_confirmation() {
     {
         says(&unconfirmed(stack, resource).exits(2), "cannot ask for confirmation");
     }
+}
+
+#[test]
+fn an_alias_that_matches_nothing_gets_a_warning() {
+    let (home, _cloud) = project();
+    applied(&home, &bucket("one", ""), &[]).ok();
+    let planned = applied(&home, &bucket("two", "alias = \"oen\""), &["--simulate"]).ok();
+    says(&planned, "its alias `oen` matches no resource, and `one` is deleted");
 }
