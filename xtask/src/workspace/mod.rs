@@ -4,6 +4,7 @@ pub(crate) mod features;
 mod layers;
 mod modules;
 mod plugin_names;
+mod profiles;
 mod rust_version;
 
 use crate::{TaskError, output, root};
@@ -65,13 +66,14 @@ pub(crate) fn packages<P: DeserializeOwned>(options: &[&str]) -> Result<Vec<P>, 
 }
 
 /// Checks the dependency table, the imports between modules, that the core names no plugin, the features of each member,
-/// and the minimum Rust version.
+/// the profiles, and the minimum Rust version.
 pub(crate) fn check() -> Result<(), TaskError> {
     let members = members()?;
     let mut problems = layers::problems(&members);
     problems.extend(modules::problems(&root()));
     problems.extend(plugin_names::problems(&root()));
     problems.extend(features::problems(&members)?);
+    problems.extend(profiles::problems(&root()));
     problems.extend(rust_version::problems()?);
     if problems.is_empty() { Ok(()) } else { Err(TaskError::Workspace(problems)) }
 }
