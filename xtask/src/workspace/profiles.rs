@@ -1,8 +1,8 @@
-//! Checks that the profile `quick` optimises nothing, although it inherits the overrides of `release`.
+//! Checks that the profile `quick` has its own override for each crate that `release` overrides, since it inherits those.
 
 use std::path::Path;
 
-/// One line for each crate that `quick` would optimise.
+/// One line for each crate that is missing from the overrides of `quick`.
 pub(super) fn problems(root: &Path) -> Vec<String> {
     match std::fs::read_to_string(root.join("Cargo.toml")) {
         Ok(manifest) => inherited_overrides(&manifest),
