@@ -226,6 +226,8 @@ pub(crate) struct Body {
     pub(crate) keys: Vec<PropertyKey>,
     /// Whether all members are properties outside of generators.
     pub(crate) only_properties: bool,
+    /// Whether it has generators, spreads or predicates. Stored, because ordering an object asks once for each member.
+    pub(crate) generates: bool,
     /// The first variable that `for` introduces.
     pub(crate) first_slot: u32,
     /// Whether members capture the frame's variables.
@@ -233,13 +235,6 @@ pub(crate) struct Body {
 }
 
 impl Body {
-    /// Whether it has generators, spreads or predicates.
-    pub(crate) fn generates(&self) -> bool {
-        self.ops.iter().any(|op| {
-            matches!(op, Op::When { .. } | Op::For { .. } | Op::Spread { .. } | Op::Predicate { .. })
-        })
-    }
-
     /// Whether it spells out an element, also in a generator.
     pub(crate) fn has_element(&self) -> bool {
         any_op(&self.ops, &|op| matches!(op, Op::Element(_)))

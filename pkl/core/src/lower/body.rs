@@ -69,6 +69,9 @@ pub(crate) fn lower_body(cx: Context<'_>, lazy: &LazyBody, arguments: Arguments)
     let ops = builder.ops(node.members, None);
     let BodyBuilder { lowerer, members, keys, only_properties, .. } = builder;
     let code = lowerer.finish(0);
+    let generates = ops
+        .iter()
+        .any(|op| matches!(op, Op::When { .. } | Op::For { .. } | Op::Spread { .. } | Op::Predicate { .. }));
     Body {
         module: cx.module,
         span: node.span,
@@ -78,6 +81,7 @@ pub(crate) fn lower_body(cx: Context<'_>, lazy: &LazyBody, arguments: Arguments)
         members,
         keys,
         only_properties,
+        generates,
         first_slot,
         captures: first_slot > 0,
     }

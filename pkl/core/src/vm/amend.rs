@@ -368,7 +368,7 @@ impl<'ir> Vm<'ir> {
             properties: Vec::new(),
             property_keys: FxHashSet::default(),
             order: Vec::new(),
-            generated: body.generates(),
+            generated: body.generates,
             spreads_empty_list: false,
             inherited_elements: items.elements.len(),
             inherited_entries: items.entries.len(),

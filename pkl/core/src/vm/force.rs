@@ -8,7 +8,6 @@ use super::iterate::MemberKey;
 use super::{MemberRef, Vm};
 use crate::error::{ErrorCode, Result};
 use crate::heap::Cache;
-use crate::ir::Body;
 use crate::value::{ObjectId, Value};
 
 /// The treatment of a property that has no value.
@@ -110,7 +109,7 @@ impl Vm<'_> {
     /// In a body with generators all kinds rank alike.
     fn rank(&self, definer: ObjectId, place: MemberRef) -> u8 {
         let definer = self.heap.object(definer);
-        if matches!(place, MemberRef::Property(_)) || definer.body.is_none_or(Body::generates) {
+        if matches!(place, MemberRef::Property(_)) || definer.body.is_none_or(|body| body.generates) {
             return 0;
         }
         let inherited = definer.parent.and_then(|parent| self.heap.object(parent).items);

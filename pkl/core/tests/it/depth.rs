@@ -156,11 +156,16 @@ fn long_chains_end() {
         ("bodies", chain("new Dynamic {}", " {}")),
         ("full bodies", chain("new Dynamic {}", " { a = 1 }")),
         ("texts", chain("\"a\"", " + \"a\"")),
-        ("elements", format!("x {{ {} }}", "1;".repeat(MANY))),
         ("interpolations", format!("x = \"{}\"", "\\(1)".repeat(MANY))),
     ] {
         ends(name, program);
     }
+}
+
+#[test]
+fn an_object_with_many_literal_elements_is_rendered_whole() {
+    let rendered = text(format!("x {{ {} }}", "1;".repeat(MANY))).expect("it is within the limits");
+    assert!(rendered == format!("x {{\n{}}}\n", "  1\n".repeat(MANY)), "{} bytes", rendered.len());
 }
 
 #[test]
