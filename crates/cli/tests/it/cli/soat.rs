@@ -23,9 +23,10 @@ fn a_file_is_uploaded_in_base64_ingested_and_found() {
 #[test]
 fn a_small_page_that_fills_the_memory_fails_only_its_document() {
     let home = Home::called("soat");
-    // Each paragraph opens all the unclosed elements again.
-    let unclosed = (0..1000).map(|number| format!("<b a={number}>")).collect::<Vec<_>>().concat();
-    home.write("page.html", format!("<p>{unclosed}{}", "<p>x".repeat(4000)));
+    // Each paragraph opens the unclosed link again, and copies its address. Copying fills the memory long before the
+    // parser's time is up, even on a busy machine.
+    let unclosed = format!("<a href={}>", "x".repeat(100_000));
+    home.write("page.html", format!("<p>{unclosed}{}", "<p>x".repeat(20_000)));
     let file = home.json(&["upload-file", "--path", "page.html"]);
     let document = home.json(&["ingest-document", "--file-id", text(&file, "id"), "--wait", "true"]);
     assert!(text(&document, "error_message").contains("too much memory"), "{document}");

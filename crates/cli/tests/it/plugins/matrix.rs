@@ -5,13 +5,16 @@ use crate::common::{Home, text};
 use crate::plugins::processes::write_program;
 use formwork_plugin::{About, Operation};
 use formwork_plugin_fake_cloud::{
-    CHILD, Cloud, FakeCloudProcess, GRAND_CHILD, Outcome, Pause, RESOURCE, Rule, Script, TIMEOUT_MILLIS,
+    CHILD, Cloud, FakeCloudProcess, GRAND_CHILD, Outcome, Pause, RESOURCE, Rule, Script,
 };
 use serde_json::{Value, json};
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::time::{Duration, Instant};
+
+/// The deadline of a call. It includes the start of the plugin's process, which takes over a second on a busy machine.
+const TIMEOUT_MILLIS: u64 = 8_000;
 
 /// How long a deploy may take in which one call is never answered: its time, and what a busy machine adds.
 const BOUND: Duration = Duration::from_millis(TIMEOUT_MILLIS + 120_000);
@@ -62,7 +65,11 @@ impl World {
         fs::write(place.join("formae-plugin.pkl"), manifest).expect("written");
         let program = std::env::current_exe().expect("this program");
         let run = format!("--ignored --exact --nocapture plugins::matrix::{}", name.replace('-', "_"));
-        write_program(&place.join(name), &format!("#!/bin/sh\nexec '{}' {run}\n", program.display()));
+        let deadline = format!("export FAKE_CLOUD_TIMEOUT_MILLIS={TIMEOUT_MILLIS}");
+        write_program(
+            &place.join(name),
+            &format!("#!/bin/sh\n{deadline}\nexec '{}' {run}\n", program.display()),
+        );
     }
 
     fn program(&self) -> std::path::PathBuf {
