@@ -14,6 +14,7 @@ mod moto;
 mod part;
 mod progress;
 mod project;
+mod search_path;
 mod server;
 mod sign_on;
 mod sweep;
@@ -28,6 +29,7 @@ pub use moto::Moto;
 pub use part::{KUBERNETES_MINORS, Part};
 pub use progress::is_step_progress;
 pub use project::Project;
+pub use search_path::has_programs;
 pub use sign_on::OpenIdProvider;
 pub use sweep::{BridgeSweep, sweep_bridge};
 pub use terraform::{Program, Terraform};
@@ -38,6 +40,9 @@ pub enum RigError {
     /// It is not in the cache directory.
     #[error("`{0}` is not installed: run `cargo xtask rig {0}`")]
     NotInstalled(Part),
+    /// A program that the rig does not install is missing.
+    #[error("`{0}` is not on the PATH")]
+    NotOnPath(String),
     /// There is no browser.
     #[error("Chromium is not installed: run `apt-get install chromium`")]
     NoBrowser,
@@ -64,7 +69,7 @@ pub enum RigError {
 pub fn or_skip<T>(result: Result<T, RigError>) -> Option<T> {
     match result {
         Ok(value) => Some(value),
-        Err(error @ (RigError::NotInstalled(_) | RigError::NoBrowser))
+        Err(error @ (RigError::NotInstalled(_) | RigError::NotOnPath(_) | RigError::NoBrowser))
             if std::env::var_os("FORMWORK_TEST_REQUIRE_ALL").is_none() =>
         {
             eprintln!("skipped: {error}");

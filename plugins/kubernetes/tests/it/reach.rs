@@ -6,6 +6,7 @@ use formwork_plugin::{
     CreateRequest, DeleteRequest, PluginError, ReadRequest, ResourcePlugin as _, Scope, ScopeRequest,
 };
 use formwork_plugin_kubernetes::KubernetesPlugin;
+use formwork_rig::has_programs;
 use formwork_test_server::{Connection, Response, Server};
 use serde_json::json;
 use std::io::{self, Read as _};
@@ -67,6 +68,9 @@ async fn a_credential_program_runs_once_for_all_calls() {
 
 #[tokio::test]
 async fn a_version_1_client_certificate_is_accepted_but_not_with_another_key() {
+    if !has_programs(&["openssl"]) {
+        return;
+    }
     let Some(fixture) = Fixture::new(34).await else { return };
     let directory = tempfile::tempdir().unwrap();
     let own = fixture.cluster.directory();

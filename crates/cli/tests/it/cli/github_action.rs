@@ -2,6 +2,7 @@
 
 use super::spellings::both;
 use crate::common::Home;
+use formwork_rig::has_programs;
 use formwork_test_server::{Response, Server};
 use serde_json::{Value, json};
 use std::path::Path;
@@ -52,6 +53,9 @@ fn plan(home: &Home, file: &str, stack: &str) -> (Option<i32>, String, String) {
 
 #[test]
 fn the_comment_has_the_plan_or_says_that_it_failed() {
+    if !has_programs(&["jq"]) {
+        return;
+    }
     let home = both();
     let (code, outputs, unchanged) = plan(&home, "pages.yaml", "pages");
     assert!(code == Some(0) && outputs.contains("changes=false"), "{outputs}");
@@ -72,6 +76,9 @@ fn the_comment_has_the_plan_or_says_that_it_failed() {
 
 #[test]
 fn a_pull_request_cannot_write_commands_into_the_log_or_credentials_into_the_comment() {
+    if !has_programs(&["jq"]) {
+        return;
+    }
     let home = Home::new();
     let script = "formwork() { printf 'a\\r::error::b\\n' >&2; echo \"$SHOWN\"; return 10; }; . \"$0\"";
     let plan = |shown: &str| {
@@ -110,6 +117,9 @@ fn comment(responses: Vec<Response>, from_fork: &str) -> (Option<i32>, String, S
 
 #[test]
 fn only_the_tokens_own_comment_is_replaced() {
+    if !has_programs(&["curl", "jq"]) {
+        return;
+    }
     let status = |code: u16| Response::new(code, "{}");
     let page = |kind: &str, count: usize| {
         let comment = json!({ "id": count, "user": { "type": kind, "login": kind }, "body": MARKER });

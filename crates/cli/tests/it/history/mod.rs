@@ -4,6 +4,7 @@ mod random;
 mod reviews;
 
 use crate::common::{Home, Ran, canary};
+use formwork_rig::has_programs;
 use serde_json::{Value, json};
 use std::fs;
 use std::process::Command;
@@ -103,6 +104,9 @@ fn commit(home: &Home) {
 
 #[test]
 fn the_history_has_people_commits_variables_and_values() {
+    if !has_programs(&["git"]) {
+        return;
+    }
     let home = project();
     let top = "class Settings { text: String = \"one\"; key: String = \"\" }; properties: Settings";
     let secret = "new fs.File { label = \"k\"; path = \"k\"; secretContent = formae.value(properties.key.base64).opaque }";

@@ -11,7 +11,7 @@ mod page;
 use crate::common::{Home, PATIENCE, finish_within};
 use crate::plugins::processes::{repository, script, write_program};
 use formwork_example_handler::{Options, Service, router};
-use formwork_rig::{Part, Terraform, close_environment, copy_aws_plugin, or_skip};
+use formwork_rig::{Part, Terraform, close_environment, copy_aws_plugin, has_programs, or_skip};
 use formwork_store::testing::TestPostgres;
 use formwork_test_server::{RouterServer, free_port};
 use page::Page;
@@ -36,6 +36,9 @@ const EMULATOR_PORT: &str = "5000";
 
 /// The pages show this in the place of the directory in which they run.
 const SHOWN_DIRECTORY: &str = "/home/you";
+
+/// Programs that pages use, and that a fresh machine lacks.
+const OPTIONAL_PROGRAMS: [&str; 6] = ["curl", "git", "jq", "openssl", "psql", "python3"];
 
 /// Joins stderr to stdout as a terminal does, and keeps the trace of commands apart. The trap stops what a page has left
 /// running, which a failure would otherwise leak.
@@ -95,8 +98,16 @@ fn start_handler() -> RouterServer {
     RouterServer::start(router(Service::new(options).expect("a handler")))
 }
 
+fn optional_programs_of(page: &Page) -> Vec<&'static str> {
+    let words: BTreeSet<&str> = page.script.split(|letter: char| !letter.is_ascii_alphanumeric()).collect();
+    OPTIONAL_PROGRAMS.into_iter().filter(|program| words.contains(program)).collect()
+}
+
 /// A shell with the programs that a page needs, or `None` after printing which is missing.
 fn shell_for(page: &Page, site: &Site<'_>) -> Option<Command> {
+    if !has_programs(&optional_programs_of(page)) {
+        return None;
+    }
     let home = site.home.path();
     let mut bash = Command::new("bash");
     close_environment(&mut bash, home).env("TMPDIR", home).current_dir(site.directory);

@@ -3,20 +3,12 @@
 use crate::common::{Home, Ran, finish, wait_for};
 use crate::formae::{apply, inventory};
 use crate::plugins::processes::repository;
+use formwork_rig::has_programs;
 use serde_json::{Value, json};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::OnceLock;
-
-fn has_go() -> bool {
-    let found = Command::new("go").arg("version").output().is_ok();
-    if !found {
-        assert!(std::env::var_os("FORMWORK_TEST_REQUIRE_ALL").is_none(), "Go is not installed");
-        eprintln!("skipped: Go is not installed");
-    }
-    found
-}
 
 /// Runs a shell script with this process's environment, so that Go finds its caches.
 fn shell(directory: &Path, script: &str) -> Ran {
@@ -46,7 +38,7 @@ fn built() -> &'static Path {
 
 /// A home with the plugin installed and a project that imports its schema; `None` without Go.
 fn project() -> Option<Home> {
-    let source = has_go().then(built)?.display().to_string();
+    let source = has_programs(&["go"]).then(built)?.display().to_string();
     let home = Home::new();
     let installed = home.json(&["plugin", "install", &source, "--json"]);
     let directory = installed["directory"].as_str().expect("a path");
@@ -102,7 +94,7 @@ fn a_call_of_55_seconds_outlasts_the_pings() {
 
 #[test]
 fn a_plugin_written_for_formae_passes_the_conformance_tests() {
-    if has_go() {
+    if has_programs(&["go"]) {
         let source = built().display().to_string();
         Home::new().run(&["plugin", "verify-schema", &source]).ok();
         let report = Home::new().run(&["plugin", "test", &source]).ok().stdout;
@@ -259,7 +251,7 @@ fn a_new_go_plugin_builds_with_only_the_binary_and_passes_its_tests() {
     home.run(&["plugin", "go-sdk", "my-cloud/third_party/formwork-sdk"]).ok();
     let occupied = home.run(&["plugin", "go-sdk", "my-cloud"]).exits(1).stderr;
     assert!(occupied.contains("does not hold this version of the Go SDK"), "{occupied}");
-    if has_go() {
+    if has_programs(&["go"]) {
         shell(&home.path().join("my-cloud"), "test -z \"$(gofmt -l .)\"; go build -o bin/my-cloud");
         home.run(&["plugin", "test", "my-cloud"]).ok();
     }

@@ -2,6 +2,7 @@
 
 use crate::common::{Home, Ran, finish};
 use crate::plugins::real;
+use formwork_rig::has_programs;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -56,6 +57,9 @@ fn told(home: &Home, ran: &Ran) -> String {
 
 #[test]
 fn a_new_project_creates_a_file_and_so_does_its_clone() {
+    if !has_programs(&["git"]) {
+        return;
+    }
     let home = Home::new();
     let created = home.run(&["init", "demo"]).ok();
     insta::assert_snapshot!("init_new", told(&home, &created));
@@ -225,6 +229,9 @@ fn projects_and_plugins_with_former_addresses_work_with_new_ones() {
 
 #[test]
 fn a_copy_of_a_project_does_not_destroy_the_originals_files() {
+    if !has_programs(&["git"]) {
+        return;
+    }
     let home = Home::new();
     home.run(&["init", "demo"]).ok();
     home.run(&["apply", "demo", "--yes"]).ok();

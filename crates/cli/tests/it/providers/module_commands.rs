@@ -1,7 +1,7 @@
 //! `formwork module`, with modules of our own. No test here contacts a public registry.
 
 use crate::common::{Home, Ran, finish};
-use formwork_rig::{Program, Terraform, close_environment, or_skip};
+use formwork_rig::{Program, Terraform, close_environment, has_programs, or_skip};
 use formwork_test_server::{Response, Server};
 use serde_json::{Value, json};
 use std::fs;
@@ -204,6 +204,9 @@ fn the_providers_of_a_module_are_locked_within_its_constraints() {
 
 #[test]
 fn an_upgrade_shows_that_a_tag_has_moved() {
+    if !has_programs(&["git"]) {
+        return;
+    }
     let machine = Machine::with_project();
     let site = machine.0.path().join("site");
     let git = |line: &str| {

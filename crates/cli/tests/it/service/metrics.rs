@@ -5,8 +5,8 @@ use crate::common::{Home, canary, text, wait_for};
 use crate::planning::reach::World;
 use crate::plugins::processes::repository;
 use formwork_core_model::OperationErrorCode;
+use formwork_rig::has_programs;
 use std::fs;
-use std::process::Command;
 
 fn scrape(home: &Home, server: &Server, token: &str) -> String {
     let header = format!("Authorization: Bearer {token}");
@@ -18,17 +18,11 @@ fn value<'a>(metrics: &'a str, series: &str) -> Option<&'a str> {
     metrics.lines().find_map(|line| line.strip_prefix("formwork_")?.strip_prefix(series)?.strip_prefix(' '))
 }
 
-fn has_promtool() -> bool {
-    let found = Command::new("promtool").arg("--version").output().is_ok();
-    if !found {
-        assert!(std::env::var_os("FORMWORK_TEST_REQUIRE_ALL").is_none(), "`promtool` is not installed");
-        eprintln!("skipped: `promtool` is not installed");
-    }
-    found
-}
-
 #[test]
 fn metrics_count_what_happened_and_promtool_accepts_them() {
+    if !has_programs(&["curl"]) {
+        return;
+    }
     let world = World::new();
     let home = &world.home;
     let server = Server::start(home, &[], &[("FORMWORK_SYNC_INTERVAL", "off")]);
@@ -84,7 +78,7 @@ fn metrics_count_what_happened_and_promtool_accepts_them() {
     for used in words.filter(|word| word.starts_with("formwork_")) {
         assert!(names.contains(&used), "an alert uses {used}, which does not exist");
     }
-    if has_promtool() {
+    if has_programs(&["promtool"]) {
         home.write("metrics.txt", &metrics);
         tool(home, "sh", &["-c", "promtool check metrics < metrics.txt"]).ok();
         home.write("rules.yml", format!("groups:{rules}"));
@@ -94,6 +88,9 @@ fn metrics_count_what_happened_and_promtool_accepts_them() {
 
 #[test]
 fn drift_is_counted_from_its_sync_until_it_is_reverted() {
+    if !has_programs(&["curl"]) {
+        return;
+    }
     let home = Home::new();
     home.run(&["init"]).ok();
     let server = Server::start(&home, &[], &[("FORMWORK_SYNC_INTERVAL", "off")]);

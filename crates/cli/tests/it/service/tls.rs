@@ -2,6 +2,7 @@
 
 use super::{Server, tool};
 use crate::common::Home;
+use formwork_rig::has_programs;
 
 const TLS: [&str; 4] = ["--tls-cert", "server.crt", "--tls-key", "server.key"];
 
@@ -16,6 +17,9 @@ fn issue(home: &Home, name: &str, more: &str) {
 
 #[test]
 fn commands_and_curl_reach_an_agent_with_a_private_authority() {
+    if !has_programs(&["curl", "openssl"]) {
+        return;
+    }
     let home = Home::new();
     issue(&home, "ca", "-nodes");
     let extensions = "-addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE";
@@ -43,6 +47,9 @@ fn commands_and_curl_reach_an_agent_with_a_private_authority() {
 
 #[test]
 fn an_agent_does_not_start_with_half_of_its_tls_settings() {
+    if !has_programs(&["openssl"]) {
+        return;
+    }
     let home = Home::new();
     issue(&home, "server", "-passout pass:secret");
     for (arguments, code, expected) in [

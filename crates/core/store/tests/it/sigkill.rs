@@ -83,7 +83,8 @@ fn run_and_kill(path: &Path, round: usize, after: Duration, acknowledged: &mut B
             let id = child.id();
             std::thread::spawn(move || {
                 std::thread::sleep(after);
-                Command::new("kill").args(["-KILL", &id.to_string()]).status().unwrap()
+                // The shell has its own `kill`; a small system has no such program.
+                Command::new("sh").args(["-c", &format!("kill -s KILL {id}")]).status().unwrap()
             })
         });
     }

@@ -5,6 +5,7 @@ use crate::{directory, variables};
 use formwork_http::{Client, Proxies, Roots};
 use formwork_module_install::{Fetcher, ModuleError};
 use formwork_provider_install::Netrc;
+use formwork_rig::has_programs;
 use formwork_secret::Secret;
 use formwork_test_server::{Certificate, Response, Server};
 use serde_json::{Value, json};
@@ -54,6 +55,9 @@ async fn a_page_names_a_source_in_a_header_or_a_meta_tag() {
 
 #[tokio::test]
 async fn the_repository_that_a_page_names_is_pinned() {
+    if !has_programs(&["git"]) {
+        return;
+    }
     let repository = directory(&[]);
     let id = commit(repository.path(), &[("main.tf", "")]);
     let host = serve_repository(repository.path());
@@ -64,6 +68,9 @@ async fn the_repository_that_a_page_names_is_pinned() {
 
 #[tokio::test]
 async fn no_server_can_name_a_path_on_this_machine() {
+    if !has_programs(&["git"]) {
+        return;
+    }
     let parent = directory(&[]);
     let repository = parent.path().join("net.git");
     commit(&repository, &[("main.tf", "")]);

@@ -2,6 +2,7 @@
 
 use crate::{call, calls, directory, of_project, variables, write};
 use formwork_module_install::{Bundle, Fetcher, ModuleError};
+use formwork_rig::has_programs;
 use formwork_test_server::{Response, Server};
 use serde_json::json;
 use std::io::{Cursor, Write as _};
@@ -86,6 +87,9 @@ pub(crate) async fn fetch(
 
 #[tokio::test]
 async fn a_registry_gives_the_newest_release_and_the_modules_that_it_calls() {
+    if !has_programs(&["git"]) {
+        return;
+    }
     let tags = directory(&[]);
     let id = commit(tags.path(), &[("src/main.tf", "resource \"random_id\" \"a\" {}")]);
     let host = serve_repository(tags.path());
@@ -122,6 +126,9 @@ async fn a_missing_or_damaged_release_is_an_error() {
 
 #[tokio::test]
 async fn a_branch_stays_at_its_pinned_commit() {
+    if !has_programs(&["git"]) {
+        return;
+    }
     let repository = directory(&[]);
     let first = commit(repository.path(), &[("main.tf", "variable \"one\" {}")]);
     git(repository.path(), "tag -a v1 -m v1");
@@ -149,6 +156,9 @@ async fn a_branch_stays_at_its_pinned_commit() {
 
 #[tokio::test]
 async fn a_package_reaches_no_file_outside_itself() {
+    if !has_programs(&["git"]) {
+        return;
+    }
     let repository = directory(&[]);
     let outside = directory(&[("notes.txt", "mine")]);
     let source = format!("git::file://{}", repository.path().display());
@@ -164,6 +174,9 @@ async fn a_package_reaches_no_file_outside_itself() {
 
 #[tokio::test]
 async fn a_link_does_not_copy_the_repositorys_settings() {
+    if !has_programs(&["git"]) {
+        return;
+    }
     let repository = directory(&[]);
     std::os::unix::fs::symlink(".git/config", repository.path().join("link")).expect("linked");
     commit(repository.path(), &[("main.tf", "")]);
@@ -212,6 +225,9 @@ async fn a_called_archive_stays_pinned_while_its_caller_is_edited() {
 
 #[tokio::test]
 async fn no_error_shows_the_login_of_a_download() {
+    if !has_programs(&["git"]) {
+        return;
+    }
     let host = Server::answering(|_| Response::new(404, ""));
     let url = |login: &str| host.at("/tags").replace("://", &format!("://{login}@"));
     for location in [

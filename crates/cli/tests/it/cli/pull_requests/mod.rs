@@ -6,6 +6,7 @@ mod runner;
 
 use crate::common::{Agent, Home, text};
 use forge::{Forge, Pull, TOKEN, github_pull, pipeline_of};
+use formwork_rig::has_programs;
 use runner::{Job, action_path, run_action};
 use serde_json::{Value, json};
 use std::fs;
@@ -225,6 +226,9 @@ impl Team {
 /// The parts share a server, since starting one is costly.
 #[test]
 fn a_pull_request_drives_its_review_from_the_push_to_the_result() {
+    if !has_programs(&["curl", "jq"]) {
+        return;
+    }
     let team = Team::new();
     an_approved_plan_is_applied_by_the_merge(&team);
     a_merge_whose_plan_has_changed_needs_a_new_approval(&team);
