@@ -93,14 +93,17 @@ fn format_paused(paused: &[PausedWork]) -> String {
     if paused.len() > MAX_LISTED {
         let _ = writeln!(text, "  and {} more", paused.len() - MAX_LISTED);
     }
+    text.push_str(
+        "They may have changed or ended since the backup. Apply your current source and check `formwork \
+         list-paused-automation`,\nthen run `formwork resume-automation` or `formwork discard-automation`.",
+    );
     if paused.iter().any(|work| work.details.get("rotations").is_some()) {
         text.push_str(
-            "warning: a generator that has drawn since the backup has an outdated value, which no plan shows. List them \
-             with `formwork state list`, and run `formwork rotate` for each.\n",
+            "\nwarning: a generator that has drawn since the backup has an outdated value, which no plan shows. List them \
+             with `formwork state list`, and run `formwork rotate` for each.",
         );
     }
-    text + "They may have changed or ended since the backup. Apply your current source and check `formwork \
-            list-paused-automation`,\nthen run `formwork resume-automation` or `formwork discard-automation`."
+    text
 }
 
 /// Restores a backup into an empty ledger. Returns the data directory's lock too.
