@@ -228,12 +228,37 @@ pub(super) async fn check_property(
         crate::ui::notice::warn(cause);
         return Ok(());
     }
+    Err(CommandError::Argument(misread_flag(cause, name)))
+}
+
+/// The error for an empty plan of a `destroy --stack NAME` that has set the property. There is one if that stack has
+/// resources, which the user has probably meant.
+///
+/// # Errors
+/// A request fails.
+pub(super) async fn empty_destroy_error(
+    session: &Session,
+    name: &str,
+    project: Option<&str>,
+) -> Result<Option<String>, CommandError> {
+    let stacks: Vec<FormaStack> =
+        list_if_permitted(session, "/stacks", project, &[]).await?.unwrap_or_default();
+    if !stacks.iter().any(|stack| stack.label == name && stack.resources > 0) {
+        return Ok(None);
+    }
+    let cause =
+        "`--stack` sets the property `stack` of `main.pkl`, which declares none of that stack's resources";
+    Ok(Some(misread_flag(cause, name)))
+}
+
+/// Says that `destroy --stack NAME` has destroyed nothing, and gives a command for each meaning of the flag.
+fn misread_flag(cause: &str, name: &str) -> String {
     let program = hint::program();
     let name = crate::ui::text::shell_word(name);
-    Err(CommandError::Argument(format!(
+    format!(
         "{cause}, so nothing was destroyed. Run `{program} destroy --formwork-stack {name}` to destroy {name}, or \
          `{program} destroy main.pkl --stack {name}` to set the property"
-    )))
+    )
 }
 
 /// Resolves `drift NAME`. A stack wins over a formation of the same name, unless `--file` is a template.

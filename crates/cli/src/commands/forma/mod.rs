@@ -235,6 +235,7 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
             again += &hint::as_given(&(flags + &selection::retry_flags(arguments)));
             again + &session.parallelism_flag() + &project_flag(arguments.project_id.as_ref())
         }),
+        error_if_empty: None,
     };
     work.run_source(session, arguments, request, drawn).await
 }
@@ -270,6 +271,7 @@ async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> R
         layout: arguments.watch.status_output_layout,
         confirm: None,
         again: None,
+        error_if_empty: None,
     };
     // Keep the request, so that `--plan-format` can show a plan that can no longer be applied. Not so with
     // `--detailed-exitcode`, with which a script asks whether it can.
@@ -352,6 +354,12 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
         }
         (None, None) => return Err(CommandError::Argument("pass a forma or `--query`".to_owned())),
     };
+    let error_if_empty = match &arguments.stack_property {
+        Some(name) => {
+            super::stacks::empty_destroy_error(session, name, arguments.project_id.as_deref()).await?
+        }
+        None => None,
+    };
     let work = PlanWorkflow {
         verb: "destroy",
         question: "Destroy these resources?",
@@ -376,6 +384,7 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
         layout: arguments.watch.status_output_layout,
         confirm: None,
         again,
+        error_if_empty,
     };
     let exit = work.run(session, request, drawn).await?;
     Ok(if exit == Exit::Changes { Exit::Done } else { exit })

@@ -45,6 +45,7 @@ pub(crate) async fn rollback(session: &Session, arguments: &Rollback) -> Result<
         layout: Layout::Summary,
         confirm: None,
         again: None,
+        error_if_empty: None,
     };
     let request = FormaCommand { force: forces_all, ..request(FormaCommandKind::Apply, None) };
     let exit = work.run(session, request, Arc::default()).await?;

@@ -234,6 +234,7 @@ async fn edit_state(
         layout: crate::args::Layout::Summary,
         confirm: None,
         again: None,
+        error_if_empty: None,
     };
     let exit = work.run(session, request(FormaCommandKind::Destroy, None), Arc::default()).await?;
     Ok(if exit == Exit::Changes { Exit::Done } else { exit })

@@ -184,6 +184,7 @@ async fn run_apply(
         layout: arguments.watch.status_output_layout,
         confirm: None,
         again,
+        error_if_empty: None,
     };
     work.run_source(session, arguments, request, sources).await
 }
@@ -222,6 +223,7 @@ pub(super) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
         layout: arguments.watch.status_output_layout,
         confirm: None,
         again: None,
+        error_if_empty: None,
     };
     let attempt =
         async || Box::pin(work.run(session, request(FormaCommandKind::Destroy, None), Arc::default())).await;

@@ -105,6 +105,29 @@ fn stack_never_selects_another_stack_than_the_one_it_names() {
 }
 
 #[test]
+fn destroying_a_stack_fails_if_the_default_forma_takes_the_flag_and_deletes_nothing() {
+    let home = both();
+    let other =
+        FORMA.replace(r#""site""#, "properties.stack").replace(r#""a""#, r#""c""#).replace("a.txt", "c.txt");
+    home.write("main.pkl", format!("{other}class P {{\n  stack: String = \"lamp\"\n}}\nproperties: P\n"));
+    for line in ["destroy --stack site --yes", "destroy --stack site --dry-run", "destroy --stack site"] {
+        assert!(run(&home, line).exits(2).stderr.contains("--formwork-stack site"), "{line}");
+    }
+    // With the file, the flag can only be the property.
+    run(&home, "destroy main.pkl --stack site --yes").ok();
+    assert!(home.path().join("a.txt").exists());
+
+    // The forma's own stack is destroyed, and destroying it again is no error.
+    run(&home, "apply --stack lamp --yes").ok();
+    run(&home, "destroy --stack lamp --yes").ok();
+    run(&home, "destroy --stack lamp --yes").ok();
+    assert!(!home.path().join("c.txt").exists());
+
+    run(&home, "destroy --formwork-stack site --yes").ok();
+    assert!(!home.path().join("a.txt").exists());
+}
+
+#[test]
 fn a_formation_s_resource_is_found_by_any_form_of_its_address() {
     let home = both();
     for address in ["B", "pages/B", "pages/LOCAL::FS::File/B"] {

@@ -269,6 +269,7 @@ impl Import<'_> {
             layout: Layout::Summary,
             confirm: None,
             again: None,
+            error_if_empty: None,
         })
     }
 
