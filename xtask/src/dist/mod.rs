@@ -85,7 +85,7 @@ fn prepare(target: &str) -> Result<(), TaskError> {
 
 fn build(target: &str) -> Result<(), TaskError> {
     eprintln!(
-        "building formwork for {target} with the profile `dist`; this takes about 42 minutes of processor time"
+        "building formwork for {target} with the profile `dist`; this takes about 50 minutes of processor time"
     );
     output("cargo", &["build", "--quiet", "--profile=dist", "--locked", "-p", "formwork", "--target", target])
         .map(drop)
