@@ -241,6 +241,10 @@ pub(super) async fn empty_destroy_error(
     name: &str,
     project: Option<&str>,
 ) -> Result<Option<String>, CommandError> {
+    // The plan is then empty because this command has finished an interrupted destroy.
+    if session.has_resumed_destroy(name) {
+        return Ok(None);
+    }
     let stacks: Vec<FormaStack> =
         list_if_permitted(session, "/stacks", project, &[]).await?.unwrap_or_default();
     if !stacks.iter().any(|stack| stack.label == name && stack.resources > 0) {
