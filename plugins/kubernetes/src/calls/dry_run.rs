@@ -197,7 +197,7 @@ async fn update(
     let count = resolve_count(session, &found.live, &prior, declared).await?;
     // Whether the update removes fields that another field manager owns.
     let keeps_removed_fields = managed_fields_for_removal(&found.live, &prior, &declared.manifest).is_some();
-    let answer = match try_update(session, &found, declared, Mode::DryRun).await {
+    let answer = match try_update(session, &found, &prior, declared, Mode::DryRun).await {
         // A dry run cannot take fields from their managers, and what is left may be invalid beside the new ones.
         Err(failure) if failure.cause == Cause::Invalid && keeps_removed_fields => return Ok(None),
         other => other?,

@@ -8,9 +8,9 @@ use crate::failure::{Cause, Failure};
 use crate::marks::Mark;
 use crate::object::replicas::hold_count;
 use crate::object::{
-    DeclaredObject, Identity, MANAGER, TOKEN_ANNOTATION, Type, check_overwrite, group_of,
-    is_aggregation_remnant, is_terminating, is_unwritten, managed_fields_for_removal, manifest_of,
-    record_helms_keys, text,
+    DeclaredObject, Identity, MANAGER, TOKEN_ANNOTATION, Type, check_overwrite,
+    clear_removed_service_account, group_of, is_aggregation_remnant, is_terminating, is_unwritten,
+    managed_fields_for_removal, manifest_of, record_helms_keys, text,
 };
 use formwork_core_model::Json;
 use formwork_plugin::CallContext;
@@ -112,7 +112,9 @@ pub(super) async fn try_create(
     } else if declared.identity.namespace.is_empty() {
         session.default_namespace().clone_into(&mut declared.identity.namespace);
     }
-    apply(session, &api, declared, "resourceVersion", "1", mode).await
+    let mut manifest = declared.manifest.clone();
+    manifest["metadata"]["resourceVersion"] = "1".into();
+    apply(session, &api, &declared.identity, manifest, mode).await
 }
 
 /// Updates an object, and returns it.
@@ -149,7 +151,7 @@ pub(crate) async fn update(
             {
                 set_managers(session, identity, &found, &entries).await?;
             }
-            try_update(session, &found, declared, Mode::Write).await
+            try_update(session, &found, &prior, declared, Mode::Write).await
         };
         match outcome.await {
             Ok(answer) => return Ok(answer.body),
@@ -193,6 +195,7 @@ pub(super) async fn find_for_update(
 pub(super) async fn try_update(
     session: &Session,
     found: &LiveObject,
+    prior: &Json,
     declared: &mut DeclaredObject,
     mode: Mode,
 ) -> Result<ApiResponse, Failure> {
@@ -201,21 +204,20 @@ pub(super) async fn try_update(
     if let Some(token) = metadata["annotations"][TOKEN_ANNOTATION].as_str() {
         declared.annotate(TOKEN_ANNOTATION, token);
     }
-    apply(session, &found.api, declared, "uid", text(&metadata["uid"]), mode).await
+    let mut manifest = declared.manifest.clone();
+    manifest["metadata"]["uid"] = text(&metadata["uid"]).into();
+    clear_removed_service_account(&mut manifest, prior);
+    apply(session, &found.api, &declared.identity, manifest, mode).await
 }
 
-/// Sends a server-side apply, with the metadata field `precondition` set to `value`.
+/// Sends a server-side apply.
 async fn apply(
     session: &Session,
     api: &Route,
-    declared: &DeclaredObject,
-    precondition: &str,
-    value: &str,
+    identity: &Identity,
+    manifest: Json,
     mode: Mode,
 ) -> Result<ApiResponse, Failure> {
-    let identity = &declared.identity;
-    let mut manifest = declared.manifest.clone();
-    manifest["metadata"][precondition] = value.into();
     let parameters = PatchParams { dry_run: mode == Mode::DryRun, ..PatchParams::apply(MANAGER).force() };
     let request = collection(api, &identity.namespace).patch(
         &escaped(&identity.name),

@@ -18,6 +18,7 @@ mod readiness;
 mod release;
 pub(crate) mod replicas;
 mod secret_keys;
+mod service_account;
 mod system;
 
 pub(crate) use answer::{Secrets, adopted_from_helm, observed, properties, shows_helms_fields};
@@ -30,6 +31,7 @@ pub(crate) use projection::dropped_fields;
 pub(crate) use readiness::{Readiness, deletion_status, pod_trouble, readiness};
 pub(crate) use release::managed_fields_for_removal;
 pub(crate) use secret_keys::record_helms_keys;
+pub(crate) use service_account::clear_removed_service_account;
 pub(crate) use system::{RECORD_TYPE, is_aggregation_remnant, is_applied_by_us, is_system};
 
 use formwork_core_model::Json;

@@ -13,6 +13,9 @@ on_each_version!(
     a_port_keeps_each_of_its_names,
     an_autoscaler_decides_the_count_while_it_exists,
     the_strategy_can_become_recreate,
+    a_removed_service_account_is_gone,
+    dropping_the_default_service_account_restarts_no_pod,
+    a_job_that_loses_its_service_account_is_not_updated_in_place,
     a_malformed_object_is_an_invalid_request,
     no_error_quotes_a_secret,
     an_object_that_is_being_deleted_is_neither_updated_nor_taken_for_new,
@@ -178,6 +181,52 @@ async fn the_strategy_can_become_recreate(fixture: &Fixture) {
             json!({"type": "Recreate"})
         );
     }
+}
+
+async fn a_removed_service_account_is_gone(fixture: &Fixture) {
+    let with_account = |name| {
+        let mut declared = fixture.deployment(name, json!({}));
+        declared["spec"]["template"]["spec"]["serviceAccountName"] = "admin".into();
+        declared
+    };
+    let ours = fixture.create(&with_account("a")).await;
+    fixture.cluster.kubectl_on("create", &with_account("b").to_string()).unwrap();
+    let theirs = fixture.adopt(&with_account("b")).await;
+    for (name, mut made) in [("a", ours), ("b", theirs)] {
+        let declared = fixture.deployment(name, json!({}));
+        assert_eq!(fixture.dry_run(Some(&made), &declared).await.problems, []);
+        // The second update must not bring the account back.
+        for _ in 0..2 {
+            fixture.update(&mut made, &declared).await;
+            let live = fixture.get(&format!("deployment/{name}"));
+            assert!(!live["spec"].to_string().contains("serviceAccount"), "{live}");
+            assert!(!made.answer.to_string().contains("serviceAccount"), "{}", made.answer);
+        }
+    }
+}
+
+async fn dropping_the_default_service_account_restarts_no_pod(fixture: &Fixture) {
+    let declared = fixture.deployment("a", json!({}));
+    let mut explicit = declared.clone();
+    explicit["spec"]["template"]["spec"]["serviceAccountName"] = "default".into();
+    let mut made = fixture.create(&explicit).await;
+    let before = fixture.get("deployment/a");
+    fixture.update(&mut made, &declared).await;
+    assert_eq!(fixture.get("deployment/a")["spec"], before["spec"]);
+}
+
+async fn a_job_that_loses_its_service_account_is_not_updated_in_place(fixture: &Fixture) {
+    let pod = json!({"restartPolicy": "Never", "containers": [{"name": "app", "image": "app:1"}]});
+    let declared =
+        fixture.object("batch/v1", "Job", "a", json!({"spec": {"suspend": true, "template": {"spec": pod}}}));
+    let mut before = declared.clone();
+    before["spec"]["template"]["spec"]["serviceAccountName"] = "admin".into();
+    let made = fixture.create(&before).await;
+    // The template is immutable, so the plan replaces the Job unless the opinion has a change in place.
+    let opinion = fixture.dry_run(Some(&made), &declared).await;
+    assert_eq!(opinion.changes, []);
+    let paths: Vec<String> = opinion.problems.iter().map(|problem| problem.path.to_string()).collect();
+    assert_eq!(paths, ["spec.template"]);
 }
 
 async fn a_malformed_object_is_an_invalid_request(fixture: &Fixture) {

@@ -261,7 +261,18 @@ impl Trial<'_> {
             return Ok(Verdict::OtherCause);
         }
         let applied = applied.ok_or_else(|| format!("{title}: Helm does not roll back: {output}"))?;
+        let before = self.live.formwork.clone();
         let mut differences = self.compare(None)?;
+        // Helm's rollback leaves a workload the service account that the upgrade gave it.
+        let is_leftover = |difference: &Difference| {
+            difference.place.contains("serviceAccount")
+                && before.iter().any(|(key, object)| {
+                    difference.place.starts_with(&format!("{key} "))
+                        && self.live.formwork.get(key) == Some(object)
+                })
+        };
+        let leftovers: Vec<Difference> =
+            differences.extract_if(.., |difference| is_leftover(difference)).collect();
         // Helm deletes the objects of a failed upgrade that a safeguard of Formwork keeps.
         let kept: Vec<String> = (self.live.formwork.iter())
             .filter(|(key, object)| {
@@ -275,6 +286,12 @@ impl Trial<'_> {
         if applied.exit_code != Some(1) || !is_reported || !differences.is_empty() {
             self.fault(&title, &format!("{}\n{}", lines(&differences), transcript(&applied)));
             return Ok(Verdict::Fault);
+        }
+        if !leftovers.is_empty() {
+            self.log(&format!("{title}: a leftover of Helm"));
+            self.report.leftovers.push(format!("{title}\n{}", lines(&leftovers)));
+            self.expect_empty_plan(&title)?;
+            return Ok(Verdict::Leftover);
         }
         self.log(&format!("{title}: equal"));
         self.report.restores += 1;
@@ -422,6 +439,8 @@ forma {{
 enum Verdict {
     Equal,
     Fault,
+    /// The clusters differ only because Helm's rollback is incomplete.
+    Leftover,
     /// Its random edit made Helm fail in another way, or Formwork refuse it.
     OtherCause,
 }

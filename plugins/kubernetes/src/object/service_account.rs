@@ -1,0 +1,41 @@
+//! Removes the service account that a workload no longer declares.
+//!
+//! The server copies `serviceAccountName` to the deprecated `serviceAccount`, and back if it is empty. An apply that
+//! only omits the field therefore keeps the account.
+
+use super::text;
+use formwork_core_model::Json;
+
+const FIELDS: [&str; 2] = ["serviceAccountName", "serviceAccount"];
+
+/// Sets both fields to the empty string in `manifest`, if `prior` names a service account and `manifest` names none.
+pub(crate) fn clear_removed_service_account(manifest: &mut Json, prior: &Json) {
+    let Some(pointer) = pod_spec_pointer(manifest) else { return };
+    // Pods without an account get `default`, so clearing that would restart them for nothing.
+    if matches!(prior.pointer(pointer).and_then(account), None | Some("default")) {
+        return;
+    }
+    if let Some(spec) = manifest.pointer_mut(pointer)
+        && spec.is_object()
+        && account(spec).is_none()
+    {
+        for field in FIELDS {
+            spec[field] = "".into();
+        }
+    }
+}
+
+fn account(pod_spec: &Json) -> Option<&str> {
+    FIELDS.iter().map(|field| text(&pod_spec[field])).find(|name| !name.is_empty())
+}
+
+/// The JSON pointer to the pod specification of a built-in kind.
+fn pod_spec_pointer(manifest: &Json) -> Option<&'static str> {
+    match (text(&manifest["apiVersion"]), text(&manifest["kind"])) {
+        ("v1", "Pod") => Some("/spec"),
+        ("v1", "PodTemplate") => Some("/template/spec"),
+        ("v1", "ReplicationController") | ("apps/v1", _) | ("batch/v1", "Job") => Some("/spec/template/spec"),
+        ("batch/v1", "CronJob") => Some("/spec/jobTemplate/spec/template/spec"),
+        _ => None,
+    }
+}
