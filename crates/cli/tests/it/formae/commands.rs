@@ -3,7 +3,6 @@
 use crate::common::{Home, finish, text, wait_for};
 use crate::formae::{HEAD, apply, bucket, forma, inventory, names, project};
 use crate::plugins::deployed::effects;
-use crate::plugins::processes::{script, write_program};
 use crate::plugins::real;
 use formwork_core_model::OperationErrorCode;
 use formwork_plugin::Operation;
@@ -237,8 +236,6 @@ fn commands_on_formations_are_among_them() {
 #[test]
 fn what_was_canceled_is_over_and_holds_nobody_up() {
     let (home, cloud) = project();
-    // The call is held while several commands run, which can take longer than the usual deadline.
-    write_program(&home.data().join("plugins/fake/v0.1.0/fake"), &script("patient"));
     let agent = home.agent();
     let second = "  new storage.Bucket { label = \"two\"; name = formae.embed(\"after-\\(new storage.BucketResolvable { label = \"one\" }.name)\") }\n";
     home.write("main.pkl", forma(&(bucket("one", "size = 1") + second)));

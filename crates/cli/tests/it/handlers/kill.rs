@@ -13,13 +13,20 @@ fn killed_during(world: &World, operation: &str, act: bool, arguments: &[&str]) 
     let before = world.asked().iter().filter(|asked| asked.starts_with(operation)).count();
     let asked = || world.asked().iter().filter(|asked| asked.starts_with(operation)).count() > before;
     world.misbehave(operation, act, Deed::Hang);
-    let mut child = world.home.command(arguments).spawn().expect("it starts");
-    wait_for("the handler to be asked, or the command to end", || {
-        asked() || child.try_wait().is_ok_and(|ended| ended.is_some())
-    });
-    // It may have ended by itself; then what it said is why.
-    let _ = child.kill();
-    let ran = finish(child);
+    let start_and_kill = || {
+        let mut child = world.home.command(arguments).spawn().expect("it starts");
+        wait_for("the handler to be asked, or the command to end", || {
+            asked() || child.try_wait().is_ok_and(|ended| ended.is_some())
+        });
+        // It may have ended by itself; then what it said is why.
+        let _ = child.kill();
+        finish(child)
+    };
+    // Recovery waits for the timeout of a call that changes something.
+    let ran = match operation {
+        "read" | "validate" => start_and_kill(),
+        _ => world.with_timeout(3, start_and_kill),
+    };
     assert!(asked(), "the handler was not asked to {operation}: {}", ran.stderr);
     world.handler.behave();
 }

@@ -84,7 +84,7 @@ impl<'w> Case<'w> {
 }
 
 fn matrix(operation: &str, run: impl Fn(&mut Case<'_>, &str, &dyn Fn())) -> String {
-    let world = World::new();
+    let world = World::with(|entry| entry["handler"]["timeout_seconds"] = json!(3));
     let agent = world.home.agent();
     let mut whole = String::new();
     for (number, (name, act, deed)) in misdeeds().into_iter().enumerate() {

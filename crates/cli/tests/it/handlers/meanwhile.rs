@@ -20,7 +20,7 @@ fn template(name: &str, content: &str) -> Value {
 /// does what was decided to what was looked at, or nothing.
 #[test]
 fn a_tag_that_is_taken_away_before_the_step_is_not_put_back() {
-    let world = World::patient();
+    let world = World::new();
     let id = world.deployed(&template("a", "first"));
     let rows = world.home.json(&["get-formation", &id])["resources"].clone();
     let rows = rows.as_array().expect("rows").iter();

@@ -78,7 +78,7 @@ fn times(output: &str) -> Vec<u64> {
 
 #[test]
 fn a_slow_plan_shows_its_reads_and_leaves_only_its_output_and_its_timings() {
-    let world = World::patient();
+    let world = World::new();
     let channel = |name| json!({ "type": "channel", "properties": { "name": name, "kind": "sms" } });
     world.deployed(&json!({ "resources": { "A": channel("a"), "B": channel("b") } }));
 

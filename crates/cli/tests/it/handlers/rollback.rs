@@ -123,7 +123,7 @@ fn an_updated_resource_keeps_its_new_state() {
 /// history says so; what it has nothing to do with goes as ever.
 #[test]
 fn an_unknown_outcome_keeps_what_it_may_refer_to_and_nothing_else() {
-    let world = World::with(|entry| entry["handler"]["timeout_seconds"] = json!(1));
+    let world = World::new();
     let memory = |name: &str| json!({ "type": "memory", "properties": { "name": name } });
     let template = json!({ "resources": {
         "Before": memory("before"), "Used": memory("used"), "Other": memory("other"),
@@ -132,7 +132,7 @@ fn an_unknown_outcome_keeps_what_it_may_refer_to_and_nothing_else() {
         } },
     } });
     world.misbehave("create", true, Deed::Hang);
-    let failed = world.create("s", &template).exits(1).json();
+    let failed = world.with_timeout(1, || world.create("s", &template)).exits(1).json();
     let id = text(&failed, "id");
     let operations = world.home.json(&["list-formation-events", id]);
     let events = operations["data"][0]["events"].as_array().expect("events");

@@ -22,7 +22,7 @@ fn deploying(world: &World, name: &str, deed: Deed) -> Child {
 
 #[test]
 fn a_command_ends_while_one_that_began_later_still_runs() {
-    let world = World::patient();
+    let world = World::new();
     let first = deploying(&world, "h", Deed::Hold("h".into()));
     let second = deploying(&world, "g", Deed::Hold("g".into()));
     world.handler.release("h");
@@ -34,7 +34,7 @@ fn a_command_ends_while_one_that_began_later_still_runs() {
 
 #[test]
 fn a_killed_command_takes_no_other_with_it() {
-    let world = World::patient();
+    let world = World::new();
     let mut first = deploying(&world, "h", Deed::Hang);
     let second = deploying(&world, "g", Deed::Hold("g".into()));
     first.kill().expect("it runs");

@@ -13,7 +13,7 @@ pub(crate) const SECRET: &str = "s3cret";
 /// A credential that must be nowhere but in the calls.
 pub(crate) const CANARY: &str = "canary-4f1d";
 /// How long the handler may take. Only a hanging handler takes that long.
-pub(crate) const TIMEOUT_SECONDS: f64 = 3.0;
+const TIMEOUT_SECONDS: u32 = 120;
 
 pub(crate) struct World {
     pub(crate) home: Home,
@@ -24,11 +24,6 @@ pub(crate) struct World {
 impl World {
     pub(crate) fn new() -> Self {
         Self::with(|_| {})
-    }
-
-    /// A world whose handler may hold a request while other commands run.
-    pub(crate) fn patient() -> Self {
-        Self::with(|entry| entry["handler"]["timeout_seconds"] = json!(120))
     }
 
     /// A world in which the registration is another one.
@@ -49,6 +44,17 @@ impl World {
         home.set("FORMATION_RESOURCE_TYPES_CONFIG", "types.json");
         home.set("CHANNEL_SECRET", SECRET);
         Self { home, handler, _server: server }
+    }
+
+    /// Gives a short timeout to the processes that `start` starts, for a test that waits until it has passed.
+    pub(crate) fn with_timeout<T>(&self, seconds: u32, start: impl FnOnce() -> T) -> T {
+        let usual = fs::read_to_string(self.home.path().join("types.json")).expect("readable");
+        let mut types: Value = serde_json::from_str(&usual).expect("JSON");
+        types["resource_types"][0]["handler"]["timeout_seconds"] = json!(seconds);
+        self.home.write("types.json", types.to_string());
+        let result = start();
+        self.home.write("types.json", usual);
+        result
     }
 
     /// Tells the handler to misbehave once.

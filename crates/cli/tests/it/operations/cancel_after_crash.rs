@@ -8,20 +8,22 @@ use serde_json::Value;
 
 /// A world whose stack `net` declares `one`, and `two`, which refers to it.
 fn world() -> World {
-    let world = World::with_short_deadlines();
+    let world = World::new();
     let resources = resource("one", "") + &resource("two", &format!("value = {}", one()));
     world.write("net.pkl", "net", &world.target("a", "token-1"), &resources);
     world
 }
 
-/// Kills a command during its first call of a kind.
+/// Kills a command during its first call of a kind. A cancel may wait for that call's deadline.
 fn kill_during(world: &World, call: Operation, arguments: &[&str]) {
     let rule = Rule { id: "stall".to_owned(), before: Pause::WhileScripted, ..Rule::on(call) };
     world.cloud("a").script(&Script { rules: vec![rule], ..Script::default() }).expect("written");
+    world.shorten_deadlines();
     let mut child = world.home.command(arguments).spawn().expect("it starts");
     wait_for("the call to stall", || world.cloud("a").look().is_ok_and(|(state, _)| state.used("stall") > 0));
     child.kill().expect("it runs");
     drop(finish(child));
+    world.restore_deadlines();
     world.cloud("a").script(&Script::default()).expect("written");
 }
 
@@ -66,6 +68,7 @@ fn another_killed_operation_is_left_alone() {
     world.write("web.pkl", "web", ELSEWHERE, &resource("four", ""));
     let rule = Rule { id: "stall".to_owned(), before: Pause::WhileScripted, ..Rule::on(Operation::Create) };
     world.cloud("a").script(&Script { rules: vec![rule], ..Script::default() }).expect("written");
+    world.shorten_deadlines();
     let agent = world.home.agent();
     let applying = ["app.pkl", "web.pkl"].map(|file| world.home.command(&["apply", file, "--yes"]).spawn());
     wait_for("both calls to stall", || {
@@ -78,6 +81,7 @@ fn another_killed_operation_is_left_alone() {
         drop(finish(child));
     }
     agent.kill();
+    world.restore_deadlines();
     world.cloud("a").script(&Script::default()).expect("written");
 
     world.home.run(&["cancel", "--stack", "app", "--force", "--yes", "--watch"]).ok();

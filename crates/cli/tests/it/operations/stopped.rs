@@ -43,11 +43,13 @@ fn release(world: &World) {
     world.cloud("a").script(&Script::default()).expect("written");
 }
 
-/// Kills a command during its call for `two`.
+/// Kills a command during its call for `two`. The next command may wait for that call's deadline.
 fn kill_during(world: &World, call: Rule, line: &str) {
+    world.shorten_deadlines();
     let mut child = stalled(world, call, command(world, line));
     child.kill().expect("it runs");
     drop(finish(child));
+    world.restore_deadlines();
     release(world);
 }
 
@@ -86,7 +88,7 @@ fn sigterm_and_sighup_cancel_unless_the_hangup_is_ignored() {
 
 #[test]
 fn a_killed_destroy_goes_on_only_in_a_confirmed_destroy() {
-    let world = with_project(World::with_short_deadlines());
+    let world = with_project(World::new());
     run(&world, "apply net.pkl --environment prod --yes").ok();
     kill_during(&world, never_arrives(Operation::Delete), "destroy net.pkl --environment prod --yes");
 
@@ -104,7 +106,7 @@ fn a_killed_destroy_goes_on_only_in_a_confirmed_destroy() {
 
 #[test]
 fn a_killed_saved_plan_is_resumed_where_it_ran_but_not_in_another_environment() {
-    let world = with_project(World::with_short_deadlines());
+    let world = with_project(World::new());
     run(&world, "apply net.pkl --environment prod --plan-out net.plan").ok();
     let job = tempfile::tempdir().expect("a directory");
     std::fs::copy(world.home.path().join("net.plan"), job.path().join("net.plan")).expect("copied");
@@ -127,7 +129,7 @@ fn a_killed_saved_plan_is_resumed_where_it_ran_but_not_in_another_environment() 
 
 #[test]
 fn repeating_a_destroy_that_was_killed_in_its_last_delete_succeeds() {
-    let world = with_project(World::with_short_deadlines());
+    let world = with_project(World::new());
     world.write("net.pkl", "net", &world.target("a", "token-1"), &resource("two", ""));
     run(&world, "apply net.pkl --environment prod --yes").ok();
     let destroy = "destroy --stack net --environment prod --yes";
@@ -143,7 +145,7 @@ fn repeating_a_destroy_that_was_killed_in_its_last_delete_succeeds() {
 fn the_rollback_of_a_killed_apply_is_shown_and_needs_its_own_confirmation() {
     let apply = "apply net.pkl --environment prod --on-failure rollback --yes";
     for (next, expected) in [("cancel --environment prod --yes", vec![]), (apply, vec!["one", "two"])] {
-        let world = with_project(World::with_short_deadlines());
+        let world = with_project(World::new());
         kill_during(&world, never_arrives(Operation::Create), apply);
         let created = world.id("a", "one");
 
@@ -162,7 +164,7 @@ fn the_rollback_of_a_killed_apply_is_shown_and_needs_its_own_confirmation() {
 
 #[test]
 fn a_restore_ends_with_its_report_also_after_a_kill() {
-    let world = with_project(World::with_short_deadlines());
+    let world = with_project(World::new());
     let declare = |resources: &str| world.write("net.pkl", "net", &world.target("a", "token-1"), resources);
     declare(&resource("two", "value = \"old\""));
     run(&world, "apply net.pkl --environment prod --yes").ok();
@@ -183,12 +185,14 @@ fn a_restore_ends_with_its_report_also_after_a_kill() {
 
     let stall = Rule { id: "stall".to_owned(), ..never_arrives(Operation::Delete) };
     script(vec![refusal, stall]);
+    world.shorten_deadlines();
     let mut child = command(&world, apply).spawn().expect("it starts");
     wait_for("the restore's delete", || {
         world.cloud("a").look().is_ok_and(|(state, _)| state.used("stall") > 0)
     });
     child.kill().expect("it runs");
     drop(finish(child));
+    world.restore_deadlines();
     release(&world);
     let asked = run(&world, "destroy net.pkl --environment prod").exits(2).stderr;
     assert!(asked.contains("its restore would delete:\n  - FAKE::Test::Resource net/one"), "{asked}");

@@ -2,11 +2,11 @@
 //! targets, secrets in the configuration of a target, and resumed operations.
 
 use crate::common::{Home, Ran, finish, wait_for};
-use crate::plugins::processes::{repository, script, write_program};
+use crate::plugins::processes::{LONG_DEADLINE_MILLIS, repository, script_with_deadline, write_program};
 use crate::plugins::real::install;
 use formwork_core_model::NativeId;
 use formwork_plugin::Operation;
-use formwork_plugin_fake_cloud::{Cloud, Event, Pause, RESOURCE, Rule, Script};
+use formwork_plugin_fake_cloud::{Cloud, Event, Pause, RESOURCE, Rule, Script, TIMEOUT_MILLIS};
 use serde_json::{Value, json};
 use std::fs;
 use std::path::PathBuf;
@@ -58,14 +58,6 @@ pub(crate) struct World {
 impl World {
     /// A world whose provider has time for its calls on a busy machine.
     pub(crate) fn new() -> Self {
-        let world = Self::with_short_deadlines();
-        let patient = script("fake_cloud").replace("exec ", "export FAKE_CLOUD_TIMEOUT_MILLIS=30000; exec ");
-        write_program(&world.home.data().join("plugins/fake-cloud/v0.1.0/fake-cloud"), &patient);
-        world
-    }
-
-    /// A world for tests that cut a call off, after which Formwork waits for that call's deadline.
-    pub(crate) fn with_short_deadlines() -> Self {
         let mut home = Home::new();
         home.set("TMPDIR", home.path().display().to_string());
         home.set("FORMWORK_LOG", "warn");
@@ -79,6 +71,28 @@ impl World {
         home.write("generic.pkl", fs::read_to_string(generic).expect("it is there"));
         home.run(&["pkl", "project", "resolve"]).ok();
         Self { home }
+    }
+
+    /// A world for tests that cut calls off throughout, after which Formwork waits for their deadlines.
+    pub(crate) fn with_short_deadlines() -> Self {
+        let world = Self::new();
+        world.shorten_deadlines();
+        world
+    }
+
+    /// Gives short deadlines to the calls of the operations that are planned from now on.
+    pub(crate) fn shorten_deadlines(&self) {
+        self.set_deadline(TIMEOUT_MILLIS);
+    }
+
+    /// Undoes [`Self::shorten_deadlines`]. An operation that has begun keeps the deadlines of its plan.
+    pub(crate) fn restore_deadlines(&self) {
+        self.set_deadline(LONG_DEADLINE_MILLIS);
+    }
+
+    fn set_deadline(&self, millis: u64) {
+        let program = self.home.data().join("plugins/fake-cloud/v0.1.0/fake-cloud");
+        write_program(&program, &script_with_deadline("fake_cloud", millis));
     }
 
     pub(crate) fn directory(&self, cloud: &str) -> PathBuf {
@@ -316,7 +330,7 @@ fn passwords(kept: &Value) -> Vec<String> {
 /// An operation that is resumed after a crash keeps its kind: an interrupted destroy continues to destroy.
 #[test]
 fn what_was_cut_off_goes_on_as_what_it_was() {
-    let world = World::with_short_deadlines();
+    let world = World::new();
     let all = resource("one", "value = \"x\"") + &resource("two", &format!("value = {}", one()));
     world.write("main.pkl", "net", &world.target("a", "first"), &all);
     world.apply("main.pkl", &[]).ok();

@@ -2,7 +2,7 @@
 //! outlives every command.
 
 use crate::common::{Home, text, wait_for};
-use crate::plugins::processes::{BUCKET, SCHEMA, script, write_program};
+use crate::plugins::processes::{BUCKET, SCHEMA, script, script_with_deadline, write_program};
 use formwork_plugin_fake_cloud::{Event, FakeCloud, Pause, Rule};
 use serde_json::json;
 use std::fs;
@@ -36,6 +36,11 @@ fn install(home: &Home, name: &str) {
     fs::write(place.join("formae-plugin.pkl"), manifest).expect("written");
     fs::write(place.join("schema/pkl/storage.pkl"), SCHEMA).expect("written");
     write_program(&place.join(name), &script(name));
+}
+
+/// Shortens the deadline of calls, for a test in which Formwork waits until it has passed.
+fn set_deadline(home: &Home, millis: u64) {
+    write_program(&home.data().join("plugins/fake/v0.1.0/fake"), &script_with_deadline("fake", millis));
 }
 
 fn target() -> serde_json::Value {
@@ -110,6 +115,7 @@ fn a_template_is_checked_by_the_plugin_s_schema() {
 fn a_step_whose_plugin_fails_says_so_and_the_rest_is_rolled_back() {
     let (home, cloud) = world();
     home.write("one.json", template(1));
+    set_deadline(&home, 2_000);
     cloud.script(Rule::any().label("Second").drop_answer());
     let ran = home.run(&["create-formation", "--name", "site", "--template-file", "one.json"]).exits(1);
     assert!(ran.stderr.contains("Second") && ran.stderr.contains("fake"), "{}", ran.stderr);
@@ -181,11 +187,11 @@ fn no_secret_becomes_what_an_object_is_known_by() {
 #[test]
 fn recovery_says_until_when_it_waits_and_for_what() {
     let (home, cloud) = world();
-    write_program(&home.data().join("plugins/fake/v0.1.0/fake"), &script("patient"));
     home.write("one.json", template(1));
     let created = home.deploy("site", "one.json", &[]);
     let id = text(&created, "id").to_owned();
     home.write("two.json", template(2));
+    set_deadline(&home, 15_000);
     cloud.script(Rule { after: Pause::Hang, times: 1, ..Rule::on(formwork_plugin::Operation::Update) });
     let arguments = ["update-formation", "--formation-id", &id, "--template-file", "two.json"];
     let mut child = home.command(&arguments).spawn().expect("it starts");

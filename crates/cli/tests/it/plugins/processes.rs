@@ -37,6 +37,15 @@ class BucketResolvable extends formae.Resolvable {
 }
 "#;
 
+/// A deadline for a call that only a hang reaches.
+pub(crate) const LONG_DEADLINE_MILLIS: u64 = 120_000;
+
+/// The deadline that [`script_with_deadline`] has given this process, or else the long one.
+fn deadline_millis() -> u64 {
+    let given = std::env::var("FAKE_CLOUD_TIMEOUT_MILLIS");
+    given.map_or(LONG_DEADLINE_MILLIS, |millis| millis.parse().expect("a number"))
+}
+
 fn serve(name: &'static str, plugin: impl ResourcePlugin) {
     let _ = formwork_plugin::run(About { name, version: "0.1.0" }, plugin);
 }
@@ -45,22 +54,14 @@ fn serve(name: &'static str, plugin: impl ResourcePlugin) {
 #[ignore = "it is the process of a plugin, which the other tests start"]
 fn fake() {
     let directory = std::env::var_os("FAKE_CLOUD").expect("the operator gives it");
-    serve("fake", FakeCloudProcess::at("FAKE", directory).serving(BUCKET, 2_000));
-}
-
-/// Its calls may take long enough that a busy machine can start a command meanwhile.
-#[test]
-#[ignore = "it is the process of a plugin, which the other tests start"]
-fn patient() {
-    let directory = std::env::var_os("FAKE_CLOUD").expect("the operator gives it");
-    serve("fake", FakeCloudProcess::at("FAKE", directory).serving(BUCKET, 15_000));
+    serve("fake", FakeCloudProcess::at("FAKE", directory).serving(BUCKET, deadline_millis()));
 }
 
 #[test]
 #[ignore = "it is the process of a plugin, which the other tests start"]
 fn talkative() {
     let directory = std::env::var_os("FAKE_CLOUD").expect("the operator gives it");
-    serve("fake", Talkative(FakeCloudProcess::at("FAKE", directory).serving(BUCKET, 2_000)));
+    serve("fake", Talkative(FakeCloudProcess::at("FAKE", directory).serving(BUCKET, deadline_millis())));
 }
 
 #[test]
@@ -68,7 +69,7 @@ fn talkative() {
 fn rival() {
     // It is only asked what it serves.
     let directory = std::env::var_os("FAKE_CLOUD").unwrap_or_default();
-    serve("rival", FakeCloudProcess::at("FAKE", directory).serving(BUCKET, 2_000));
+    serve("rival", FakeCloudProcess::at("FAKE", directory).serving(BUCKET, deadline_millis()));
 }
 
 #[test]
@@ -125,6 +126,11 @@ pub(crate) fn script(name: &str) -> String {
         "#!/bin/sh\nexec '{}' --ignored --exact --nocapture plugins::processes::{name}\n",
         program.display()
     )
+}
+
+/// The same, with a deadline for each call to a fake cloud.
+pub(crate) fn script_with_deadline(name: &str, millis: u64) -> String {
+    script(name).replacen("exec ", &format!("export FAKE_CLOUD_TIMEOUT_MILLIS={millis}; exec "), 1)
 }
 
 /// Writes a program from another process: one that this process has open for writing, or a child that it starts just

@@ -1,7 +1,7 @@
 //! The LOCAL and the POSTGRES plugin, installed side by side and deployed through the binary.
 
 use crate::common::{Home, text};
-use crate::plugins::processes::{repository, script, write_program};
+use crate::plugins::processes::{LONG_DEADLINE_MILLIS, repository, script_with_deadline, write_program};
 use formwork_store::testing::TestPostgres;
 use serde_json::{Value, json};
 use std::fs;
@@ -32,7 +32,7 @@ pub(crate) fn install_from(home: &Home, source: &Path, name: &str) {
     let process = name.replace('-', "_");
     copy(&source.join("schema"), &place.join("schema"));
     fs::copy(source.join("formae-plugin.pkl"), place.join("formae-plugin.pkl")).expect("copied");
-    write_program(&place.join(name), &script(&process));
+    write_program(&place.join(name), &script_with_deadline(&process, LONG_DEADLINE_MILLIS));
     fs::set_permissions(home.data(), fs::Permissions::from_mode(0o700)).expect("changed");
 }
 

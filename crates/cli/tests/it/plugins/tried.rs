@@ -1,7 +1,7 @@
 //! Plugins that are tried out: the real ones pass, and a broken one fails at what is broken.
 
 use crate::common::{Home, Ran, finish, signal, wait_for};
-use crate::plugins::processes::{BUCKET, SCHEMA, repository, script, write_program};
+use crate::plugins::processes::{BUCKET, SCHEMA, repository, script, script_with_deadline, write_program};
 use formwork_plugin_fake_cloud::{FakeCloud, Kind, Rule};
 use formwork_store::testing::TestPostgres;
 use rustix::process::Signal;
@@ -125,6 +125,12 @@ fn source(home: &Home) -> FakeCloud {
     cloud
 }
 
+/// Loses every answer. Formwork then waits for the call's deadline, so that is made short.
+fn drop_answers(home: &Home, cloud: &FakeCloud) {
+    write_program(&home.path().join("source/fake"), &script_with_deadline("fake", 2_000));
+    cloud.script(Rule::any().drop_answer());
+}
+
 fn try_source(home: &Home, more: &[&str]) -> Ran {
     let directory = home.path().join("cloud").display().to_string();
     let arguments = ["plugin", "test", "source", "--env", "FAKE_CLOUD", "--json"];
@@ -185,7 +191,7 @@ fn a_plugin_that_writes_secrets_fails_at_that_alone() {
 fn a_plugin_that_hangs_does_not_keep_the_trial() {
     let home = home();
     let cloud = source(&home);
-    cloud.script(Rule::any().drop_answer());
+    drop_answers(&home, &cloud);
     let began = Instant::now();
     let report = try_source(&home, &["--timeout", "5"]).exits(1).json();
     assert!(began.elapsed() < Duration::from_secs(120), "{:?}", began.elapsed());
@@ -206,7 +212,7 @@ fn a_trial_that_is_stopped_leaves_no_directories() {
     for stop in [Signal::TERM, Signal::INT] {
         let home = home();
         let cloud = source(&home);
-        cloud.script(Rule::any().drop_answer());
+        drop_answers(&home, &cloud);
         let directory = home.path().join("cloud").display().to_string();
         let mut command = home.command(&["plugin", "test", "source", "--env", "FAKE_CLOUD"]);
         let child = command.env("FAKE_CLOUD", directory).spawn().expect("it starts");
