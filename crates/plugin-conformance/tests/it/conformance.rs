@@ -94,10 +94,10 @@ async fn a_create_that_fails_breaks_one_contract_and_the_rest_is_not_tried() {
     insta::assert_snapshot!(report.to_string());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_call_that_never_ends_is_given_up() {
     let fixture = strict(&[Kind::new("Fake::A").polls(u32::MAX)]);
-    let case = case("Fake::A").patience(Duration::from_millis(200), Duration::from_millis(1));
+    let case = case("Fake::A").patience(Duration::from_secs(120), Duration::from_secs(7));
     let began = Instant::now();
     let report = run(&fixture.plugin, &[case]).await;
     assert_eq!(broken(&report), BTreeSet::from([Contract::ProgressEnds]), "{report}");
@@ -462,7 +462,7 @@ async fn a_plugin_that_writes_what_it_connects_with_is_found_out() {
     assert!(told.contains("INFO connecting with") && !told.contains("Canary"), "{told}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn each_broken_contract_is_named() {
     // A token that is claimed and not known has a test of its own.
     let mut named = BTreeSet::from([Contract::TokenRepeats]);

@@ -14,6 +14,8 @@ use std::time::Duration;
 const STORE: &str = "FORMWORK_TEST_SIGKILL_STORE";
 const ROUND: &str = "FORMWORK_TEST_SIGKILL_ROUND";
 const OPERATIONS: usize = 8;
+/// How many units a round stores at least.
+const MIN_UNITS: usize = 11;
 
 /// Not a test of its own: the process that is killed. It stores units until then, and says so
 /// after each.
@@ -74,11 +76,16 @@ fn run_and_kill(path: &Path, round: usize, after: Duration, acknowledged: &mut B
         .unwrap();
     let lines = BufReader::new(child.stdout.take().unwrap()).lines().map_while(Result::ok);
     let mut killed = None;
+    let mut units = 0;
     for line in lines {
         let [_, operation, sequence] = line.split(' ').collect::<Vec<_>>()[..] else { continue };
         let Ok(sequence) = sequence.parse() else { continue };
         acknowledged.insert(operation.to_owned(), sequence);
-        // The clock starts with the first unit, however long the process took to get there.
+        units += 1;
+        if units < MIN_UNITS {
+            continue;
+        }
+        // The clock starts once there are enough units, however long the process took to get there.
         killed.get_or_insert_with(|| {
             let id = child.id();
             std::thread::spawn(move || {

@@ -125,11 +125,25 @@ async fn a_dropped_answer_is_a_lost_plugin_and_the_effect_stays() {
 async fn a_call_that_hangs_before_its_effect_takes_it_on_release_though_its_caller_is_gone() {
     let fixture = Fixture::new();
     fixture.cloud.script(Rule::on(Operation::Create).times(1).before(Pause::UntilReleased));
-    let call = fixture.create("Fake::A", json!({}));
-    assert!(tokio::time::timeout(Duration::from_millis(50), call).await.is_err());
+    let mut call = Box::pin(fixture.create("Fake::A", json!({})));
+    let began = Instant::now();
+    loop {
+        assert!(tokio::time::timeout(Duration::from_millis(50), &mut call).await.is_err());
+        if !fixture.cloud.snapshot().log.is_empty() {
+            break;
+        }
+        assert!(began.elapsed() < PATIENCE, "the call does not arrive");
+    }
+    drop(call);
     assert_eq!(effects(&fixture.cloud.snapshot().log), 0);
-    fixture.cloud.release();
-    assert!(fixture.cloud.wait_for(PATIENCE, |log| effects(log) == 1));
+    // A release frees only the calls that wait already, and a call is logged before it waits.
+    loop {
+        fixture.cloud.release();
+        if fixture.cloud.wait_for(Duration::from_millis(50), |log| effects(log) == 1) {
+            break;
+        }
+        assert!(began.elapsed() < PATIENCE, "the call has no effect");
+    }
 }
 
 #[tokio::test]

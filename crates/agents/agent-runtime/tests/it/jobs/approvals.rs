@@ -173,6 +173,7 @@ async fn a_decision_is_noticed_while_another_branch_runs_and_a_failure_withdraws
     world.take_up_work();
     let run = world.start_run(&world.create("/orchestrations", body).await, Json::Null, false).await;
     let filed = world.until("/approvals", |page| page["total"] == 2).await;
+    world.called("/slow", 1).await;
     let one = filed["data"].as_array().expect("a page").iter().find(|approval| approval["node_id"] == "one");
     world.post(&format!("/approvals/{}/approve", id_of(one.expect("filed"))), json!({})).await.ok();
     world.run_reaches(&run, "failed").await;
