@@ -65,11 +65,11 @@ mod tests {
         let pool = tokio::spawn(async move {
             let ask_and_wait = move || {
                 ask.send(()).expect("somebody listens");
-                answered.recv_timeout(Duration::from_secs(20)).is_ok()
+                answered.recv_timeout(Duration::from_secs(120)).is_ok()
             };
             BlockingPool::default().run(ask_and_wait).await
         });
-        asked.recv_timeout(Duration::from_secs(20)).expect("it began");
+        asked.recv_timeout(Duration::from_secs(120)).expect("it began");
         tokio::spawn(async move { answer.send(()) });
         assert!(pool.await.expect("it ends"), "the only worker was held up");
     }

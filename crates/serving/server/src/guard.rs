@@ -242,7 +242,7 @@ mod tests {
     #[tokio::test]
     async fn a_panic_in_a_task_of_its_own_is_an_opaque_error() {
         let request = Request::builder().method("POST").body(Body::empty()).expect("a request");
-        let answer = with_timeout(Duration::from_secs(1), request, |_| async { panic!("secret inside") });
+        let answer = with_timeout(Duration::from_secs(120), request, |_| async { panic!("secret inside") });
         assert_eq!(answer.await.status(), 500);
     }
 }

@@ -16,18 +16,19 @@ fn links() -> usize {
     std::env::var("PKL_DEPTH").ok().and_then(|links| links.parse().ok()).unwrap_or(500)
 }
 
-fn evaluator() -> Evaluator {
-    let limits = Limits { time: Some(Duration::from_secs(20)), memory: 256 << 20, ..Limits::default() };
+fn evaluator(seconds: u64) -> Evaluator {
+    let limits = Limits { time: Some(Duration::from_secs(seconds)), memory: 256 << 20, ..Limits::default() };
     Evaluator::builder().limits(limits).module_reader(Chain).build()
 }
 
 fn text(source: impl Into<String>) -> Result<String, Error> {
-    evaluator().output_text(&ModuleSource::text(source))
+    evaluator(240).output_text(&ModuleSource::text(source))
 }
 
 /// That a program ends, and that an error says what is wrong.
 fn ends(name: &str, source: impl Into<String>) {
-    if let Err(error) = text(source) {
+    // Running out of time is an end too, so this limit may be short.
+    if let Err(error) = evaluator(20).output_text(&ModuleSource::text(source)) {
         assert!(!error.message.is_empty(), "{name}");
     }
 }

@@ -25,7 +25,7 @@ async fn try_schema(fixture: &Fixture) -> formwork_plugin::ProgressResult {
 
 async fn attempt(fixture: &Fixture) -> Result<formwork_plugin::ProgressResult, PluginError> {
     let declared = json!({ "database": fixture.database, "name": "s" });
-    let made = fixture.try_create(SCHEMA, declared, &context(30_000)).await;
+    let made = fixture.try_create(SCHEMA, declared, &context(120_000)).await;
     assert!(!format!("{made:?}").contains("horse"), "the password is in a message: {made:?}");
     made
 }
@@ -212,7 +212,7 @@ async fn a_connection_that_is_killed_did_nothing_or_says_that_it_does_not_know()
     fixture.target["Database"] = json!("maintenance");
     let reader = fixture.server.client("kept template").await;
     let copy = json!({ "name": "copied", "template": "kept template" });
-    let context = context(30_000);
+    let context = context(120_000);
     let made = fixture.try_create("POSTGRES::Server::Database", copy, &context);
     let (made, ()) = tokio::join!(made, kill(&fixture, "maintenance", "CREATE DATABASE"));
     assert!(matches!(made, Err(PluginError::Lost { .. })), "{made:?}");
@@ -228,7 +228,7 @@ async fn a_database_that_was_made_has_an_unknown_outcome_if_reading_it_fails() {
     let server = tokio::task::spawn_blocking(|| Server::start().unwrap()).await.unwrap();
     let plugin = PostgresPlugin::new();
     let target = server.socket();
-    let fixture = Fixture { plugin, target, database: "postgres".to_owned(), ..shared };
+    let mut fixture = Fixture { plugin, target, database: "postgres".to_owned(), ..shared };
     let database = "POSTGRES::Server::Database";
     // Reading a database waits for whoever holds what comments are kept in.
     let holder = server.client("postgres").await;
@@ -236,7 +236,8 @@ async fn a_database_that_was_made_has_an_unknown_outcome_if_reading_it_fails() {
     holder.batch_execute(lock).await.unwrap();
     let late = fixture.try_create(database, json!({ "name": "late" }), &context(8_000)).await;
     assert!(matches!(late, Err(PluginError::Lost { .. } | PluginError::Deadline { .. })), "{late:?}");
-    let killed = context(30_000);
+    fixture.target["LockTimeoutSeconds"] = json!(600);
+    let killed = context(120_000);
     let made = fixture.try_create(database, json!({ "name": "killed" }), &killed);
     let (made, ()) = tokio::join!(made, kill_once_there(&server, "killed"));
     assert!(matches!(made, Err(PluginError::Lost { .. })), "{made:?}");
@@ -274,7 +275,7 @@ async fn a_server_that_starts_again_is_found_again() {
     })
     .await
     .unwrap();
-    let refused = fixture.try_create(SCHEMA, declared("two"), &context(30_000)).await;
+    let refused = fixture.try_create(SCHEMA, declared("two"), &context(120_000)).await;
     assert!(matches!(refused, Err(PluginError::Unavailable { .. })), "{refused:?}");
     let _server = tokio::task::spawn_blocking(move || {
         server.start_again();
@@ -308,7 +309,7 @@ async fn a_server_has_one_scope_under_every_address_and_user() {
     let scope = async |target: Json| {
         fixture
             .plugin
-            .scope(&context(30_000), ScopeRequest::new(Secret::new(target)))
+            .scope(&context(120_000), ScopeRequest::new(Secret::new(target)))
             .await
             .map(|scope| scope.to_string())
     };

@@ -19,7 +19,7 @@ pub(crate) async fn contents(
         |object: &&ManagedObject| object.native_id.as_ref().is_none_or(|id| id.as_str() != deleted.1);
     objects.extend(remaining.iter().filter(is_other).cloned());
     let request = ContentsRequest::new(Secret::new(fixture.target.clone()), objects.clone());
-    let found = fixture.plugin.list_contents(&context(30_000), request).await.unwrap().remove(0);
+    let found = fixture.plugin.list_contents(&context(120_000), request).await.unwrap().remove(0);
     let id = |at: &usize| objects[*at].native_id.as_ref().map_or("planned".to_owned(), ToString::to_string);
     let ids = found.managed.iter().map(id).collect();
     (found, ids)

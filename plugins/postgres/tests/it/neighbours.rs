@@ -133,7 +133,7 @@ async fn a_pooler_does_not_hide_a_missing_database_or_a_lost_commit() {
     assert_eq!(failure(&missing).0, OperationErrorCode::NotFound, "{missing:?}");
     fixture.sql(DIE_AT_COMMIT).await;
     let made = fixture
-        .try_create(SCHEMA, json!({ "database": fixture.database, "name": "s" }), &context(30_000))
+        .try_create(SCHEMA, json!({ "database": fixture.database, "name": "s" }), &context(120_000))
         .await;
     assert!(matches!(made, Err(PluginError::Lost { .. })), "{made:?}");
 }

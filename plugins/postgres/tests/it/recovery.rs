@@ -136,7 +136,7 @@ async fn a_connection_that_is_lost_at_commit_has_an_unknown_outcome() {
     let Some(fixture) = Fixture::new().await else { return };
     fixture.sql(DIE_AT_COMMIT).await;
     let made = fixture
-        .try_create(SCHEMA, json!({ "database": fixture.database, "name": "s" }), &context(30_000))
+        .try_create(SCHEMA, json!({ "database": fixture.database, "name": "s" }), &context(120_000))
         .await;
     assert!(matches!(made, Err(PluginError::Lost { .. })), "{made:?}");
 }

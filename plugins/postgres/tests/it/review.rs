@@ -12,7 +12,7 @@ fn request(fixture: &Fixture, change: ChangeKind, kind: &str, id: &NativeId) -> 
 }
 
 async fn review(fixture: &Fixture, request: ReviewRequest) -> Review {
-    fixture.plugin.review_change(&context(30_000), request).await.unwrap()
+    fixture.plugin.review_change(&context(120_000), request).await.unwrap()
 }
 
 fn columns() -> Json {

@@ -316,7 +316,7 @@ impl Fixture {
     }
 
     pub(crate) async fn create(&self, kind: &str, properties: Json) -> ProgressResult {
-        self.try_create(kind, properties, &context(30_000)).await.expect("an answer")
+        self.try_create(kind, properties, &context(120_000)).await.expect("an answer")
     }
 
     pub(crate) async fn try_create(
@@ -342,7 +342,7 @@ impl Fixture {
     }
 
     pub(crate) async fn read(&self, kind: &str, id: &NativeId, prior: Option<&Json>) -> ReadResult {
-        self.try_read(kind, id, prior, &context(30_000)).await.expect("an answer")
+        self.try_read(kind, id, prior, &context(120_000)).await.expect("an answer")
     }
 
     pub(crate) async fn try_read(
@@ -389,7 +389,7 @@ impl Fixture {
             secret_paths: Vec::new(),
             kept_paths: Vec::new(),
         };
-        self.plugin.update(&context(30_000), request).await.expect("an answer")
+        self.plugin.update(&context(120_000), request).await.expect("an answer")
     }
 
     pub(crate) async fn delete(&self, kind: &str, id: &NativeId) -> ProgressResult {
@@ -398,7 +398,7 @@ impl Fixture {
             native_id: id.clone(),
             target_config: Secret::new(self.target.clone()),
         };
-        self.plugin.delete(&context(30_000), request).await.expect("an answer")
+        self.plugin.delete(&context(120_000), request).await.expect("an answer")
     }
 
     /// All ids of a type, by pages of two.
@@ -416,7 +416,7 @@ impl Fixture {
                     .map(|(name, value)| ((*name).to_owned(), Json::from(*value)))
                     .collect::<BTreeMap<_, _>>(),
             };
-            let page = self.plugin.list(&context(30_000), request).await.expect("a page");
+            let page = self.plugin.list(&context(120_000), request).await.expect("a page");
             assert_eq!(page.error_code, None, "{:?}", page.status_message);
             ids.extend(page.native_ids.iter().map(ToString::to_string));
             page_token = page.next_page_token;

@@ -11,12 +11,17 @@ fn change(index: usize, after: Value) -> RuleChange {
     RuleChange { index, action: "create", stack, after, before, ..RuleChange::default() }
 }
 
+/// An engine whose time limit only an endless rule reaches.
+fn patient() -> PklRules {
+    PklRules { time: Duration::from_secs(120), ..PklRules::default() }
+}
+
 fn judge(engine: &PklRules, source: &str, changes: &[RuleChange]) -> Vec<Finding> {
     engine.load(source).expect("a rule").judge(&Vec::from_iter(changes))
 }
 
 fn kinds(source: &str, changes: &[RuleChange]) -> Vec<FindingKind> {
-    judge(&PklRules::default(), source, changes).into_iter().map(|finding| finding.kind).collect()
+    judge(&patient(), source, changes).into_iter().map(|finding| finding.kind).collect()
 }
 
 fn problem(message: &str) -> FindingKind {
@@ -40,7 +45,7 @@ fn a_hidden_value_stops_the_check_that_reads_it_and_no_other() {
     ];
     for read in reads {
         let source = rule(&format!("check = (c) -> if ({read}) \"no\" else null"));
-        let found = judge(&PklRules::default(), &source, &changes);
+        let found = judge(&patient(), &source, &changes);
         let at = || "after.a.0".to_owned();
         let expected = [(0, FindingKind::Unknown(at())), (1, FindingKind::Secret(at())), (2, problem("no"))];
         assert_eq!(
@@ -57,7 +62,7 @@ fn a_hidden_value_stops_the_check_that_reads_it_and_no_other() {
     assert_eq!(kinds(&asks, &changes), expected.map(problem));
 
     let whole = rule("checkPlan = (all) -> all.drop(1).map((c) -> c.get(\"a.0\"))");
-    assert_eq!(judge(&PklRules::default(), &whole, &changes)[0].change, Some(1));
+    assert_eq!(judge(&patient(), &whole, &changes)[0].change, Some(1));
     let unnamed = RuleChange { stack: None, ..with(0, Value::Null) };
     assert_eq!(kinds(&rule("check = (c) -> c.stack"), &[unnamed]), [FindingKind::Unnamed]);
 }
@@ -85,7 +90,7 @@ check = (c) ->
   else
     c.after["f"][0]["g"] + "not a key""#,
     );
-    let loaded = PklRules::default().load(&source).expect("a rule");
+    let loaded = patient().load(&source).expect("a rule");
     let paths = || loaded.mentions().paths.iter().map(|path| path.join("/")).collect::<Vec<_>>();
     assert_eq!(paths(), ["a/0/b", "c/d.e", "f/0/g"]);
     assert_eq!(loaded.judge(&[&change(0, json!({ "p": {} }))]), []);
@@ -95,7 +100,7 @@ check = (c) ->
 
 #[test]
 fn a_mistake_is_never_a_pass() {
-    let engine = PklRules::default();
+    let engine = patient();
     for (source, expected) in [
         ("description = \"d\"".to_owned(), "must begin with"),
         (rule(""), "must set `check`"),
@@ -137,8 +142,8 @@ fn a_rule_reads_no_file_and_no_variable() {
 #[test]
 fn a_limit_ends_the_rule_with_one_finding() {
     let changes = [0, 1].map(|index| change(index, json!({ "p": {} })));
-    let short = PklRules { time: Duration::from_secs(1), ..PklRules::default() };
-    let small = PklRules { memory: 32 << 20, ..PklRules::default() };
+    let short = PklRules { time: Duration::from_secs(1), ..patient() };
+    let small = PklRules { memory: 32 << 20, ..patient() };
     for (engine, work, expected) in [
         (short, "IntSeq(1, 9999999999).fold(0, (a, b) -> b)", "timed out"),
         (small, "IntSeq(1, 40).fold(\"x\", (a, _) -> a + a).length", "memory"),

@@ -396,6 +396,7 @@ async fn a_plugin_that_always_crashes_is_started_less_and_less_often() {
     let world = World::with("");
     let mut options = world.options();
     options.limits.first_pause = Duration::from_secs(600);
+    options.limits.longest_pause = Duration::from_secs(600);
     options.limits.patience = Duration::from_millis(50);
     let plugins = Plugins::load(options).await;
     let plugin = hosted(&plugins);

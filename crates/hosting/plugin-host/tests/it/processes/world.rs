@@ -69,6 +69,7 @@ impl World {
             ..HostOptions::new(sockets)
         };
         options.limits.start = Duration::from_secs(60);
+        options.limits.validate = Duration::from_secs(60);
         options.limits.first_pause = Duration::from_millis(20);
         options
     }
