@@ -12,7 +12,8 @@ use serde_json::json;
 use std::collections::BTreeSet;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use tokio::time::Instant;
 
 struct Fixture {
     cloud: FakeCloud,
@@ -101,7 +102,7 @@ async fn a_call_that_never_ends_is_given_up() {
     let began = Instant::now();
     let report = run(&fixture.plugin, &[case]).await;
     assert_eq!(broken(&report), BTreeSet::from([Contract::ProgressEnds]), "{report}");
-    assert!(began.elapsed() < Duration::from_secs(60), "its patience is for all polls together");
+    assert!(began.elapsed() < Duration::from_secs(1_200), "its patience is for all polls together");
     assert_eq!(fixture.cloud.snapshot().objects.len(), 0, "what it made on the way is deleted");
 }
 

@@ -3,7 +3,6 @@
 use crate::common::{Ran, text, wait_for};
 use crate::handlers::world::{World, one};
 use formwork_example_handler::Deed;
-use serde_json::json;
 
 /// A world in which a create was never answered; and its formation.
 pub(crate) fn in_doubt(act: bool) -> (World, String) {
