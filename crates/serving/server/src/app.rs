@@ -7,9 +7,11 @@ use formwork_control::Control;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 
-/// The state that all handlers share. Each semaphore limits one kind of concurrent request.
-#[derive(Clone)]
-pub(crate) struct App {
+/// The state that all handlers share. It is one pointer, since building the router clones it for each layer of each route.
+pub(crate) type App = Arc<AppState>;
+
+/// The contents of [`App`]. Each semaphore limits one kind of concurrent request.
+pub(crate) struct AppState {
     pub(crate) control: Arc<Control>,
     pub(crate) options: Arc<ServerOptions>,
     /// Limits the ordinary requests, which have a timeout.

@@ -39,7 +39,10 @@ pub(crate) fn same_path(one: &str, other: &str) -> bool {
     fn segments(path: &str) -> impl Iterator<Item = Option<&str>> {
         path.split('/').map(|segment| (!segment.starts_with('{')).then_some(segment))
     }
-    segments(one).eq(segments(other))
+    // Each start compares thousands of pairs, and nearly all of them differ in their first letter or in their last.
+    one.as_bytes().get(1) == other.as_bytes().get(1)
+        && one.as_bytes().last() == other.as_bytes().last()
+        && segments(one).eq(segments(other))
 }
 
 /// The endpoint of route `index` of the extension at `position`.

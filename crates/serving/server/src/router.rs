@@ -1,6 +1,6 @@
 //! Builds the router from the table of routes, and puts the middleware around it.
 
-use crate::app::App;
+use crate::app::AppState;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::options::ServerOptions;
@@ -29,7 +29,7 @@ pub fn router(control: Arc<Control>, options: ServerOptions) -> Router {
     }
     let guarded = table.iter().filter(|endpoint| endpoint.unversioned && !endpoint.open);
     let open = table.iter().filter(|endpoint| endpoint.open);
-    let app = App {
+    let app = Arc::new(AppState {
         open: open.map(|endpoint| (endpoint.method.clone(), endpoint.full_path())).collect(),
         guarded: guarded.map(Endpoint::full_path).collect(),
         control,
@@ -39,7 +39,7 @@ pub fn router(control: Arc<Control>, options: ServerOptions) -> Router {
         streams: Arc::new(Semaphore::new(options.max_streams)),
         recorded: RecordedRequests::default(),
         options: Arc::new(options),
-    };
+    });
     let mut router = Router::new();
     for endpoint in table {
         let path = endpoint.full_path();
@@ -64,13 +64,14 @@ pub fn router(control: Arc<Control>, options: ServerOptions) -> Router {
         });
         router = router.route(&path, handler.layer(admit));
     }
-    router = router
-        // From the outside in, a request gets its context, is authenticated, and has a denial audited.
-        .fallback(no_such_route)
-        .method_not_allowed_fallback(no_such_method)
-        .layer(from_fn_with_state(app.clone(), crate::refusals::audit))
-        .layer(from_fn_with_state(app.clone(), guard::authenticate))
-        .layer(from_fn(context::surround));
+    // From the outside in, a request gets its context, is authenticated, and has a denial audited. They are added as one
+    // layer, because each call of `layer` wraps every route again.
+    let around = (
+        from_fn(context::surround),
+        from_fn_with_state(app.clone(), guard::authenticate),
+        from_fn_with_state(app.clone(), crate::refusals::audit),
+    );
+    router = router.fallback(no_such_route).method_not_allowed_fallback(no_such_method).layer(around);
     if let Some(monitor) = &app.options.monitor {
         router = router.layer(from_fn_with_state(Arc::clone(monitor), monitor::watch));
     }
