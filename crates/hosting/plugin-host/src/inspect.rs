@@ -13,7 +13,6 @@ use formwork_forma::package;
 use formwork_plugin::wire::Announcement;
 use formwork_secret::{Secret, hex};
 use serde::{Deserialize, Serialize};
-use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, Read as _};
@@ -107,10 +106,10 @@ impl Fingerprint {
             return Err(InstallError::NoSchema { path: schema });
         }
         let files = contents(&schema)?;
-        let mut digest = Sha256::new();
+        let mut digest = blake3::Hasher::new();
         let mut add = |part: &[u8]| {
             // The length prefix keeps adjacent parts from running into each other.
-            digest.update((part.len() as u64).to_be_bytes());
+            digest.update(&(part.len() as u64).to_be_bytes());
             digest.update(part);
         };
         // The evaluation depends on Formwork's version and its own Pkl package, as well as on the plugin.
@@ -120,21 +119,26 @@ impl Fingerprint {
             add(path.as_bytes());
             add(text.as_bytes());
         }
+        // A built-in plugin is the same wherever its files were written.
+        if installed.built_in.is_none() {
+            add(installed.directory.as_os_str().as_encoded_bytes());
+        }
         // The executable counts by its metadata, because the entry also holds the handshake.
-        add(installed.directory.as_os_str().as_encoded_bytes());
         add(identity.as_bytes());
         add(&manifest);
         for (path, contents) in &files {
             add(path.as_os_str().as_encoded_bytes());
             add(contents);
         }
-        Ok(Self { key: hex(&digest.finalize()) })
+        Ok(Self { key: hex(digest.finalize().as_bytes()) })
     }
 
     /// Extends the fingerprint with the plugin's settings, on which its announcement may depend.
     pub(crate) fn with_settings(self, settings: Option<&Secret<String>>) -> Self {
         let Some(settings) = settings else { return self };
-        Self { key: hex(&Sha256::new().chain_update(&self.key).chain_update(settings.expose()).finalize()) }
+        let digest =
+            blake3::Hasher::new().update(self.key.as_bytes()).update(settings.expose().as_bytes()).finalize();
+        Self { key: hex(digest.as_bytes()) }
     }
 
     /// Returns the cached inspection, if it was computed from the same files.

@@ -8,7 +8,6 @@ use super::BuiltInPlugin;
 use crate::inspect::read_file;
 use formwork_files::{Draft, Flush, Mode};
 use formwork_secret::hex;
-use sha2::{Digest as _, Sha256};
 use std::collections::BTreeSet;
 use std::fs::{self, DirBuilder};
 use std::io::{self, Write as _};
@@ -35,12 +34,12 @@ pub(super) fn into(root: &Path, plugin: &BuiltInPlugin) -> io::Result<PathBuf> {
 
 /// A short hexadecimal digest of the files' paths and contents.
 fn digest(files: &[(&str, &str)]) -> String {
-    let mut digest = Sha256::new();
+    let mut digest = blake3::Hasher::new();
     for part in files.iter().flat_map(|(path, text)| [path, text]) {
-        digest.update((part.len() as u64).to_be_bytes());
+        digest.update(&(part.len() as u64).to_be_bytes());
         digest.update(part.as_bytes());
     }
-    hex(&digest.finalize()[..8])
+    hex(&digest.finalize().as_bytes()[..8])
 }
 
 /// Removes everything at or below `path` except the wanted files and their directories. Links are not followed.
