@@ -162,7 +162,7 @@ pub(super) fn of_class(class: &str, api: Api) -> Vec<Property> {
     let mut properties: Vec<Property> = api.table.classes[class].fields_in(api.minor).map(property).collect();
     let rank =
         |property: &Property| LEADING.iter().position(|name| *name == property.name).unwrap_or(LEADING.len());
-    properties.sort_by_key(|property| (rank(property), !property.required));
+    properties.sort_by_cached_key(|property| (rank(property), !property.required));
     properties
 }
 
