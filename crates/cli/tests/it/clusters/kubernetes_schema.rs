@@ -245,7 +245,7 @@ fn nothing_is_written_after_a_mistake_or_over_a_file_of_the_user() {
 
 #[test]
 fn the_schema_is_written_only_for_a_project_that_imports_it() {
-    let home = Home::new();
+    let home = Home::empty();
     let is_written = || {
         let roots =
             [home.data(), home.path().join(".cache/formwork")].map(|root| root.join("built-in-plugins"));
@@ -287,7 +287,7 @@ fn run_pods(cluster: &Cluster, done: &AtomicBool) {
                 ]);
             }
         }
-        std::thread::sleep(Duration::from_secs(1));
+        std::thread::sleep(Duration::from_secs(4));
     }
 }
 

@@ -4,6 +4,7 @@
 #![allow(dead_code, unreachable_pub, reason = "each test crate uses its own part")]
 
 pub mod canary;
+mod plugin_cache;
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
@@ -46,7 +47,15 @@ pub struct Ran {
 }
 
 impl Home {
+    /// A home that has nothing but the cached schemas of the built-in plugins.
     pub fn new() -> Self {
+        let home = Self::empty();
+        plugin_cache::copy_into(&home);
+        home
+    }
+
+    /// A home in which Formwork has never run.
+    pub fn empty() -> Self {
         let directory = tempfile::tempdir().expect("a directory");
         Self { directory, binary: env!("CARGO_BIN_EXE_formwork").into(), environment: Vec::new() }
     }
@@ -58,7 +67,7 @@ impl Home {
 
     /// A new home for another build of the binary.
     pub fn of_binary(binary: PathBuf) -> Self {
-        Self { binary, ..Self::new() }
+        Self { binary, ..Self::empty() }
     }
 
     /// The same home, with the binary called by another name.
@@ -145,10 +154,12 @@ impl Home {
         let agent = Agent { child: command.spawn().expect("it starts") };
         let pid = agent.child.id();
         wait_for("the agent to answer", || {
+            // The socket comes first, because it costs no process.
+            if std::os::unix::net::UnixStream::connect(self.data().join("agent.sock")).is_err() {
+                return false;
+            }
             let status = self.run(&["agent", "status"]);
-            status.code == Some(0)
-                && status.json()["pid"] == pid
-                && std::os::unix::net::UnixStream::connect(self.data().join("agent.sock")).is_ok()
+            status.code == Some(0) && status.json()["pid"] == pid
         });
         agent
     }
@@ -327,10 +338,16 @@ fn wait_within(child: &mut Child, patience: Duration) -> Option<i32> {
 
 /// Waits until something holds.
 pub fn wait_for(what: &str, mut holds: impl FnMut() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
-    while !holds() {
-        assert!(Instant::now() < deadline, "waited {PATIENCE:?} for {what}");
-        thread::sleep(POLL);
+    let began = Instant::now();
+    loop {
+        let checking = Instant::now();
+        if holds() {
+            return;
+        }
+        assert!(began.elapsed() < PATIENCE, "waited {PATIENCE:?} for {what}");
+        // Many checks start a process, which must not take the processor from the work that a long wait is for.
+        let is_long = began.elapsed() > Duration::from_secs(1);
+        thread::sleep(if is_long { checking.elapsed().max(POLL) } else { POLL });
     }
 }
 

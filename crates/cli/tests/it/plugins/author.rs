@@ -10,7 +10,7 @@ const MANIFEST: &str = "amends \"@formae/plugin-manifest.pkl\"\nname = \"fake\"\
 
 #[test]
 fn a_new_plugin_has_a_source_whose_schema_has_no_mistakes() {
-    let home = Home::new();
+    let home = Home::empty();
     let arguments = ["plugin", "init", "my-cloud", "--namespace", "MyCloud", "--output-dir", "made here"];
     insta::assert_snapshot!("plugin_init", home.run(&arguments).ok().stdout);
     let made = home.path().join("made here");
@@ -28,7 +28,7 @@ fn a_new_plugin_has_a_source_whose_schema_has_no_mistakes() {
 
 #[test]
 fn a_new_plugin_takes_nobodys_place() {
-    let home = Home::new();
+    let home = Home::empty();
     fs::create_dir(home.path().join("empty")).expect("made");
     home.run(&["plugin", "init", "one", "--output-dir", "empty"]).ok();
     let again = home.run(&["plugin", "init", "two", "--output-dir", "empty"]).exits(1);
@@ -54,7 +54,7 @@ fn a_new_plugin_takes_nobodys_place() {
 
 #[test]
 fn cargo_accepts_a_new_plugin_and_its_copy_of_the_sdk() {
-    let home = Home::new();
+    let home = Home::empty();
     home.run(&["plugin", "init", "own"]).ok();
     // In a workspace, Cargo reads the manifests of all path dependencies without resolving the others.
     home.write("Cargo.toml", "[workspace]\nresolver = \"3\"\nmembers = [\"own\"]\n");
@@ -68,7 +68,7 @@ fn cargo_accepts_a_new_plugin_and_its_copy_of_the_sdk() {
 
 #[test]
 fn a_checkout_gives_its_crates() {
-    let home = Home::new();
+    let home = Home::empty();
     let root = repository(".").display().to_string();
     home.run(&["plugin", "init", "own", "--checkout", &root]).ok();
     let project = home.path().join("own");
@@ -82,7 +82,7 @@ fn a_checkout_gives_its_crates() {
 
 #[test]
 fn the_mistakes_of_a_schema_are_told_with_their_places() {
-    let home = Home::new();
+    let home = Home::empty();
     let place = home.path().join("fake");
     fs::create_dir_all(place.join("schema/pkl")).expect("made");
     fs::write(place.join("formae-plugin.pkl"), MANIFEST.replace("\"MIT\"", "\"\"")).expect("written");
@@ -117,7 +117,7 @@ fn pod(fields: &[(&str, &str, &str)]) -> String {
 
 #[test]
 fn versions_of_a_schema_are_compared() {
-    let home = Home::new();
+    let home = Home::empty();
     let place = home.path().join("fake");
     for version in ["v1.9", "v1.10"] {
         fs::create_dir_all(place.join("schema/pkl").join(version)).expect("made");

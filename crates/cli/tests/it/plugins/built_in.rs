@@ -37,7 +37,7 @@ fn directory(home: &Home) -> PathBuf {
 
 #[test]
 fn they_are_listed_and_cannot_be_uninstalled() {
-    let home = Home::new();
+    let home = Home::empty();
     let list = home.run(&["plugin", "list"]).ok();
     let uninstall = home.run(&["plugin", "uninstall", "local"]).exits(1);
     crate::golden!("built_in_plugins", list.shown() + &uninstall.shown());
@@ -47,7 +47,7 @@ fn they_are_listed_and_cannot_be_uninstalled() {
 
 #[test]
 fn they_run_whatever_the_binary_is_called() {
-    assert_creates_a_file(&Home::new());
+    assert_creates_a_file(&Home::empty());
     assert_creates_a_file(&Home::called("soat"));
     assert_eq!(
         listed(&Home::called("formae")),
@@ -57,7 +57,7 @@ fn they_run_whatever_the_binary_is_called() {
 
 #[test]
 fn concurrent_first_commands_succeed_and_damaged_files_are_rewritten() {
-    let home = Home::new();
+    let home = Home::empty();
     let start = || home.command(&["plugin", "info", "local"]).spawn().expect("it starts");
     for child in [start(), start(), start()] {
         finish(child).ok();
@@ -71,14 +71,14 @@ fn concurrent_first_commands_succeed_and_damaged_files_are_rewritten() {
 
 #[test]
 fn they_work_without_a_writable_cache() {
-    let home = Home::new();
+    let home = Home::empty();
     home.write(".cache", "a file");
     assert_eq!(listed(&home), ["k8s ok built-in", "local ok built-in", "postgres ok built-in"]);
 }
 
 #[test]
 fn an_installed_plugin_with_the_same_name_or_namespace_wins() {
-    let home = Home::new();
+    let home = Home::empty();
     real::install(&home, "local");
     // Its program fails, so only its manifest tells the namespace.
     let other = home.data().join("plugins/pg/v1.0.0");
@@ -94,7 +94,7 @@ fn an_installed_plugin_with_the_same_name_or_namespace_wins() {
 
 #[test]
 fn one_can_be_turned_off() {
-    let mut home = Home::new();
+    let mut home = Home::empty();
     home.set("FORMWORK_PLUGIN_CONFIG", "plugins.json");
     home.write("plugins.json", r#"{"postgres": {"enabled": false}}"#);
     assert_eq!(listed(&home), ["k8s ok built-in", "local ok built-in", "postgres off built-in"]);
@@ -107,7 +107,7 @@ fn an_agent_starts_them_after_its_binary_was_replaced() {
     use std::path::Path;
     use std::process::{Command, Stdio};
 
-    let home = Home::new();
+    let home = Home::empty();
     let programs = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a directory");
     let binary = programs.path().join("formwork");
     fs::hard_link(Path::new(env!("CARGO_BIN_EXE_formwork")), &binary).expect("linked");
