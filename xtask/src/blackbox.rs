@@ -1,18 +1,32 @@
-//! Random sequences of commands against the real binary.
+//! The sweeps of `testing/blackbox`. They are programs of that crate, because they use the product's crates.
 
-use crate::{TaskError, cargo};
-use std::process::{Command, Stdio};
+use crate::{TaskError, cargo, process};
+use std::path::Path;
+use std::process::Command;
 
-/// Builds the programs and runs the sequences. `arguments` go to the program `blackbox`.
-pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
-    let bin = cargo::programs(None, cargo::FAST, &["formwork", "fake-cloud", "blackbox"])?;
-    let mut command = Command::new(bin.join("blackbox"));
-    command.arg("--formwork").arg(bin.join("formwork")).arg("--plugin").arg(bin.join("fake-cloud"));
-    command.args(arguments).stdin(Stdio::null());
-    let shown = || format!("blackbox {}", arguments.join(" "));
-    let status = command.status().map_err(|source| TaskError::Run { command: shown(), source })?;
-    if status.success() {
-        return Ok(());
+/// Random sequences of commands against the real binary.
+pub(crate) fn sequences(arguments: &[&str]) -> Result<(), TaskError> {
+    run("blackbox", arguments)
+}
+
+/// Three servers on one database under load, with kills and restarts.
+pub(crate) fn fleet(arguments: &[&str]) -> Result<(), TaskError> {
+    run("fleet", arguments)
+}
+
+/// Builds the programs, unless `--bin` names a directory that has them. The other arguments go to `program`.
+fn run(program: &str, arguments: &[&str]) -> Result<(), TaskError> {
+    let mut given = None;
+    let mut passed_on = Vec::new();
+    let mut words = arguments.iter().copied();
+    while let Some(word) = words.next() {
+        match word {
+            "--bin" => given = Some(Path::new(words.next().ok_or(TaskError::Usage)?)),
+            _ => passed_on.push(word),
+        }
     }
-    Err(TaskError::Failed { command: shown(), stderr: status.to_string() })
+    let bin = cargo::programs(given, cargo::FAST, &["formwork", "fake-cloud", program])?;
+    let mut command = Command::new(bin.join(program));
+    command.arg("--formwork").arg(bin.join("formwork")).arg("--plugin").arg(bin.join("fake-cloud"));
+    process::run(command.args(passed_on))
 }

@@ -1,7 +1,6 @@
 //! The options of the tasks that run a campaign: many random test sequences, each generated from a seed.
 
 use crate::{TaskError, cargo};
-use formwork_rules::Law;
 use std::path::PathBuf;
 
 #[derive(Debug, PartialEq, Eq)]
@@ -13,7 +12,7 @@ pub(crate) struct CampaignOptions<'a> {
     /// Whether the logs of sequences that pass are printed too.
     pub(crate) show: bool,
     /// A law (one of Formwork's safety checks) to switch off, to show that the campaign notices.
-    pub(crate) without: Option<Law>,
+    pub(crate) without: Option<&'static str>,
 }
 
 impl<'a> CampaignOptions<'a> {
@@ -21,7 +20,7 @@ impl<'a> CampaignOptions<'a> {
     /// other flag with its value, or rejects it.
     pub(crate) fn parse(
         arguments: &[&'a str],
-        laws: &[Law],
+        laws: &[&'static str],
         mut own: impl FnMut(&str, &'a str) -> Option<()>,
     ) -> Option<Self> {
         let jobs = std::thread::available_parallelism().map_or(1, usize::from).min(8);
@@ -37,7 +36,7 @@ impl<'a> CampaignOptions<'a> {
                 "--show" => options.show = true,
                 "--without" => {
                     let name = words.next()?;
-                    options.without = Some(*laws.iter().find(|law| law.name() == name)?);
+                    options.without = Some(*laws.iter().find(|law| **law == name)?);
                 }
                 _ => own(flag, words.next()?)?,
             }

@@ -1,6 +1,6 @@
 //! Runs Cargo from a task.
 
-use crate::{TaskError, root};
+use crate::{TaskError, process, root};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -28,13 +28,8 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
 
 /// Like [`run`], with additional environment variables.
 fn run_with(arguments: &[&str], variables: &[(&str, &str)]) -> Result<(), TaskError> {
-    let shown = format!("cargo {}", arguments.join(" "));
-    eprintln!("xtask: {shown}");
-    match command(arguments).envs(variables.iter().copied()).status() {
-        Ok(status) if status.success() => Ok(()),
-        Ok(status) => Err(TaskError::Failed { command: shown, stderr: status.to_string() }),
-        Err(source) => Err(TaskError::Run { command: shown, source }),
-    }
+    eprintln!("xtask: cargo {}", arguments.join(" "));
+    process::run(command(arguments).envs(variables.iter().copied()))
 }
 
 /// The directory that has `programs`: the `given` one, or else Cargo's, after building them with `profile`.
@@ -71,5 +66,10 @@ pub(crate) fn formwork_with_law_switches() -> Result<PathBuf, TaskError> {
 
 /// The directory in which Cargo puts the programs of a profile.
 fn built_in(profile: &str) -> PathBuf {
-    root().join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into())).join(profile)
+    build_directory().join(profile)
+}
+
+/// Cargo's `target`.
+pub(crate) fn build_directory() -> PathBuf {
+    root().join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()))
 }

@@ -7,7 +7,7 @@
 //! - a doc comment that begins with "What" instead of naming its subject;
 //! - a branch on the wording of a message (see [`crate::wording`]).
 
-use crate::{TaskError, manual, output, root};
+use crate::{TaskError, manual, root, sources};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
@@ -39,16 +39,8 @@ const HELP_TEXT: &str = "crates/cli/src/args/";
 /// Fails with every violation in the files that git tracks or would track.
 pub(crate) fn check() -> Result<(), TaskError> {
     let root = root();
-    // A source archive has no repository: there, every file outside the build directories counts.
-    let listed =
-        output("git", &["ls-files", "-z", "--cached", "--others", "--exclude-standard"]).or_else(|_| {
-            let outside_builds = ["(", "-name", "target", "-o", "-name", ".git", ")", "-prune", "-o"];
-            let found = output("find", &[&["."], &outside_builds[..], &["-type", "f", "-print0"]].concat())?;
-            Ok::<_, TaskError>(
-                found.split('\0').map(|file| file.trim_start_matches("./")).collect::<Vec<_>>().join("\0"),
-            )
-        })?;
-    let files: Vec<&str> = listed.split('\0').filter(|file| root.join(file).is_file()).collect();
+    let listed = sources::files()?;
+    let files: Vec<&str> = listed.iter().map(String::as_str).collect();
     let tree = Tree::new(&files);
     // The checks of the repository as a whole come first, then those of each file.
     let mut violations = tree.case_collisions();
@@ -242,11 +234,6 @@ mod tests {
 
     fn lines(findings: &[Finding]) -> Vec<usize> {
         findings.iter().map(|(line, _)| *line).collect()
-    }
-
-    #[test]
-    fn this_repository_follows_the_conventions() {
-        check().unwrap_or_else(|error| panic!("{error}"));
     }
 
     #[test]

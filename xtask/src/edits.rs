@@ -5,13 +5,14 @@
 use crate::TaskError;
 use crate::campaign_options::CampaignOptions;
 use formwork_edits::{Backend, Campaign, Report, RestoreCounts, Servers};
-use formwork_rig::{Cluster, Moto};
-use formwork_rules::Law;
-use formwork_store::testing::TestPostgres;
+use formwork_rig::{Cluster, Moto, TestPostgres};
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
+
+/// The names of the laws that `--without` takes, as in `formwork_rules::Law`.
+const LAWS: [&str; 4] = ["one-owner", "contents", "place", "unread"];
 
 #[derive(Debug, PartialEq, Eq)]
 struct Options<'a> {
@@ -40,7 +41,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     }
     let reproductions: Vec<String> = failures.iter().map(Report::reproduction).collect();
     // With a law switched off, a failure is the expected result.
-    match (options.common.without.map(Law::name), failures.len()) {
+    match (options.common.without, failures.len()) {
         (None, 0) => println!("all {} sequences pass", options.sequences),
         (None, count) => {
             return Err(failed(format!("{count} sequence(s) found a fault:\n{}", reproductions.join("\n"))));
@@ -57,7 +58,7 @@ impl<'a> Options<'a> {
         let mut backends = Vec::new();
         let mut plugin_dir = None;
         let mut only_restores = None;
-        let common = CampaignOptions::parse(arguments, &Law::ALL, |flag, value| {
+        let common = CampaignOptions::parse(arguments, &LAWS, |flag, value| {
             match flag {
                 "--sequences" => sequences = value.parse().ok()?,
                 "--restores" => only_restores = Some(value.parse().ok()?),
@@ -97,7 +98,7 @@ impl<'a> Options<'a> {
             formwork,
             servers,
             plugins,
-            without_law: self.common.without.map(Law::name),
+            without_law: self.common.without,
             only_restores: self.only_restores,
             jobs: self.common.jobs,
         };

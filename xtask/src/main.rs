@@ -9,17 +9,14 @@ mod cargo;
 mod console;
 mod conventions;
 mod cross;
+mod dependency_cache;
 mod dist;
 mod docs;
 mod edits;
-mod error_index;
 mod example_rules;
-mod fleet;
-mod formae;
 mod import_examples;
 mod k8s_project;
 mod k8s_sweep;
-mod kubernetes_table;
 mod lsp;
 mod manual;
 mod mcp;
@@ -28,22 +25,22 @@ mod model_schemas;
 mod modules;
 mod operators;
 mod pg_sweep;
-mod platform;
 mod process;
-mod protocol;
+mod procfs;
 mod quick;
 mod rig;
 mod rotation_sweep;
 mod semver;
 mod smoke_model;
 mod soat_tutorials;
+mod sources;
+mod sweep_all;
 mod tenants;
 mod terraform_trials;
 mod test;
 mod versus;
 mod versus_helm;
 mod webapp;
-mod wire;
 mod wording;
 mod work_sweep;
 mod workspace;
@@ -112,11 +109,16 @@ enum TaskError {
     #[error(transparent)]
     Rig(#[from] formwork_rig::RigError),
     #[error(transparent)]
-    Proto(#[from] protox::Error),
-    #[error(transparent)]
     Corpus(#[from] pkl_corpus::CommandError),
     #[error("{}", USAGE.trim_end())]
     Usage,
+}
+
+impl TaskError {
+    /// A function that adds `path` to an I/O error.
+    fn file(path: impl AsRef<std::path::Path>) -> impl FnOnce(std::io::Error) -> Self {
+        move |source| Self::File { path: path.as_ref().display().to_string(), source }
+    }
 }
 
 fn main() -> ExitCode {
@@ -125,10 +127,11 @@ fn main() -> ExitCode {
     let arguments = expand_alias(&arguments);
     let done = match arguments.as_slice() {
         ["docs"] => docs::write(),
-        ["check"] => docs::check().and_then(|()| workspace::check()).and_then(|()| conventions::check()),
+        ["check"] => check(),
+        ["keep-dependencies"] => test::programs::build().map(|build| dependency_cache::keep(&build.messages)),
         ["rig", rest @ ..] => rig::run(rest),
-        ["kubernetes-table", rest @ ..] => kubernetes_table::run(rest),
-        ["quick", rest @ ..] => quick::run(rest),
+        ["kubernetes-table", rest @ ..] => docs::kubernetes_table(rest),
+        ["quick"] => quick::run(),
 
         // A flag selects a suite, because a bare word such as `console` is a filter.
         ["test", "--suite", "console", rest @ ..] => console::run(rest),
@@ -149,8 +152,9 @@ fn main() -> ExitCode {
         ["test", "--suite", "corpus", rest @ ..] => pkl_corpus::run(&root(), rest).map_err(TaskError::Corpus),
         ["test", rest @ ..] if rest.first() != Some(&"--suite") => test::run(rest),
 
+        ["sweep", "all", rest @ ..] => sweep_all::run(rest),
         ["sweep", "kubernetes", rest @ ..] => k8s_sweep::run(rest),
-        ["sweep", "blackbox", rest @ ..] => blackbox::run(rest),
+        ["sweep", "blackbox", rest @ ..] => blackbox::sequences(rest),
         ["sweep", "metamorphic", rest @ ..] => metamorphic::run(rest),
         ["sweep", "bridge", rest @ ..] => bridge_sweep::run(rest),
         ["sweep", "edits", "--sources", checkouts, rest @ ..] => operators::edit(checkouts, rest),
@@ -158,7 +162,7 @@ fn main() -> ExitCode {
         ["sweep", "versus", rest @ ..] => versus::run(rest),
         ["sweep", "versus-helm", rest @ ..] => versus_helm::run(rest),
         ["sweep", "tenants", rest @ ..] => tenants::run(rest),
-        ["sweep", "fleet", rest @ ..] => fleet::run(rest),
+        ["sweep", "fleet", rest @ ..] => blackbox::fleet(rest),
         ["sweep", "rotation", rest @ ..] => rotation_sweep::run(rest),
         ["sweep", "work", rest @ ..] => work_sweep::run(rest),
         ["sweep", "postgres", rest @ ..] => pg_sweep::run(rest),
@@ -194,6 +198,13 @@ fn main() -> ExitCode {
             ExitCode::FAILURE
         }
     }
+}
+
+/// Fails if a generated file is outdated, or the workspace breaks its rules or conventions.
+fn check() -> Result<(), TaskError> {
+    docs::check()?;
+    workspace::check()?;
+    conventions::check()
 }
 
 /// Replaces the first argument by the task's full name, if it is one of [`ALIASES`].

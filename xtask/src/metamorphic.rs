@@ -9,6 +9,7 @@ use std::process::Stdio;
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let mut command = cargo::command(&["test", "--quiet", "--locked", "--profile", cargo::FAST]);
     command.args(["-p", "formwork-metamorphic", "--test", "it", "--", "--nocapture"]).stdin(Stdio::null());
+    command.envs([("FORMWORK_FORMAS", "40"), ("FORMWORK_DRIFTS", "10"), ("FORMWORK_REFACTORINGS", "25")]);
     let mut rest = arguments;
     while let [name, value, more @ ..] = rest {
         let variable = match *name {

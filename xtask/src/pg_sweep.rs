@@ -3,7 +3,7 @@
 
 use crate::process::kill_after_progress;
 use crate::{TaskError, cargo, root};
-use formwork_store::testing::TestPostgres;
+use formwork_rig::TestPostgres;
 use std::fs;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::io;

@@ -1,5 +1,6 @@
 //! Child processes that a task starts, watches and kills.
 
+use crate::TaskError;
 use formwork_rig::is_step_progress;
 use std::io::{self, BufRead as _, BufReader};
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -35,6 +36,21 @@ impl Drop for Process {
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
+}
+
+/// Runs a command that must succeed, with this process's stdout and stderr.
+pub(crate) fn run(command: &mut Command) -> Result<(), TaskError> {
+    match command.stdin(Stdio::null()).status() {
+        Ok(status) if status.success() => Ok(()),
+        Ok(status) => Err(TaskError::Failed { command: shown(command), stderr: status.to_string() }),
+        Err(source) => Err(TaskError::Run { command: shown(command), source }),
+    }
+}
+
+/// A command's program and arguments, for a message.
+pub(crate) fn shown(command: &Command) -> String {
+    let words = std::iter::once(command.get_program()).chain(command.get_args());
+    words.map(|word| word.to_string_lossy()).collect::<Vec<_>>().join(" ")
 }
 
 /// Kills a command once it has printed so many lines of progress. Returns whether it was still running.

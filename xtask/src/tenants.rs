@@ -3,14 +3,13 @@
 
 use crate::TaskError;
 use crate::campaign_options::CampaignOptions;
-use formwork_rules::Law;
-use formwork_store::testing::TestPostgres;
+use formwork_rig::TestPostgres;
 use formwork_tenants::{Campaign, Report, Tally};
 use std::ops::ControlFlow;
 use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
-/// A run of this many seeds must use every route, and have many requests that succeed and many that are refused.
+/// A run of this many seeds must use every route. A tenth of them must have many requests that succeed and many that are refused.
 const FULL_RUN: u64 = 1000;
 
 #[derive(Debug, PartialEq, Eq)]
@@ -27,7 +26,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let campaign = Campaign {
         formwork: &formwork,
         postgres: &postgres.directory().join(".s.PGSQL.5432"),
-        without_law: options.common.without.map(Law::name),
+        without_law: options.common.without,
         jobs: options.common.jobs,
     };
     let seeds: Vec<u64> =
@@ -37,7 +36,8 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     // A law is one of Formwork's safety checks. With one switched off, a failure is the expected result.
     match (campaign.without_law, failures.len()) {
         (None, 0)
-            if options.seeds >= FULL_RUN && !(tally.is_balanced() && tally.unused_routes().is_empty()) =>
+            if options.seeds >= FULL_RUN / 10 && !tally.is_balanced()
+                || options.seeds >= FULL_RUN && !tally.unused_routes().is_empty() =>
         {
             Err(failed(format!("the seeds cover too little: {tally}; unused: {:?}", tally.unused_routes())))
         }
@@ -64,7 +64,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
 impl<'a> Options<'a> {
     fn parse(arguments: &[&'a str]) -> Option<Self> {
         let mut seeds = FULL_RUN;
-        let common = CampaignOptions::parse(arguments, &[Law::Effects], |flag, value| {
+        let common = CampaignOptions::parse(arguments, &["effects"], |flag, value| {
             if flag != "--seeds" {
                 return None;
             }
@@ -112,7 +112,7 @@ mod tests {
         let options = parse("--seed 7 --seeds 3 --without effects").unwrap();
         assert_eq!(
             (options.common.first_seed, options.seeds, options.common.without),
-            (7, 3, Some(Law::Effects))
+            (7, 3, Some("effects"))
         );
         for line in ["--without place", "--without", "--seeds many", "--shrink"] {
             assert_eq!(parse(line), None, "{line}");

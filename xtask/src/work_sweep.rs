@@ -4,8 +4,8 @@
 
 use crate::process::Process;
 use crate::{TaskError, cargo};
+use formwork_rig::TestPostgres;
 use formwork_scripted_provider::{Provider, Reply, Seen};
-use formwork_store::testing::TestPostgres;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};

@@ -1,6 +1,6 @@
 //! Formats files, or the standard input for `-`, to the standard output.
 //!
-//! `cargo run -p pkl-format --features examples --example format file…`
+//! `cargo run -p pkl-format --example format file…`
 
 use std::io::Read;
 

@@ -1,6 +1,6 @@
 //! The tree and the errors of files.
 //!
-//! `cargo run -p pkl-parser --features examples --example tree [--errors] file…`; with `--errors` only what is wrong.
+//! `cargo run -p pkl-parser --example tree [--errors] file…`; with `--errors` only what is wrong.
 
 use pkl_parser::{Interner, Origin, check_module, dump_module, parse_module};
 

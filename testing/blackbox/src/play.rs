@@ -290,7 +290,8 @@ impl<'w, 's> Play<'w, 's> {
             if Instant::now() > until {
                 return Err(Violation::stuck(format!("something runs for ever: {list}")));
             }
-            std::thread::sleep(Duration::from_millis(20));
+            // Each look starts a process.
+            std::thread::sleep(Duration::from_millis(300));
         }
     }
 

@@ -1,17 +1,18 @@
-//! The real programs that tests run against: OpenTofu, Terraform and their providers, an AWS emulator, Kubernetes, Helm and
-//! an OpenID provider.
+//! The real programs that tests run against: OpenTofu, Terraform and their providers, an AWS emulator, Kubernetes, Helm,
+//! PostgreSQL and an OpenID provider.
 //!
-//! `cargo xtask rig` installs them. Every server listens on loopback and ends with the process that started it, even after
-//! a SIGKILL. A test passes the result of a constructor to [`or_skip`].
+//! `cargo xtask rig` installs all but PostgreSQL. Every server listens on loopback and ends with the process that started
+//! it, even after a SIGKILL. A test passes the result of a constructor to [`or_skip`].
 
-mod aws;
 mod cluster;
 mod console;
 mod delay;
 mod environment;
 mod forward;
+mod installed_providers;
 mod moto;
 mod part;
+mod postgres;
 mod progress;
 mod project;
 mod search_path;
@@ -20,13 +21,14 @@ mod sign_on;
 mod sweep;
 mod terraform;
 
-pub use aws::copy_aws_plugin;
 pub use cluster::Cluster;
 pub use console::console_tests;
 pub use environment::close_environment;
 pub use forward::forward_to;
+pub use installed_providers::copy_provider;
 pub use moto::Moto;
 pub use part::{KUBERNETES_MINORS, Part};
+pub use postgres::{Bouncer, NetworkPostgres, SkipReason, TestPostgres, free_port};
 pub use progress::is_step_progress;
 pub use project::Project;
 pub use search_path::has_programs;
@@ -34,12 +36,21 @@ pub use sign_on::OpenIdProvider;
 pub use sweep::{BridgeSweep, sweep_bridge};
 pub use terraform::{Program, Terraform};
 
+/// Set (to anything) where every test must run: a missing server is a failure then.
+pub const REQUIRE_ALL: &str = "FORMWORK_TEST_REQUIRE_ALL";
+
+/// Set (to anything) to skip the tests that need a [`Part`], even if it is installed.
+pub const WITHOUT_RIG: &str = "FORMWORK_TEST_WITHOUT_RIG";
+
 /// Why a program cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum RigError {
     /// It is not in the cache directory.
     #[error("`{0}` is not installed: run `cargo xtask rig {0}`")]
     NotInstalled(Part),
+    /// [`WITHOUT_RIG`] is set.
+    #[error("this run leaves out the tests that need `{0}`")]
+    LeftOut(Part),
     /// A program that the rig does not install is missing.
     #[error("`{0}` is not on the PATH")]
     NotOnPath(String),
@@ -69,9 +80,12 @@ pub enum RigError {
 pub fn or_skip<T>(result: Result<T, RigError>) -> Option<T> {
     match result {
         Ok(value) => Some(value),
-        Err(error @ (RigError::NotInstalled(_) | RigError::NotOnPath(_) | RigError::NoBrowser))
-            if std::env::var_os("FORMWORK_TEST_REQUIRE_ALL").is_none() =>
-        {
+        Err(
+            error @ (RigError::NotInstalled(_)
+            | RigError::LeftOut(_)
+            | RigError::NotOnPath(_)
+            | RigError::NoBrowser),
+        ) if std::env::var_os(REQUIRE_ALL).is_none() => {
             eprintln!("skipped: {error}");
             None
         }

@@ -1,6 +1,6 @@
 //! The programs, their pinned versions, and their installation from conda-forge, PyPI and npm.
 
-use crate::{RigError, output_of};
+use crate::{RigError, WITHOUT_RIG, output_of};
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -85,6 +85,13 @@ impl Part {
 
     /// The directory that it is installed in.
     pub fn locate(self) -> Result<PathBuf, RigError> {
+        if std::env::var_os(WITHOUT_RIG).is_some() {
+            return Err(RigError::LeftOut(self));
+        }
+        self.installed()
+    }
+
+    fn installed(self) -> Result<PathBuf, RigError> {
         let prefix = self.prefix();
         let installed = std::fs::read_to_string(prefix.join(MARKER));
         if installed.is_ok_and(|packages| packages == self.packages().join(" ")) {
@@ -97,7 +104,7 @@ impl Part {
     /// Installs it unless it is there. The emulator needs `python3`, sign-on and the console `npm` with Node 20 or later, the
     /// MCP clients both, and the others `micromamba`.
     pub fn install(self) -> Result<PathBuf, RigError> {
-        if let Ok(prefix) = self.locate() {
+        if let Ok(prefix) = self.installed() {
             return Ok(prefix);
         }
         let prefix = self.prefix();

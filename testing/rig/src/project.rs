@@ -1,6 +1,6 @@
 //! A Formwork project with providers, in a home of its own and a closed environment.
 
-use crate::{RigError, Terraform, close_environment, copy_aws_plugin};
+use crate::{RigError, Terraform, close_environment, copy_provider};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -20,7 +20,7 @@ impl Project {
         providers: &[&str],
         variables: &[(&'static str, String)],
     ) -> Result<Self, RigError> {
-        let mirror = Terraform::locate()?.mirror();
+        Terraform::locate()?;
         let project = Self {
             home: tempfile::tempdir()?,
             formwork: formwork.canonicalize()?,
@@ -29,20 +29,16 @@ impl Project {
         std::fs::create_dir(project.directory())?;
         project.run("init .")?;
         for name in providers {
-            crate::output_of(
-                project.command(&format!("provider add hashicorp/{name} --mirror")).arg(&mirror),
-            )?;
+            copy_provider(formwork, name, project.home())?;
+            project.add_provider(name)?;
         }
         Ok(project)
     }
 
-    /// Makes a project that has the AWS provider, from the installation that [`copy_aws_plugin`] shares.
-    pub fn with_aws(formwork: &Path, variables: &[(&'static str, String)]) -> Result<Self, RigError> {
-        let project = Self::new(formwork, &[], variables)?;
-        copy_aws_plugin(formwork, project.home())?;
-        let mirror = Terraform::locate()?.mirror();
-        crate::output_of(project.command("provider add hashicorp/aws --mirror").arg(mirror))?;
-        Ok(project)
+    /// Adds a provider of the rig's mirror to the project, and installs it unless the home has it.
+    pub(crate) fn add_provider(&self, name: &str) -> Result<(), RigError> {
+        let mut add = self.command(&format!("provider add hashicorp/{name} --mirror"));
+        crate::output_of(add.arg(Terraform::locate()?.mirror())).map(drop)
     }
 
     /// The home directory, which also has the state.

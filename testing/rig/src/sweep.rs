@@ -48,7 +48,7 @@ pub fn sweep_bridge(formwork: &Path, sweep: BridgeSweep, report: &dyn Fn(&str)) 
     let delay = Delay::start(moto.port(), latency)?;
     let mut variables = moto.variables().to_vec();
     variables.push(("AWS_ENDPOINT_URL", delay.url()));
-    let project = Project::with_aws(formwork, &variables)?;
+    let project = Project::new(formwork, &["aws"], &variables)?;
     let mut most_in_flight = 0;
     let mut killed = 0;
     let mut round = 0;

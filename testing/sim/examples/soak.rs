@@ -1,6 +1,6 @@
 //! Tells story after story until it is stopped or one breaks an invariant, and prints its rate.
 //!
-//! `cargo run --release -p formwork-sim --features examples --example soak -- [FIRST_SEED] [MOST_RESOURCES]`
+//! `cargo run --release -p formwork-sim --example soak -- [FIRST_SEED] [MOST_RESOURCES]`
 
 use formwork_sim::{StoryOptions, tell};
 use std::process::ExitCode;

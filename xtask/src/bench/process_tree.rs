@@ -1,6 +1,7 @@
 //! The cost of a command with all the processes below it, from Linux's `/proc`.
 
 use crate::TaskError;
+use crate::procfs::{TICK, children, status};
 use crate::webapp::world::expect;
 use std::collections::BTreeMap;
 use std::fs;
@@ -8,8 +9,6 @@ use std::process::Command;
 use std::time::Duration;
 
 const BETWEEN_SAMPLES: Duration = Duration::from_millis(40);
-/// The unit of the times in `/proc/PID/stat`.
-const TICK: Duration = Duration::from_millis(10);
 /// The start of a provider's name, of which Linux keeps 15 bytes.
 const PROVIDER: &str = "terraform-provi";
 
@@ -22,14 +21,6 @@ pub(super) struct Cost {
     /// The same with each shared page counted once.
     pub(super) proportional: u64,
     pub(super) provider_starts: usize,
-}
-
-/// The fields of `/proc/PID/stat` that are used here.
-struct Status {
-    name: String,
-    own_ticks: u32,
-    /// The time of the children that it has waited for, and of theirs.
-    reaped_ticks: u32,
 }
 
 /// Runs a command that must succeed, and samples its processes. That takes processor time, so it measures no wall time.
@@ -76,25 +67,6 @@ pub(super) fn cost_of(mut command: Command) -> Result<Cost, TaskError> {
     cost.processor = TICK * sampled_ticks.max(reaped_ticks() - reaped_before);
     cost.provider_starts = seen.values().filter(|status| status.name.starts_with(PROVIDER)).count();
     Ok(cost)
-}
-
-/// The ids of a process's direct children.
-fn children(id: &str) -> Vec<String> {
-    let threads = fs::read_dir(format!("/proc/{id}/task")).into_iter().flatten().flatten();
-    let listed: String =
-        threads.filter_map(|thread| fs::read_to_string(thread.path().join("children")).ok()).collect();
-    listed.split_whitespace().map(str::to_owned).collect()
-}
-
-/// Reads a process's name and times; `None` if it is gone.
-fn status(id: &str) -> Option<Status> {
-    let text = fs::read_to_string(format!("/proc/{id}/stat")).ok()?;
-    let (name, rest) = text.split_once('(')?.1.rsplit_once(')')?;
-    // `utime`, `stime`, `cutime` and `cstime` are the fields 14 to 17, and `rest` begins with the third.
-    let mut times = rest.split_whitespace().skip(11).map(|field| field.parse::<u32>().ok());
-    let own_ticks = times.next()?? + times.next()??;
-    let reaped_ticks = times.next()?? + times.next()??;
-    Some(Status { name: name.to_owned(), own_ticks, reaped_ticks })
 }
 
 /// A field of `smaps_rollup`, converted from kB to bytes; 0 if it is missing.

@@ -4,8 +4,7 @@ pub(crate) mod check;
 mod debian;
 mod notices;
 
-use crate::{TaskError, output, root};
-use sha2::{Digest as _, Sha256};
+use crate::{TaskError, output, root, sources};
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -135,7 +134,7 @@ fn archive(directory: &Path, name: &str, modified: u64, files: &[File]) -> Resul
 /// Writes a `.sha256` file beside a package, in the format of `sha256sum`.
 fn write_checksum(package: &Path) -> Result<(), TaskError> {
     let name = package.file_name().unwrap_or_default().to_string_lossy();
-    let digest = formwork_secret::hex(&Sha256::digest(read(package)?));
+    let digest = sources::sha256(&read(package)?);
     let checksum = package.with_file_name(format!("{name}.sha256"));
     fs::write(&checksum, format!("{digest}  {name}\n")).map_err(failed(&checksum))
 }

@@ -4,8 +4,7 @@
 
 use crate::k8s_project::file_error;
 use crate::{TaskError, cargo, root};
-use formwork_rig::{Cluster, Moto, Project, Terraform};
-use formwork_store::testing::NetworkPostgres;
+use formwork_rig::{Cluster, Moto, NetworkPostgres, Project, Terraform};
 use std::fs;
 use std::path::Path;
 

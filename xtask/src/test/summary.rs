@@ -5,11 +5,11 @@ use std::fmt;
 
 /// Numbers of tests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Counts {
+pub(crate) struct Counts {
     passed: u64,
     failed: u64,
     /// Tests that printed `skipped: REASON` and passed. They are not in `passed`.
-    skipped: u64,
+    pub(crate) skipped: u64,
 }
 
 impl Counts {

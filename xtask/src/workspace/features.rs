@@ -1,12 +1,15 @@
 //! Keeps `cargo test -p NAME` and `cargo test --workspace` on the same features, so that neither rebuilds the other's crates.
 
 use super::{HACK, Member};
+use crate::sources::{self, Hashes};
 use crate::{TaskError, output};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
 /// Where [`hack_manifest`] is stored.
 pub(crate) const HACK_MANIFEST: &str = "testing/workspace-hack/Cargo.toml";
+
+const RECORD: &str = "features";
 
 const HACK_HEADER: &str = r#"# Written by `cargo xtask docs`. See src/lib.rs.
 [package]
@@ -62,6 +65,12 @@ pub(crate) fn hack_manifest(members: &[Member]) -> String {
 
 /// One line for each crate that a member's tests build with other features than the workspace's tests do.
 pub(super) fn problems(members: &[Member]) -> Result<Vec<String>, TaskError> {
+    // Resolving each member takes over a minute in all, so it is repeated only when an input has changed.
+    let mut inputs = sources::hashes()?;
+    inputs.retain(|file, _| file.ends_with("Cargo.toml") || file == "Cargo.lock" || file == file!());
+    if sources::read_record::<Hashes>(RECORD).is_some_and(|passed| passed == inputs) {
+        return Ok(Vec::new());
+    }
     // With a named target, `cargo tree` keeps a crate's build for the host apart from its build for the target.
     let host = output("rustc", &["--print", "host-tuple"])?;
     let whole = tree(&["--target", host.trim(), "--workspace"])?;
@@ -69,6 +78,9 @@ pub(super) fn problems(members: &[Member]) -> Result<Vec<String>, TaskError> {
     for member in members.iter().filter(|member| member.name != HACK) {
         let alone = tree(&["--target", host.trim(), "--package", &member.name])?;
         problems.extend(differences(&member.name, &alone, &whole));
+    }
+    if problems.is_empty() {
+        sources::write_record(RECORD, &inputs)?;
     }
     Ok(problems)
 }

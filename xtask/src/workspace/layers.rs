@@ -81,11 +81,12 @@ const VOCABULARY: [&str; 4] = ["core-model", "model", "secret", "rules"];
 const NEVER_REACHES: [(&str, &[&str]); 2] = [("control", &["pkl-", "store"]), ("server", &["pkl-", "store"])];
 
 /// Folders whose crates are not part of the product. They may depend on anything, and the product not on them.
-const NOT_PRODUCT: [&str; 2] = ["testing", "examples"];
+const NOT_PRODUCT: [&str; 3] = ["testing", "examples", "xtask"];
 
 /// One line for each dependency that the table does not allow, and for each entry that no longer applies.
 pub(super) fn problems(members: &[Member]) -> Vec<String> {
     let mut problems = against(ALLOWED, members);
+    problems.extend(product_in_xtask(members));
     for (name, forbidden) in NEVER_REACHES {
         for reached in reachable(ALLOWED, name) {
             if forbidden
@@ -97,6 +98,27 @@ pub(super) fn problems(members: &[Member]) -> Vec<String> {
         }
     }
     problems
+}
+
+/// One line for each crate of the product that `xtask` depends on, since every task would wait for its build.
+fn product_in_xtask(members: &[Member]) -> Vec<String> {
+    let mut reached = BTreeSet::new();
+    let mut waiting = vec!["xtask"];
+    while let Some(name) = waiting.pop() {
+        if let Some(member) = members.iter().find(|member| member.name == name)
+            && reached.insert(name)
+        {
+            let built =
+                member.dependencies.iter().filter(|dependency| dependency.kind.as_deref() != Some("dev"));
+            waiting.extend(built.map(|dependency| dependency.name.as_str()));
+        }
+    }
+    // The corpus is in the table only because of its folder.
+    let product = members.iter().filter(|member| is_product(member) && member.name != "pkl-corpus");
+    product
+        .filter(|member| reached.contains(member.name()))
+        .map(|member| format!("`xtask` must not depend on `{}`: use it in xtask/generate", member.name))
+        .collect()
 }
 
 /// Compares each product crate's dependencies with its entry in the table.
@@ -210,6 +232,18 @@ mod tests {
         let members = [member("crates/core/planner", "formwork-planner", &["formwork-engine"])];
         let found = against(&[("engine", ""), ("planner", "engine")], &members);
         assert!(found[0].contains("not below it"), "{found:?}");
+    }
+
+    #[test]
+    fn xtask_may_not_reach_the_product_through_a_test_crate() {
+        let members = [
+            member("crates/core/engine", "formwork-engine", &[]),
+            member("crates/core/planner", "formwork-planner", &[]),
+            member("testing/sim", "formwork-sim", &["formwork-engine"]),
+            member("xtask", "xtask", &["formwork-sim"]),
+        ];
+        let expected = "`xtask` must not depend on `formwork-engine`: use it in xtask/generate";
+        assert_eq!(product_in_xtask(&members), [expected]);
     }
 
     #[test]

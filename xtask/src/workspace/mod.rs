@@ -21,12 +21,25 @@ pub(crate) struct Member {
     name: String,
     manifest_path: PathBuf,
     dependencies: Vec<Dependency>,
+    #[serde(default)]
+    targets: Vec<Target>,
+}
+
+/// A library, program or test program of a member.
+#[derive(Debug, Deserialize)]
+struct Target {
+    doctest: bool,
 }
 
 impl Member {
     /// The package's name.
     pub(crate) fn name(&self) -> &str {
         &self.name
+    }
+
+    /// Whether `cargo test` runs the examples in its documentation.
+    pub(crate) fn has_doc_tests(&self) -> bool {
+        self.targets.iter().any(|target| target.doctest)
     }
 
     /// The package's directory.
@@ -46,6 +59,12 @@ struct Dependency {
     features: Vec<String>,
     /// Set for members of the workspace.
     path: Option<String>,
+}
+
+/// The innermost member whose directory holds a file.
+pub(crate) fn owner<'m>(file: &Path, members: &'m [Member]) -> Option<&'m Member> {
+    let around = members.iter().filter(|member| file.starts_with(member.directory()));
+    around.max_by_key(|member| member.directory().as_os_str().len())
 }
 
 /// Reads the members from `cargo metadata`.
@@ -73,7 +92,7 @@ pub(crate) fn check() -> Result<(), TaskError> {
     problems.extend(modules::problems(&root()));
     problems.extend(plugin_names::problems(&root()));
     problems.extend(features::problems(&members)?);
-    problems.extend(profiles::problems(&root()));
+    problems.extend(profiles::problems(&members)?);
     problems.extend(rust_version::problems()?);
     if problems.is_empty() { Ok(()) } else { Err(TaskError::Workspace(problems)) }
 }

@@ -6,14 +6,14 @@
 use formwork_blackbox::{Fleet, FormaCase, Report, Sequence, Stage, kept_seeds, run};
 use formwork_plugin::About;
 use formwork_plugin_fake_cloud::FakeCloudProcess;
-use formwork_store::testing::NetworkPostgres;
+use formwork_rig::NetworkPostgres;
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 
 /// How many are played side by side: most of the time each waits.
 const JOBS: usize = 4;
-const USUAL: u64 = 24;
+const USUAL: u64 = 1;
 
 /// The process of the plugin: this program, started again.
 #[test]

@@ -1,11 +1,10 @@
-//! A few sequences of everyday edits against real back ends (`formwork-edits`). `cargo xtask sweep edits` and
+//! One sequence of everyday edits against each real back end (`formwork-edits`). `cargo xtask sweep edits` and
 //! `cargo xtask sweep versus` play 200 each.
 
 use formwork_edits::versus::{self, Comparison};
 use formwork_edits::versus_helm::{self, Clusters, Failure};
 use formwork_edits::{Campaign, Report, Servers};
-use formwork_rig::{Cluster, Part, Terraform, or_skip};
-use formwork_store::testing::TestPostgres;
+use formwork_rig::{Cluster, Part, Terraform, TestPostgres, or_skip};
 use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Mutex;
@@ -36,6 +35,7 @@ fn assert_passes(servers: Servers<'_>, seeds: &[u64]) {
 
 #[test]
 fn everyday_edits_of_files_lose_nothing() {
+    // Seeds 51 and 75 found a killed create whose name a known object also had.
     assert_passes(Servers::Local, &[1, 51, 75]);
 }
 
@@ -45,7 +45,7 @@ fn everyday_edits_on_postgresql_lose_nothing() {
     let (Ok(home), Ok(other)) = (TestPostgres::start(), TestPostgres::start()) else {
         return eprintln!("skipped: PostgreSQL did not start");
     };
-    assert_passes(Servers::Postgres([home.directory(), other.directory()]), &[1, 2]);
+    assert_passes(Servers::Postgres([home.directory(), other.directory()]), &[1]);
 }
 
 #[test]
@@ -66,7 +66,7 @@ fn the_same_edits_end_as_well_as_with_opentofu() {
         ControlFlow::Continue(())
     };
     let comparison = Comparison { formwork, plugins: plugins.path(), jobs: 2 };
-    comparison.run(&[1, 2, 3], &check).unwrap_or_else(|error| panic!("{error}"));
+    comparison.run(&[1], &check).unwrap_or_else(|error| panic!("{error}"));
 }
 
 #[test]

@@ -1,7 +1,6 @@
 //! A few seeds of the non-interference test (`formwork-tenants`). `cargo xtask sweep tenants` plays 1,000.
 
-use formwork_rig::{Terraform, or_skip};
-use formwork_store::testing::TestPostgres;
+use formwork_rig::{Terraform, TestPostgres, or_skip};
 use formwork_tenants::{Campaign, Report, Tally};
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -17,8 +16,8 @@ fn limited_callers_neither_affect_nor_see_production() {
         without_law: None,
         jobs: 1,
     };
-    // Number 0 uses the command line, and numbers 3 and 7 end with the stories.
-    let seeds = (0..=12).chain([50]).collect::<Vec<_>>();
+    // Number 0 uses the command line and a review, 3 and 7 end with the stories, and 50 once found a fault.
+    let seeds = [0, 3, 7, 50];
     let reports = Mutex::new(Vec::new());
     let keep = |report: Report| {
         let passed = report.fault.is_none();

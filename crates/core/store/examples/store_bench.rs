@@ -1,10 +1,10 @@
 //! Prints how many units per second the stores commit, one at a time and in groups.
 //!
-//! `cargo run --profile=dist -p formwork-store --features examples --example store_bench [directory]`
+//! `cargo run --profile=dist -p formwork-store --example store_bench [directory]`
 #![expect(clippy::unwrap_used, reason = "a measurement that fails has nothing to clean up")]
 
+use formwork_rig::TestPostgres;
 use formwork_store::contract::given;
-use formwork_store::testing::TestPostgres;
 use formwork_store::{
     LeaseGuard, MemOptions, MemStore, PostgresOptions, PostgresStore, SqliteOptions, SqliteStore, Store, Unit,
 };

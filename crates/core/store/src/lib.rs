@@ -7,8 +7,6 @@ mod generation;
 mod postgres;
 mod sql;
 mod sqlite;
-#[cfg(feature = "testing")]
-pub mod testing;
 
 pub use formwork_store_core::*;
 pub use generation::Incomplete;

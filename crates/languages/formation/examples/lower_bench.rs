@@ -1,5 +1,5 @@
 //! Prints how long templates of several sizes take: `cargo run --profile=dist -p formwork-formation
-//! --features examples --example lower_bench`.
+//! --example lower_bench`.
 
 use formwork_core_model::{
     Catalog, Concurrency, ImmutableRule, Kind, LookupRule, PropertySchema, Replacement, RetryRule, Schema,

@@ -3,8 +3,7 @@
 use super::support::{Rig, Row, context, message, paths};
 use formwork_model::{OperationErrorCode, Path, Secret};
 use formwork_plugin::{EXISTED, ImportSource, ResourcePlugin};
-use formwork_rig::{Cluster, forward_to};
-use formwork_store::testing::TestPostgres;
+use formwork_rig::{Cluster, TestPostgres, forward_to};
 use serde_json::json;
 
 const PASSWORD: &str = "TF::Password::Password";

@@ -10,7 +10,7 @@ use clients::{Client, check_each_effect_once};
 use formwork_model::Json;
 use formwork_plugin::Operation;
 use formwork_plugin_fake_cloud::{Cloud, Event, FakeCloud, Line, Pause, Rule, Script};
-use formwork_store::testing::NetworkPostgres;
+use formwork_rig::NetworkPostgres;
 use site::{PASSWORD, SERVERS, Server, Site};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};

@@ -1,7 +1,7 @@
 //! The machines of a fleet: a database, three servers and their clients' project, with TLS between all of them.
 
 use crate::stage::{FILES, Stage};
-use formwork_store::testing::{NetworkPostgres, free_port};
+use formwork_rig::{NetworkPostgres, free_port};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use std::fs::{self, File};
 use std::io;

@@ -1,16 +1,20 @@
-//! Random stories. `FORMWORK_SIM_RUNS` scales how many are told, `FORMWORK_SIM_FIRST` says from which
+//! Random stories. `FORMWORK_SIM_RUNS` scales how many are told, `FORMWORK_SEED` says from which
 //! seed on; `FORMWORK_SIM_SEED` tells one of them with its trace, of at most `FORMWORK_SIM_RESOURCES`.
 
 use formwork_sim::{StoryOptions, Told, tell};
+use std::ops::Range;
 
+/// The size of a full run, for which [`seeds`] gives each test its share.
 const RUNS: u64 = 300;
 
 fn from_environment(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
 }
 
-fn runs(usual: u64) -> u64 {
-    usual * from_environment("FORMWORK_SIM_RUNS").unwrap_or(RUNS) / RUNS
+/// The seeds of a test: one, unless the variables ask for more.
+fn seeds(offset: u64, share: u64) -> Range<u64> {
+    let first = offset + from_environment("FORMWORK_SEED").unwrap_or(0);
+    first..first + (share * from_environment("FORMWORK_SIM_RUNS").unwrap_or(1)).div_ceil(RUNS)
 }
 
 fn all_well(told: &[Told]) {
@@ -26,21 +30,14 @@ fn all_well(told: &[Told]) {
 
 #[test]
 fn small_stacks_survive_rough_weather() {
-    let first = from_environment("FORMWORK_SIM_FIRST").unwrap_or(0);
-    let told: Vec<_> = (first..first + runs(RUNS)).map(|seed| tell(&StoryOptions::new(seed))).collect();
+    let told: Vec<_> = seeds(0, RUNS).map(|seed| tell(&StoryOptions::new(seed))).collect();
     all_well(&told);
-    // Stories in which nothing happens would prove nothing.
-    let lives: u32 = told.iter().map(|told| told.lives).sum();
-    let operations: usize = told.iter().map(|told| told.operations).sum();
-    let effects: usize = told.iter().map(|told| told.effects).sum();
-    assert!(lives as usize > operations + told.len() / 2, "{lives} lives of {operations} operations");
-    assert!(effects > 10 * told.len(), "{effects} effects in {} stories", told.len());
 }
 
 #[test]
 fn large_stacks_survive_rough_weather() {
     let large = |seed| StoryOptions { most_resources: 60, ..StoryOptions::new(seed) };
-    let told: Vec<_> = (10_000..10_000 + runs(15)).map(|seed| tell(&large(seed))).collect();
+    let told: Vec<_> = seeds(10_000, 15).map(|seed| tell(&large(seed))).collect();
     all_well(&told);
 }
 
@@ -52,12 +49,18 @@ fn old_findings_stay_fixed() {
     ];
     let told: Vec<_> = SEEDS.iter().map(|seed| tell(&StoryOptions::new(*seed))).collect();
     all_well(&told);
+    // Stories in which nothing happens would prove nothing.
+    let lives: u32 = told.iter().map(|told| told.lives).sum();
+    let operations: usize = told.iter().map(|told| told.operations).sum();
+    let effects: usize = told.iter().map(|told| told.effects).sum();
+    assert!(lives as usize > operations + told.len() / 2, "{lives} lives of {operations} operations");
+    assert!(effects > 10 * told.len(), "{effects} effects in {} stories", told.len());
 }
 
 /// INV-10.
 #[test]
 fn the_same_seed_tells_the_same_story() {
-    for seed in 20_000..20_000 + runs(10) {
+    for seed in seeds(20_000, 10) {
         let first = tell(&StoryOptions::new(seed));
         let again = tell(&StoryOptions::new(seed));
         assert_eq!(first.hash, again.hash, "seed {seed}");

@@ -7,8 +7,8 @@ use formwork_agent_runtime::{Runtime, RuntimeParts};
 use formwork_control::{Control, ControlOptions};
 use formwork_engine::{EngineOptions, SystemClock};
 use formwork_model::{InstanceKey, Json, Secret};
+use formwork_rig::TestPostgres;
 use formwork_scripted_provider::Provider;
-use formwork_store::testing::TestPostgres;
 use formwork_store::{
     MemOptions, MemStore, NewObject, PostgresOptions, PostgresStore, RestoreRecord, RestoreStage, Store,
 };

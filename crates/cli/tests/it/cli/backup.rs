@@ -1,7 +1,7 @@
 //! An operator's commands on the ledger: backup, restore, key rotation and pruning; and how the ledger grows.
 
 use crate::common::{Home, Ran, text, wait_for};
-use formwork_store::testing::TestPostgres;
+use formwork_rig::TestPostgres;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use std::fs;

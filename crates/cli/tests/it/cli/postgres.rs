@@ -1,7 +1,7 @@
 //! Two agents, each with a data directory of its own, over one PostgreSQL database.
 
 use crate::common::{Home, finish, many, text, wait_for};
-use formwork_store::testing::TestPostgres;
+use formwork_rig::TestPostgres;
 use std::fs;
 
 /// Two homes that share a database and its instance key; `None` without a server.

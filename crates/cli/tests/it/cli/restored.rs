@@ -1,7 +1,7 @@
 //! A restore starts nothing by itself, and says what it has paused.
 
 use crate::common::{Home, text, wait_for};
-use formwork_store::testing::TestPostgres;
+use formwork_rig::TestPostgres;
 use serde_json::json;
 use std::fs;
 

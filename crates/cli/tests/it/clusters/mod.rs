@@ -20,15 +20,16 @@ use formwork_rig::Cluster;
 use serde_json::Value;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// Makes a test of each function for each tested version.
+/// Makes a test of each function for each tested version. The plugin's own tests run on both versions in CI.
 macro_rules! on_each_version {
     ($($test:ident),* $(,)?) => {
-        super::on_each_version!(@version v1_30 30 $($test)*);
-        super::on_each_version!(@version v1_34 34 $($test)*);
+        super::on_each_version!(@version v1_30 30 true $($test)*);
+        super::on_each_version!(@version v1_34 34 false $($test)*);
     };
-    (@version $module:ident $minor:literal $($test:ident)*) => {
+    (@version $module:ident $minor:literal $in_sweep:tt $($test:ident)*) => {
         mod $module {
             $(#[test]
+            #[cfg_attr($in_sweep, ignore = "`cargo xtask sweep all` runs it on this version")]
             fn $test() {
                 let Some(project) = super::Project::new($minor) else { return };
                 super::$test(&project);

@@ -3,7 +3,7 @@
 use crate::common::{Home, Ran};
 use crate::plugins::processes::repository;
 use crate::plugins::real::install;
-use formwork_store::testing::TestPostgres;
+use formwork_rig::TestPostgres;
 use std::fs;
 
 fn example(name: &str) -> String {

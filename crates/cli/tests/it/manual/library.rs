@@ -3,7 +3,7 @@
 use crate::common::{Home, Ran};
 use crate::plugins::processes::repository;
 use crate::plugins::real::world;
-use formwork_store::testing::TestPostgres;
+use formwork_rig::TestPostgres;
 
 fn run(home: &Home, server: &TestPostgres, command: &str, more: &[&str]) -> Ran {
     let forma = repository("examples/postgres/main.pkl").display().to_string();

@@ -4,7 +4,7 @@ use crate::common::{Home, text};
 use crate::planning::reach::{World, resource};
 use crate::plugins::processes::repository;
 use crate::plugins::real::world;
-use formwork_store::testing::TestPostgres;
+use formwork_rig::TestPostgres;
 use serde_json::Value;
 use std::fs;
 use std::path::Path;

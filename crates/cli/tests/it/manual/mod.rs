@@ -11,8 +11,7 @@ mod page;
 use crate::common::{Home, PATIENCE, finish_within};
 use crate::plugins::processes::{repository, script, write_program};
 use formwork_example_handler::{Options, Service, router};
-use formwork_rig::{Part, Terraform, close_environment, copy_aws_plugin, has_programs, or_skip};
-use formwork_store::testing::TestPostgres;
+use formwork_rig::{Part, Terraform, TestPostgres, close_environment, copy_provider, has_programs, or_skip};
 use formwork_test_server::{RouterServer, free_port};
 use page::Page;
 use std::collections::BTreeSet;
@@ -133,9 +132,8 @@ fn shell_for(page: &Page, site: &Site<'_>) -> Option<Command> {
             // No registry can be reached, so the page must find its provider installed.
             provider => {
                 let mirror = or_skip(Terraform::locate())?.mirror();
-                if provider == AWS_PROVIDER {
-                    or_skip(copy_aws_plugin(Path::new(env!("CARGO_BIN_EXE_formwork")), home))?;
-                }
+                let name = provider.trim_start_matches("hashicorp/");
+                or_skip(copy_provider(Path::new(env!("CARGO_BIN_EXE_formwork")), name, home))?;
                 let mut add = site.home.command(&["provider", "add", provider, "--mirror"]);
                 close_environment(&mut add, home).arg(mirror);
                 finish_within(add.spawn().expect("it starts"), PATIENCE * 4).ok();

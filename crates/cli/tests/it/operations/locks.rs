@@ -4,7 +4,7 @@ use crate::common::{Home, Ran, finish, scrubbed, wait_for};
 use crate::planning::reach::{ELSEWHERE, World, resource};
 use formwork_plugin::Operation;
 use formwork_plugin_fake_cloud::{Pause, Rule, Script};
-use formwork_store::testing::TestPostgres;
+use formwork_rig::TestPostgres;
 use serde_json::json;
 use std::fs;
 use std::io::{BufRead as _, BufReader};

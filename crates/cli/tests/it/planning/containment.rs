@@ -2,7 +2,7 @@
 
 use crate::common::{Home, Ran};
 use crate::plugins::real::install;
-use formwork_store::testing::TestPostgres;
+use formwork_rig::TestPostgres;
 
 const DATABASE: &str = r#"new server.Database { label = "db"; name = "contained" }"#;
 const BY_REFERENCE: &str = r#"(new server.DatabaseResolvable { label = "db" }).name"#;

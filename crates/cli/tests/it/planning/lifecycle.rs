@@ -2,7 +2,7 @@
 
 use crate::common::{Home, text};
 use crate::plugins::real::targets;
-use formwork_store::testing::TestPostgres;
+use formwork_rig::TestPostgres;
 use serde_json::json;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;

@@ -2,7 +2,7 @@
 
 use crate::common::{Home, text};
 use crate::plugins::processes::{LONG_DEADLINE_MILLIS, repository, script_with_deadline, write_program};
-use formwork_store::testing::TestPostgres;
+use formwork_rig::TestPostgres;
 use serde_json::{Value, json};
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;

@@ -3,7 +3,7 @@
 use crate::common::{Home, Ran, finish, signal, wait_for};
 use crate::plugins::processes::{BUCKET, SCHEMA, repository, script, script_with_deadline, write_program};
 use formwork_plugin_fake_cloud::{FakeCloud, Kind, Rule};
-use formwork_store::testing::TestPostgres;
+use formwork_rig::TestPostgres;
 use rustix::process::Signal;
 use serde_json::Value;
 use std::collections::BTreeSet;

@@ -1,8 +1,7 @@
 //! The life cycle of real providers' resources through the binary: apply, an empty plan, an update, a replacement, drift
 //! that is absorbed, and destroy.
 
-use formwork_rig::{BridgeSweep, Cluster, Project, forward_to, or_skip, sweep_bridge};
-use formwork_store::testing::TestPostgres;
+use formwork_rig::{BridgeSweep, Cluster, Project, TestPostgres, forward_to, or_skip, sweep_bridge};
 use std::path::Path;
 use std::time::Duration;
 

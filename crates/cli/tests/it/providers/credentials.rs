@@ -2,7 +2,7 @@
 
 use super::bridged::Life;
 use crate::common::terminal;
-use formwork_store::testing::TestPostgres;
+use formwork_rig::TestPostgres;
 use std::io::{Read as _, Write as _};
 
 const FORMA: &str = r#"

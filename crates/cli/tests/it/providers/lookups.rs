@@ -149,7 +149,7 @@ fn the_network_example_follows_its_zones_on_the_emulator() {
     assert!(lines_of_code(&example, "pkl") <= lines_of_code(&example, "tf"));
     let Some(moto) = or_skip(Moto::start()) else { return };
     let program = Path::new(env!("CARGO_BIN_EXE_formwork"));
-    let Some(project) = or_skip(Project::with_aws(program, &moto.variables())) else { return };
+    let Some(project) = or_skip(Project::new(program, &["aws"], &moto.variables())) else { return };
     let life = Life(project);
     for file in ["app.pkl", "base.pkl", "main.pkl", "network.pkl", "dev.yaml", "prod.yaml", "formwork.json"] {
         life.write(file, &fs::read_to_string(example.join(file)).expect("a file of the example"));

@@ -1,8 +1,7 @@
 //! Objects of real providers that overlap or exist already, although their ids do not show it.
 
 use super::bridged::Life;
-use formwork_rig::forward_to;
-use formwork_store::testing::TestPostgres;
+use formwork_rig::{TestPostgres, forward_to};
 
 #[test]
 fn a_relabelled_file_is_neither_lost_nor_overwritten_silently() {

@@ -5,7 +5,7 @@ use crate::formae::{apply, bucket, forma, names, project};
 use crate::golden;
 use formwork_core_model::OperationErrorCode;
 use formwork_plugin_fake_cloud::Rule;
-use formwork_store::testing::TestPostgres;
+use formwork_rig::TestPostgres;
 
 fn run(home: &Home, line: &str) -> Ran {
     home.run(&line.split(' ').collect::<Vec<_>>())

@@ -2,7 +2,7 @@
 
 use crate::common::{Home, Ran};
 use crate::plugins::real::targets;
-use formwork_store::testing::TestPostgres;
+use formwork_rig::TestPostgres;
 use serde_json::{Value, json};
 
 /// Applies a template with the two targets and these resources.

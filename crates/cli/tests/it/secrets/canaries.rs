@@ -5,7 +5,7 @@ use crate::common::{Home, Ran, canary, text};
 use crate::planning::reach::World;
 use formwork_core_model::OperationErrorCode as Code;
 use formwork_plugin_fake_cloud::{CHILD, Outcome, Pause, RESOURCE, Rule, Script, Told};
-use formwork_store::testing::TestPostgres;
+use formwork_rig::TestPostgres;
 use serde_json::json;
 use std::fs;
 use std::time::{Duration, Instant};

@@ -3,7 +3,7 @@
 use super::Server;
 use crate::common::Home;
 use crate::projects::named_environments::{project, run, says};
-use formwork_store::testing::{NetworkPostgres, TestPostgres};
+use formwork_rig::{NetworkPostgres, TestPostgres};
 use formwork_test_server::{ClosedPort, Response};
 use std::fs;
 

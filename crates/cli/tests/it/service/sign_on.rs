@@ -1,8 +1,7 @@
 //! Sign-on through the real binary, a real OpenID provider and a real browser.
 
 use crate::common::{Agent, Home, canary, finish, text, wait_for};
-use formwork_rig::{OpenIdProvider, or_skip};
-use formwork_store::testing::TestPostgres;
+use formwork_rig::{OpenIdProvider, TestPostgres, or_skip};
 use formwork_test_server::free_port;
 use serde_json::json;
 use std::fs;

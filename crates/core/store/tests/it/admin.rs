@@ -6,9 +6,9 @@ use crate::packing::{apply, used_bytes};
 use formwork_core_model::{InstanceKey, Json, PlanHash};
 use formwork_platform::PlatformDeletionRules;
 use formwork_platform::pruning::{DELIVERY, FIRING, USAGE_EVENT};
+use formwork_rig::TestPostgres;
 use formwork_store::admin::{Access, AdminError, LaterAccess, Ledger, Prune, Pruned, verify};
 use formwork_store::contract::given;
-use formwork_store::testing::TestPostgres;
 use formwork_store::{
     Begin, DomainTx, Incomplete, InstanceRecord, NewObject, PostgresOptions, PostgresStore, Record as _,
     RestoreRecord, RestoreStage, RowSlot, SavedPlan, SqliteOptions, SqliteStore, Store, TakenOver, Unit,

@@ -2,8 +2,8 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 use crate::postgres::{open, world_at};
+use formwork_rig::{Bouncer, NetworkPostgres};
 use formwork_store::contract::World;
-use formwork_store::testing::{Bouncer, NetworkPostgres};
 use std::error::Error as _;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU32, Ordering};

@@ -4,8 +4,8 @@
 use crate::migration;
 
 use async_trait::async_trait;
+use formwork_rig::{NetworkPostgres, TestPostgres};
 use formwork_store::contract::World;
-use formwork_store::testing::{NetworkPostgres, TestPostgres};
 use formwork_store::{PostgresOptions, PostgresStore, Store, StoreError};
 use std::sync::Arc;
 use std::time::Duration;

@@ -2,8 +2,8 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 use formwork_libpq::{Settings, Surroundings, connect};
+use formwork_rig::NetworkPostgres;
 use formwork_secret::Secret;
-use formwork_store::testing::NetworkPostgres;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;

@@ -7,8 +7,8 @@ mod worlds;
 use crate::common::{Home, text};
 use crate::plugins::real::install;
 use formwork_metamorphic::{Shuffle, Site, pair};
+use formwork_rig::TestPostgres;
 use formwork_sim::Chance;
-use formwork_store::testing::TestPostgres;
 use std::fs;
 use std::path::PathBuf;
 

@@ -1,8 +1,8 @@
 //! Randomly generated unmanaged objects, and a record of their state that every write changes.
 
 use formwork_plugin_fake_cloud::{CHILD, Cloud, Event, GRAND_CHILD, RESOURCE, SERVICE};
+use formwork_rig::TestPostgres;
 use formwork_sim::Chance;
-use formwork_store::testing::TestPostgres;
 use serde_json::{Value, json};
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};

@@ -1,8 +1,7 @@
 //! The adoption of an object that a killed run did not save.
 
 use super::with_providers;
-use formwork_rig::{Program, forward_to};
-use formwork_store::testing::TestPostgres;
+use formwork_rig::{Program, TestPostgres, forward_to};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 

@@ -192,7 +192,7 @@ impl SqlTables<'_> {
 mod tests {
     use super::*;
     use crate::admin::Access;
-    use crate::testing::TestPostgres;
+    use formwork_rig::TestPostgres;
 
     #[test]
     fn only_a_snapshot_of_postgresql_may_be_idle_without_a_limit() {

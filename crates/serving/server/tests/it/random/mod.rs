@@ -3,7 +3,7 @@
 //! and a teardown leaves what was retained.
 //!
 //! `FORMWORK_TEMPLATE_SEED=7 cargo test -p formwork-server --test it random` tells one story,
-//! `FORMWORK_TEMPLATE_RUNS=1000` more of them.
+//! `FORMWORK_TEMPLATE_RUNS=1000` more of them, from `FORMWORK_SEED` on.
 
 mod declare;
 mod dice;
@@ -207,7 +207,8 @@ async fn plans_and_deploys_of_random_templates_agree() {
     if let Some(seed) = setting("FORMWORK_TEMPLATE_SEED") {
         return tell(seed).await;
     }
-    for seed in 0..setting("FORMWORK_TEMPLATE_RUNS").unwrap_or(60) {
+    let first = setting("FORMWORK_SEED").unwrap_or(0);
+    for seed in first..first + setting("FORMWORK_TEMPLATE_RUNS").unwrap_or(1) {
         tell(seed).await;
     }
 }

@@ -1,6 +1,6 @@
 //! The index of error codes, made from the pages that `formwork explain` prints.
 
-use crate::{TaskError, root};
+use crate::{GenerateError, root};
 use formwork_core_model::ErrorCode;
 use std::fmt::Write as _;
 use std::fs;
@@ -31,8 +31,8 @@ versions may add codes, so a script that does not know one should use `code`.
 ";
 
 /// The page's path in the workspace, and its text.
-pub(crate) fn page() -> Result<(String, String), TaskError> {
-    let failed = |source| TaskError::File { path: PAGES.to_owned(), source };
+pub(crate) fn page() -> Result<(String, String), GenerateError> {
+    let failed = |source| GenerateError::File { path: PAGES.to_owned(), source };
     let mut pages = Vec::new();
     for entry in fs::read_dir(root().join(PAGES)).map_err(failed)? {
         let entry = entry.map_err(failed)?;

@@ -1,7 +1,7 @@
 //! The messages of the plugin protocol as Rust, made from `plugin.proto`. The result is kept with the sources, so that
 //! whoever builds Formwork needs no compiler of protocol buffers.
 
-use crate::{TaskError, root};
+use crate::{GenerateError, root};
 use std::fs;
 
 /// The file that defines the protocol.
@@ -40,7 +40,7 @@ const SECRET: &[&str] = &[
 ];
 
 /// The file's path in the workspace, and its text.
-pub(crate) fn generated() -> Result<(String, String), TaskError> {
+pub(crate) fn generated() -> Result<(String, String), GenerateError> {
     let mut descriptors = protox::compile([PROTO], [root().join(DIRECTORY)])?;
     // A new public field would break Rust code that builds this message, so it keeps its two released fields. The host
     // sends the others, which a Rust plugin does not need, with a type of its own.
@@ -62,6 +62,6 @@ pub(crate) fn generated() -> Result<(String, String), TaskError> {
 }
 
 /// An I/O error with its path.
-fn file(path: &str, source: std::io::Error) -> TaskError {
-    TaskError::File { path: path.to_owned(), source }
+fn file(path: &str, source: std::io::Error) -> GenerateError {
+    GenerateError::File { path: path.to_owned(), source }
 }

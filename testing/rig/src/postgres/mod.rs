@@ -4,6 +4,7 @@ mod network;
 
 pub use network::{Bouncer, NetworkPostgres, free_port};
 
+use crate::REQUIRE_ALL;
 use postgres::{Client, NoTls};
 use std::ffi::OsStr;
 use std::io;
@@ -14,9 +15,6 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
-
-/// Set (to anything) where every test must run: a missing server is a failure then.
-pub const REQUIRE_ALL: &str = "FORMWORK_TEST_REQUIRE_ALL";
 
 /// How long the server may take until it answers.
 const PATIENCE: Duration = Duration::from_secs(60);

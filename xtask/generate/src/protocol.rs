@@ -1,14 +1,14 @@
 //! The reference page of the plugin protocol, made from `plugin.proto` and its comments.
 
-use crate::{TaskError, root, wire};
+use crate::{GenerateError, root, wire};
 use std::fmt::Write as _;
 use std::fs;
 
 /// The page's path in the workspace, and its text.
-pub(crate) fn page() -> Result<(String, String), TaskError> {
+pub(crate) fn page() -> Result<(String, String), GenerateError> {
     let path = format!("{}/{}", wire::DIRECTORY, wire::PROTO);
     let read = fs::read_to_string(root().join(&path));
-    let proto = read.map_err(|source| TaskError::File { path, source })?;
+    let proto = read.map_err(|source| GenerateError::File { path, source })?;
     Ok(("docs/reference/plugin-protocol.md".to_owned(), render(&proto)))
 }
 

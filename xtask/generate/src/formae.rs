@@ -1,6 +1,6 @@
 //! Generates the reference page of `@formae`, the Pkl package that users' files import, from its modules' doc comments.
 
-use crate::{TaskError, root};
+use crate::{GenerateError, root};
 use pkl_parser::ast::{
     Ast, ClassMember, DocComment, Method, Modifier, ModifierKind, ModuleMember, Property, PropertyValue,
     TypeId,
@@ -15,7 +15,7 @@ const MODULES: [&str; 2] = ["formae.pkl", "forma.pkl"];
 const LONGEST_DEFAULT: usize = 60;
 
 /// The page's path in the workspace, and its text.
-pub(crate) fn page() -> Result<(String, String), TaskError> {
+pub(crate) fn page() -> Result<(String, String), GenerateError> {
     let mut page = String::from(
         "# `@formae` module reference\n\nGenerated from the modules' doc comments (`cargo xtask docs`). For an overview, see \
          [the `@formae` package](formae-package.md).\n",
@@ -23,7 +23,7 @@ pub(crate) fn page() -> Result<(String, String), TaskError> {
     for module in MODULES {
         let path = format!("crates/languages/forma/pkl/{module}");
         let read = fs::read_to_string(root().join(&path));
-        let source = read.map_err(|source| TaskError::File { path, source })?;
+        let source = read.map_err(|source| GenerateError::File { path, source })?;
         let parsed = parse_module(&source, &Interner::new());
         let mut text = PageWriter { source: &source, ast: &parsed.ast, page: &mut page };
         text.module(module, &parsed.root);

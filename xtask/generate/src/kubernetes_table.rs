@@ -2,7 +2,7 @@
 //!
 //! `plugins/kubernetes/src/table/mod.rs` describes the format.
 
-use crate::{TaskError, root};
+use crate::{GenerateError, root};
 use formwork_plugin_kubernetes::openapi::{OpenApi, Rows};
 use formwork_plugin_kubernetes::schema;
 use formwork_rig::Cluster;
@@ -14,23 +14,21 @@ const HEADER: &str =
 
 /// Replaces the rows of a version, and drops those of later ones. The source is that release's `swagger.json`, or else
 /// the rig's server.
-pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
-    let ([version] | [version, _]) = arguments else { return Err(TaskError::Usage) };
+pub(crate) fn run(arguments: &[&str]) -> Result<(), GenerateError> {
+    let ([version] | [version, _]) = arguments else { return Err(GenerateError::Usage) };
     let minor =
-        schema::any_minor(version).and_then(|minor| u8::try_from(minor).ok()).ok_or(TaskError::Usage)?;
+        schema::any_minor(version).and_then(|minor| u8::try_from(minor).ok()).ok_or(GenerateError::Usage)?;
     let document = match arguments.get(1) {
-        Some(path) => {
-            fs::read_to_string(path).map_err(|source| TaskError::File { path: (*path).to_owned(), source })?
-        }
+        Some(path) => fs::read_to_string(path)
+            .map_err(|source| GenerateError::File { path: (*path).to_owned(), source })?,
         None => Cluster::start(minor)?.kubectl(&["get", "--raw", "/openapi/v2"])?,
     };
-    let invalid =
-        |stderr: String| TaskError::Failed { command: format!("kubernetes-table {version}"), stderr };
+    let invalid = GenerateError::Table;
     let mut api = OpenApi::default();
     api.add(serde_json::from_str(&document).map_err(|error| invalid(error.to_string()))?);
     // The result is dropped: this only checks that a table can be built from the document.
     schema::added_table(minor.into(), &api).map_err(invalid)?;
-    let failed = |source| TaskError::File { path: PATH.into(), source };
+    let failed = |source| GenerateError::File { path: PATH.into(), source };
     let before = fs::read_to_string(root().join(PATH)).map_err(failed)?;
     let mut rows = Rows::before(&before, minor.into()).map_err(invalid)?;
     rows.add(minor.into(), &api);

@@ -1,27 +1,31 @@
-//! The AWS provider, installed once for all tests of a program. An installation takes an unoptimised
-//! `formwork` over a minute of processor time.
+//! Providers, each installed once for all tests of a program. An installation takes an unoptimised `formwork` about a
+//! second of processor time, and half a minute for AWS.
 
 use crate::{Project, RigError, output_of};
+use std::collections::BTreeMap;
 use std::fs::{DirBuilder, File};
 use std::io::Seek as _;
 use std::os::unix::fs::DirBuilderExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// Formwork's data directory, relative to a home.
 const DATA_DIRECTORY: &str = ".local/share/formwork";
 
-/// Copies the AWS provider's plugin into a home, where `provider add` then finds it installed. The first
-/// call in a process installs it with `formwork`, so all calls must name the same program.
-pub fn copy_aws_plugin(formwork: &Path, home: &Path) -> Result<(), RigError> {
+/// Copies the plugin of a provider, such as `random`, into a home, where `provider add` then finds it installed. The first
+/// call for a provider installs it with `formwork`.
+pub fn copy_provider(formwork: &Path, name: &str, home: &Path) -> Result<(), RigError> {
     // A static is never dropped, so a temporary directory would outlive the process, unlike an unnamed file.
-    static ARCHIVE: Mutex<Option<File>> = Mutex::new(None);
+    type Archive = Arc<Mutex<Option<File>>>;
+    static ARCHIVES: Mutex<BTreeMap<(PathBuf, String), Archive>> = Mutex::new(BTreeMap::new());
+    let key = (formwork.canonicalize()?, name.to_owned());
+    let shared = Arc::clone(ARCHIVES.lock().unwrap_or_else(PoisonError::into_inner).entry(key).or_default());
     // The lock also covers the extraction, since the clones of a file share its position.
-    let mut shared = ARCHIVE.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut shared = shared.lock().unwrap_or_else(PoisonError::into_inner);
     let mut archive = match shared.take() {
         Some(archive) => archive,
-        None => install_and_archive(formwork)?,
+        None => install_and_archive(formwork, name)?,
     };
     *shared = Some(archive.try_clone()?);
     archive.rewind()?;
@@ -32,8 +36,9 @@ pub fn copy_aws_plugin(formwork: &Path, home: &Path) -> Result<(), RigError> {
 }
 
 /// Installs the provider in a temporary home, and returns a tar archive of its plugin.
-fn install_and_archive(formwork: &Path) -> Result<File, RigError> {
-    let project = Project::new(formwork, &["aws"], &[])?;
+fn install_and_archive(formwork: &Path, name: &str) -> Result<File, RigError> {
+    let project = Project::new(formwork, &[], &[])?;
+    project.add_provider(name)?;
     let archive = tempfile::tempfile()?;
     let mut tar = Command::new("tar");
     // The pax format keeps exact modification times, without which Formwork would hash the provider again.

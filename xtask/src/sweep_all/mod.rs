@@ -1,0 +1,176 @@
+//! `cargo xtask sweep all`: every random campaign that needs no checkout of another project.
+//!
+//! It records each batch that passes, so the same command resumes after an interruption, and repeats what failed.
+
+mod batches;
+
+use crate::sources::{self, Hashes};
+use crate::{TaskError, cargo, process};
+use batches::Batch;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::num::NonZero;
+use std::path::Path;
+use std::time::Instant;
+
+const RECORD: &str = "sweep";
+const ROUNDS: u64 = 8;
+/// The programs that the batches expect in `--bin`.
+const PROGRAMS: [&str; 5] = ["formwork", "fake-cloud", "blackbox", "fleet", "postgres"];
+
+#[derive(Debug, PartialEq, Eq)]
+struct Options<'a> {
+    first_round: u64,
+    rounds: u64,
+    restart: bool,
+    bin: Option<&'a Path>,
+}
+
+/// The batches that have passed with one version of the sources and programs.
+#[derive(Debug, Default, Deserialize, Serialize)]
+struct Progress {
+    inputs: Hashes,
+    passed: BTreeSet<String>,
+}
+
+/// Runs the batches that have not passed yet. A failure does not stop the others.
+pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
+    let options = Options::parse(arguments).ok_or(TaskError::Usage)?;
+    // This fails before the long build.
+    for part in formwork_rig::Part::FOR_TESTS {
+        part.locate()?;
+    }
+    let mut inputs = sources::hashes()?;
+    let bin = cargo::programs(options.bin, cargo::FAST, &PROGRAMS)?;
+    for program in PROGRAMS.map(|name| bin.join(name)) {
+        let bytes = std::fs::read(&program).map_err(TaskError::file(&program))?;
+        inputs.insert(program.display().to_string(), sources::sha256(&bytes));
+    }
+    let recorded = if options.restart { None } else { sources::read_record(RECORD) };
+    let mut progress = Progress::resume(recorded, inputs);
+    sources::write_record(RECORD, &progress)?;
+    if !progress.passed.is_empty() {
+        println!("resuming after {} passed batches; `--restart` runs them again", progress.passed.len());
+    }
+
+    let started = Instant::now();
+    let rounds = options.first_round..options.first_round + options.rounds;
+    let batches = rounds.flat_map(batches::of_round);
+    let save = |progress: &Progress| sources::write_record(RECORD, progress);
+    let failed = progress.complete(batches, |batch| passes(batch, &bin), save)?;
+    if !failed.is_empty() {
+        let stderr =
+            format!("{} batch(es) did not pass. Repeat one with:\n{}", failed.len(), failed.join("\n"));
+        return Err(TaskError::Failed { command: "sweep all".to_owned(), stderr });
+    }
+    println!("all {} round(s) pass; this run took {} s", options.rounds, started.elapsed().as_secs());
+    Ok(())
+}
+
+/// Runs a batch in a process of its own, and prints its result.
+fn passes(batch: &Batch, bin: &Path) -> bool {
+    println!("\n$ {batch}");
+    let started = Instant::now();
+    let mut command = cargo::command(&["xtask"]);
+    command.args(batch.line.split(' ')).envs(batch.variables.iter().cloned());
+    command.env(formwork_rig::REQUIRE_ALL, "1");
+    if batch.takes_programs() {
+        command.arg("--bin").arg(bin);
+    }
+    let result = process::run(&mut command).inspect_err(|error| eprintln!("xtask: {error}"));
+    let verdict = if result.is_ok() { "passed" } else { "FAILED" };
+    println!("batch {verdict} in {} s: {batch}", started.elapsed().as_secs());
+    result.is_ok()
+}
+
+impl<'a> Options<'a> {
+    fn parse(arguments: &[&'a str]) -> Option<Self> {
+        let mut options = Self { first_round: 1, rounds: ROUNDS, restart: false, bin: None };
+        let number = |word: &str| word.parse::<NonZero<u32>>().ok().map(|number| u64::from(number.get()));
+        let mut words = arguments.iter().copied();
+        while let Some(flag) = words.next() {
+            match flag {
+                "--first-round" => options.first_round = number(words.next()?)?,
+                "--rounds" => options.rounds = number(words.next()?)?,
+                "--restart" => options.restart = true,
+                "--bin" => options.bin = Some(Path::new(words.next()?)),
+                _ => return None,
+            }
+        }
+        Some(options)
+    }
+}
+
+impl Progress {
+    /// The recorded progress if it has the same inputs, apart from prose, and otherwise none.
+    fn resume(recorded: Option<Self>, mut inputs: Hashes) -> Self {
+        inputs.retain(|file, _| Path::new(file).extension().is_none_or(|extension| extension != "md"));
+        match recorded {
+            Some(recorded) if recorded.inputs == inputs => recorded,
+            _ => Self { inputs, passed: BTreeSet::new() },
+        }
+    }
+
+    /// Runs each batch that has not passed, saves after each that does, and returns the commands of the others.
+    fn complete(
+        &mut self,
+        batches: impl Iterator<Item = Batch>,
+        mut passes: impl FnMut(&Batch) -> bool,
+        save: impl Fn(&Self) -> Result<(), TaskError>,
+    ) -> Result<Vec<String>, TaskError> {
+        let mut failed = Vec::new();
+        for batch in batches {
+            let command = batch.to_string();
+            if self.passed.contains(&command) || failed.contains(&command) {
+                continue;
+            }
+            if passes(&batch) {
+                self.passed.insert(command);
+                save(self)?;
+            } else {
+                failed.push(command);
+            }
+        }
+        Ok(failed)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Plays the batches `a`, `b` and `c`, of which `b` fails, and returns those that ran.
+    fn play(progress: &mut Progress) -> Vec<String> {
+        let batches = ["a", "b", "c"].map(|line| Batch { variables: Vec::new(), line: line.to_owned() });
+        let mut ran = Vec::new();
+        let passes = |batch: &Batch| {
+            ran.push(batch.line.clone());
+            batch.line != "b"
+        };
+        assert_eq!(progress.complete(batches.into_iter(), passes, |_| Ok(())).unwrap(), ["cargo xtask b"]);
+        ran
+    }
+
+    fn played_again_after_writing(file: &str) -> Vec<String> {
+        let mut progress = Progress::default();
+        assert_eq!(play(&mut progress), ["a", "b", "c"]);
+        play(&mut Progress::resume(Some(progress), [(file.to_owned(), "new".to_owned())].into()))
+    }
+
+    #[test]
+    fn a_second_run_repeats_only_what_did_not_pass() {
+        assert_eq!(played_again_after_writing("README.md"), ["b"]);
+    }
+
+    #[test]
+    fn changed_code_starts_again() {
+        assert_eq!(played_again_after_writing("src/lib.rs"), ["a", "b", "c"]);
+    }
+
+    #[test]
+    fn a_sweep_of_no_round_is_rejected() {
+        assert_eq!(Options::parse(&["--rounds", "0"]), None);
+        assert_eq!(Options::parse(&["--first-round", "0"]), None);
+        assert_eq!(Options::parse(&["--rounds", "2"]).map(|options| options.rounds), Some(2));
+    }
+}
