@@ -245,7 +245,7 @@ impl<L: Life> Soak<L> {
 
 fn seed() -> u64 {
     let seed = std::env::var("FORMWORK_SEED").ok().and_then(|text| text.parse().ok());
-    let seed = seed.unwrap_or_else(|| u64::from(std::process::id()));
+    let seed = seed.unwrap_or(1);
     println!("FORMWORK_SEED={seed}");
     seed
 }

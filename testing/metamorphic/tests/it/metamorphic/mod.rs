@@ -13,7 +13,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::runtime::{Builder, Runtime};
 
-const USUAL: u64 = 40;
+const USUAL: u64 = 1;
 const PROGRESS: Duration = Duration::from_secs(20);
 /// More broken pairs than that are no news.
 const ENOUGH: usize = 5;

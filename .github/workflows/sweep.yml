@@ -1,0 +1,39 @@
+# Runs the random campaigns every week, each time with new seeds. The log ends with a command that repeats each failure.
+name: sweep
+
+on:
+  schedule:
+    - cron: "17 2 * * 6"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  sweep:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    env:
+      CARGO_INCREMENTAL: "0"
+      CARGO_PROFILE_DEV_DEBUG: "false"
+      ROUNDS: "8"
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - name: Install PostgreSQL and micromamba
+        run: |
+          sudo apt-get update && sudo apt-get install -y --no-install-recommends postgresql
+          "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/micromamba" --override-channels --channel conda-forge micromamba
+          sudo ln -s "$RUNNER_TEMP/micromamba/bin/micromamba" /usr/local/bin/
+      - run: cargo xtask rig
+      - run: cargo xtask sweep all --rounds "$ROUNDS" --first-round "$(((GITHUB_RUN_NUMBER - 1) * ROUNDS + 1))"
+
+  # `.ci/run` builds this binary with the tests' features of third-party crates, which could hide a missing one.
+  quickstart:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: bash examples/quickstart/run
