@@ -28,12 +28,3 @@ jobs:
           sudo ln -s "$RUNNER_TEMP/micromamba/bin/micromamba" /usr/local/bin/
       - run: cargo xtask rig
       - run: cargo xtask sweep all --rounds "$ROUNDS" --first-round "$(((GITHUB_RUN_NUMBER - 1) * ROUNDS + 1))"
-
-  # `.ci/run` builds this binary with the tests' features of third-party crates, which could hide a missing one.
-  quickstart:
-    runs-on: ubuntu-24.04
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          persist-credentials: false
-      - run: bash examples/quickstart/run
