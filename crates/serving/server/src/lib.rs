@@ -46,6 +46,7 @@ mod request_context;
 mod request_options;
 mod router;
 mod routes;
+mod routing;
 mod serve;
 mod shutdown;
 mod site;

@@ -13,10 +13,10 @@ use crate::query::Query;
 use crate::request_options::{
     ON_FAILURE, REFRESH, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER, UNKNOWN_OUTCOMES,
 };
+use crate::routing::{get, post};
 use crate::{request_options, routes, views};
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
-use axum::routing::{get, post};
 use formwork_api as wire;
 use formwork_control as control;
 use formwork_control::{ExtractFormat, Gate, Principal, RequestOptions};

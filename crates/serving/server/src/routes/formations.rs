@@ -12,11 +12,11 @@ use crate::openapi::{page_of, reference};
 use crate::parameter::Parameter;
 use crate::query::Query;
 use crate::request_options::{REFRESH, REFRESH_RESOURCES, SOURCE_ENVIRONMENT, UNKNOWN_OUTCOMES};
+use crate::routing::{delete, get, post, put};
 use crate::source_lines::SentTemplate;
 use crate::{request_options, views};
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
-use axum::routing::{delete, get, post, put};
 use formwork_api::{
     CreateFormation, DeleteResult, GraphFormation, OperationAccepted, PlanFormation, UpdateFormation,
     ValidateFormation,

@@ -8,10 +8,10 @@ use crate::endpoint::{Endpoint, PAGING};
 use crate::openapi::{page_of, reference};
 use crate::parameter::Parameter;
 use crate::query::Query;
+use crate::routing::{delete, get};
 use axum::extract::State;
 use axum::http::{Method, StatusCode};
 use axum::response::IntoResponse;
-use axum::routing::{delete, get};
 use formwork_core_model::ActorId;
 
 const ACTOR: Parameter =

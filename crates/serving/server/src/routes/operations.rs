@@ -8,10 +8,10 @@ use crate::failure::ApiFailure;
 use crate::openapi::reference;
 use crate::parameter::Parameter;
 use crate::query::Query;
+use crate::routing::{get, post};
 use crate::{stream, views};
 use axum::extract::{Request, State};
 use axum::http::{HeaderMap, Method, StatusCode, header};
-use axum::routing::{get, post};
 use formwork_api::{CancelOperation, EventPage};
 use formwork_core_model::OperationId;
 

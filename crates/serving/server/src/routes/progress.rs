@@ -6,9 +6,9 @@ use crate::caller::Caller;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::openapi::reference;
+use crate::routing::get;
 use axum::extract::State;
 use axum::http::{Method, StatusCode};
-use axum::routing::get;
 use formwork_core_model::WireCode;
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {

@@ -8,9 +8,9 @@ use crate::endpoint::Endpoint;
 use crate::openapi::reference;
 use crate::parameter::Parameter;
 use crate::query::Query;
+use crate::routing::post;
 use axum::extract::State;
 use axum::http::{Method, StatusCode};
-use axum::routing::post;
 use formwork_api as wire;
 use formwork_control as control;
 

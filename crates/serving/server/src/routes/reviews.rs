@@ -12,10 +12,10 @@ use crate::query::Query;
 use crate::request_options::{
     ON_FAILURE, REFRESH, REFRESH_RESOURCES, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER, UNKNOWN_OUTCOMES,
 };
+use crate::routing::{get, post};
 use crate::{request_options, views};
 use axum::extract::{Request, State};
 use axum::http::{HeaderValue, Method, StatusCode};
-use axum::routing::{get, post};
 use formwork_api as wire;
 use formwork_control as control;
 use formwork_control::{Principal, Proposal, Requirement};

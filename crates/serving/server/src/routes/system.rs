@@ -8,10 +8,10 @@ use crate::failure::ApiFailure;
 use crate::guard::KEY_ROTATED;
 use crate::openapi::document_of;
 use crate::routes::table::{table, table_with};
+use crate::routing::get;
 use axum::extract::State;
 use axum::http::{Method, StatusCode, header};
 use axum::response::IntoResponse as _;
-use axum::routing::get;
 use formwork_core_model::WireCode;
 use std::time::Duration;
 

@@ -7,10 +7,10 @@ use crate::credential_views::{token, warn_of_ended};
 use crate::endpoint::{Endpoint, PAGING};
 use crate::openapi::{page_of, reference};
 use crate::query::Query;
+use crate::routing::{delete, get, post};
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use axum::response::IntoResponse;
-use axum::routing::{delete, get, post};
 use formwork_api::IssueToken;
 use formwork_control::{Gate, NewToken};
 

@@ -8,11 +8,11 @@ use crate::endpoint::{Endpoint, PAGING};
 use crate::openapi::{page_of, reference};
 use crate::peer::{Peer, Source};
 use crate::query::Query;
+use crate::routing::{delete, get, patch, post, put};
 use crate::{authentication, views};
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use axum::response::IntoResponse;
-use axum::routing::{delete, get, patch, post, put};
 use formwork_api::{
     AttachPolicies, ChangePassword, CreateServiceAccount, CreateUser, Credentials, UpdateUser,
 };

@@ -5,11 +5,11 @@ use crate::endpoint::Endpoint;
 use crate::endpoint::Pace;
 use crate::failure::ApiFailure;
 use crate::routes::RouteResult;
+use crate::routing::get;
 use crate::site;
 use axum::extract::State;
 use axum::http::{Method, Uri, header};
 use axum::response::{IntoResponse, Redirect};
-use axum::routing::get;
 use formwork_control::PublicUrl;
 use formwork_core_model::WireCode;
 

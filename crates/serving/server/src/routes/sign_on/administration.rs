@@ -6,11 +6,12 @@ use crate::endpoint::{Endpoint, PAGING};
 use crate::openapi::{page_of, reference};
 use crate::query::Query;
 use crate::routes::{BodyReader, Id, RouteResult, json, page};
+use crate::routing::{delete, get, patch, post};
 use crate::views;
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use axum::response::IntoResponse;
-use axum::routing::{MethodRouter, delete, get, patch, post};
+use axum::routing::MethodRouter;
 use formwork_api as wire;
 use formwork_control::Gate;
 use formwork_control::sign_on::{
