@@ -188,6 +188,86 @@ mod tests {
     }
 
     #[test]
+    fn the_common_commands_have_help() {
+        for command in [
+            "validate",
+            "fmt",
+            "plan",
+            "history",
+            "destroy",
+            "inventory resources",
+            "command status",
+            "command list",
+            "cancel",
+            "project init",
+            "update-formation",
+            "plan-formation",
+            "validate-formation",
+            "delete-formation",
+            "drift",
+            "diff-formation-revisions",
+            "list-formations",
+            "get-formation",
+            "watch-operation",
+            "cancel-operation",
+            "create-agent",
+            "list-agents",
+            "get-agent",
+            "update-agent",
+            "delete-agent",
+            "admin",
+            "agent",
+            "agent start",
+            "configure",
+            "graph",
+            "explain",
+            "pkl eval",
+            "pkl analyze imports",
+            "pkl format",
+            "pkl test",
+            "pkl project package",
+            "pkl project resolve",
+            "pkl download-package",
+        ] {
+            let mut line: Vec<_> = format!("formwork {command} -h").split(' ').map(OsString::from).collect();
+            // `parse` would wrap the text to the terminal that runs the test.
+            let tree = tree_for(Family::Formwork, subjects::Page::Main).term_width(100);
+            let (tree, _) = properties::prepare(tree, &mut line, |_| Vec::new());
+            let help = tree.try_get_matches_from(line).expect_err(command);
+            assert_eq!(help.kind(), ErrorKind::DisplayHelp, "{command}");
+            insta::assert_snapshot!(format!("help_{}", command.replace([' ', '-'], "_")), help.to_string());
+        }
+    }
+
+    #[test]
+    fn wrong_usage_says_what_would_be_right() {
+        let shown = [
+            "get-formation",
+            "list-agents --limt 3",
+            "create-formation --template-file a.yaml",
+            "validate-formation --template {} --template-file a.yaml",
+            "validate-formation --template-file a.yaml --template-path a.yaml",
+            "validate-formation --template {} --parameter A=1 --parameters {}",
+            "graph --format svg --template {}",
+            "configure",
+        ]
+        .map(|line| {
+            let error = parsed(&format!("formwork {line}")).expect_err(line);
+            assert!(error.use_stderr(), "{line}");
+            format!("$ formwork {line}\n{error}")
+        });
+        insta::assert_snapshot!("wrong_usage", shown.join("\n"));
+    }
+
+    #[test]
+    fn a_flag_that_is_no_reader_is_wrong_usage() {
+        for flag in ["birds", "birds=", "=cat", "1=cat", "birds='cat"] {
+            let line = format!("f pkl eval a.pkl --external-resource-reader {flag}");
+            assert_eq!(parsed(&line).expect_err(flag).kind(), ErrorKind::ValueValidation, "{flag}");
+        }
+    }
+
+    #[test]
     fn two_templates_are_refused() {
         let line = "f validate-formation --template {} --template-file a.yaml";
         let error = parsed(line).expect_err("two templates").to_string();

@@ -1,4 +1,4 @@
-//! The commands' help texts.
+//! The commands' help texts. The tests of `args::parsing` have those of the other commands.
 
 use crate::common::Home;
 use crate::golden;
@@ -6,52 +6,9 @@ use crate::golden;
 #[test]
 fn each_family_and_its_main_commands_have_help() {
     let home = Home::new();
-    for line in [
-        "--help",
-        "validate -h",
-        "fmt -h",
-        "plan -h",
-        "history -h",
-        "help formations",
-        "help platform",
-        "apply -h",
-        "destroy -h",
-        "inventory resources -h",
-        "command status -h",
-        "command list -h",
-        "cancel -h",
-        "project init -h",
-        "create-formation --help",
-        "update-formation -h",
-        "plan-formation -h",
-        "validate-formation -h",
-        "delete-formation -h",
-        "drift -h",
-        "diff-formation-revisions -h",
-        "list-formations -h",
-        "get-formation -h",
-        "watch-operation -h",
-        "cancel-operation -h",
-        "create-agent -h",
-        "list-agents -h",
-        "get-agent -h",
-        "update-agent -h",
-        "delete-agent -h",
-        "admin -h",
-        "agent -h",
-        "agent start -h",
-        "configure -h",
-        "graph -h",
-        "explain -h",
-        "pkl -h",
-        "pkl eval -h",
-        "pkl analyze imports -h",
-        "pkl format -h",
-        "pkl test -h",
-        "pkl project package -h",
-        "pkl project resolve -h",
-        "pkl download-package -h",
-    ] {
+    for line in
+        ["--help", "help formations", "help platform", "apply -h", "create-formation --help", "pkl -h"]
+    {
         let arguments: Vec<_> = line.split(' ').collect();
         let ran = home.run(&arguments).ok();
         assert_eq!(ran.stderr, "", "{line}");

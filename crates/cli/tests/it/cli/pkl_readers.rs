@@ -184,15 +184,6 @@ fn a_reader_gets_no_more_of_the_environment_than_it_needs() {
 }
 
 #[test]
-fn a_flag_that_is_no_reader_is_wrong_usage() {
-    let home = Home::new();
-    home.write("a.pkl", "x = 1\n");
-    for flag in ["birds", "birds=", "=cat", "1=cat", "birds='cat"] {
-        eval(&home, &["--external-resource-reader", flag]).exits(1);
-    }
-}
-
-#[test]
 fn a_reader_that_is_not_needed_is_not_started() {
     let home = Home::new();
     home.write("a.pkl", "x = 1\n");

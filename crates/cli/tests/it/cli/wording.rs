@@ -61,23 +61,15 @@ fn wrong_usage_exits_with_2_and_says_what_would_be_right() {
     let shown: Vec<_> = [
         "",
         "lst-agents",
-        "get-formation",
-        "list-agents --limt 3",
-        "create-formation --template-file a.yaml",
         "create-formation --name x",
-        "validate-formation --template {} --template-file a.yaml",
-        "validate-formation --template-file a.yaml --template-path a.yaml",
-        "validate-formation --template {} --parameter A=1 --parameters {}",
         "validate-formation --template {} --parameter =1",
         "validate-formation --template {} --parameter A=$NOWHERE",
         "validate-formation --template {} --parameters [sk-canary",
         "create-formation --name x --template {} --metadata {sk-canary",
         "create-agent --max-steps many",
         "create-agent --tool-bindings {}",
-        "graph --format svg --template {}",
         "explain unknown-proprety",
         "explain zzzzzzzzzzzz",
-        "configure",
         "configure --token t",
     ]
     .into_iter()
