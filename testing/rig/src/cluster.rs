@@ -15,6 +15,9 @@ use std::sync::OnceLock;
 const CONTROLLERS: &str = "namespace,garbagecollector,serviceaccount,serviceaccount-token,root-ca-cert-publisher,\
     clusterrole-aggregation,deployment,replicaset,statefulset,daemonset,job,resourcequota,pvc-protection,pv-protection";
 
+/// Makes a Go program collect garbage less often, which trades memory for processor time.
+const HEAP_GROWTH: [(&str, &str); 1] = [("GOGC", "400")];
+
 /// A running cluster. It stops when this is dropped.
 #[derive(Debug)]
 pub struct Cluster {
@@ -74,6 +77,7 @@ impl Cluster {
     pub fn kubectl_command(&self) -> Command {
         let mut command = Command::new(self.prefix.join("bin/kubectl"));
         crate::close_environment(&mut command, self.directory()).env("KUBECONFIG", self.kubeconfig());
+        command.envs(HEAP_GROWTH);
         command
     }
 
@@ -140,7 +144,7 @@ impl Cluster {
              --listen-client-urls {client} --advertise-client-urls {client} \
              --listen-peer-urls {peer} --initial-advertise-peer-urls {peer} --initial-cluster test={peer}"
         );
-        self.servers.start(&self.prefix, "etcd", &arguments)?;
+        self.servers.start_with(&self.prefix, "etcd", &arguments, &HEAP_GROWTH)?;
         self.servers.wait_until(|| listens(port))
     }
 
@@ -157,7 +161,7 @@ impl Cluster {
              --token-auth-file tokens.csv --authorization-mode RBAC --service-account-issuer {endpoint} \
              --service-account-key-file accounts.pub --service-account-signing-key-file accounts.key --profiling=false"
         );
-        self.servers.start(&self.prefix, "kube-apiserver", &arguments)?;
+        self.servers.start_with(&self.prefix, "kube-apiserver", &arguments, &HEAP_GROWTH)?;
         self.servers.wait_until(|| listens(port))?;
         self.wait_for("/readyz")
     }
@@ -169,7 +173,7 @@ impl Cluster {
              --controllers {CONTROLLERS} --root-ca-file ca.crt --service-account-private-key-file accounts.key \
              --flex-volume-plugin-dir flex"
         );
-        self.servers.start(&self.prefix, "kube-controller-manager", &arguments)?;
+        self.servers.start_with(&self.prefix, "kube-controller-manager", &arguments, &HEAP_GROWTH)?;
         self.wait_for("/api/v1/namespaces/default/serviceaccounts/default")
     }
 

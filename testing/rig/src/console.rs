@@ -1,6 +1,6 @@
 //! The browser tests of the web console.
 
-use crate::sign_on::CHROMIUM;
+use crate::sign_on::{CHROMIUM, CHROMIUM_LAUNCHER};
 use crate::{Part, RigError};
 use std::path::Path;
 use std::process::Command;
@@ -13,6 +13,6 @@ pub fn console_tests(binary: &Path) -> Result<Command, RigError> {
     }
     let mut node = Command::new(prefix.join("bin/node"));
     node.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/../../crates/serving/console/browser-tests/run.mjs"));
-    node.arg("--binary").arg(binary).arg("--packages").arg(prefix).args(["--chromium", CHROMIUM]);
+    node.arg("--binary").arg(binary).arg("--packages").arg(prefix).args(["--chromium", CHROMIUM_LAUNCHER]);
     Ok(node)
 }

@@ -32,7 +32,11 @@ async fn main() {
     let store = Arc::new(SqliteStore::open(&path, &SqliteOptions::default()).unwrap());
     measure("SQLite", store, 2_000).await;
     history(&path).await;
-    let address = tokio::task::spawn_blocking(|| TestPostgres::shared().map(TestPostgres::fresh_database));
+    let address = tokio::task::spawn_blocking(|| {
+        TestPostgres::shared()
+            .inspect(|server| server.use_default_settings())
+            .map(TestPostgres::fresh_database)
+    });
     if let Some(address) = address.await.unwrap() {
         let store = PostgresStore::open(&address, &PostgresOptions::default()).await.unwrap();
         measure("PostgreSQL", Arc::new(store), 1_000).await;

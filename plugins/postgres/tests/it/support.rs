@@ -33,7 +33,7 @@ pub(crate) const PASSWORD: &str = "correct horse ☂ battery";
 const KEEPER: &str = r#"
 "$0/postgres" -D "$1/data" -k "$1" -p "$2" -c listen_addresses=127.0.0.1 -c fsync=off -c max_connections=200 \
     -c ssl=on -c ssl_cert_file="$1/server.pem" -c ssl_key_file="$1/server.key" -c wal_level=logical \
-    -c log_statement=all >>"$1/log" 2>&1 </dev/null &
+    -c autovacuum=off -c jit=off -c wal_init_zero=off -c log_statement=all >>"$1/log" 2>&1 </dev/null &
 server=$!
 read _
 kill -QUIT "$server"

@@ -177,6 +177,8 @@ impl Chart {
     fn command(&self, program: &str) -> Command {
         let mut command = Command::new(program);
         close_environment(&mut command, self.home.path()).env("PATH", &self.path);
+        // Helm and kubectl otherwise spend much of their short lives collecting garbage.
+        command.env("GOGC", "400");
         command.current_dir(self.home.path()).stdin(Stdio::null());
         command
     }

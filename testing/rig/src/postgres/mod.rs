@@ -19,10 +19,14 @@ use std::time::{Duration, Instant};
 /// How long the server may take until it answers.
 const PATIENCE: Duration = Duration::from_secs(60);
 
+/// Tests kill processes, never the machine, so nothing has to reach the disk. Autovacuum would visit the database of
+/// every finished test once a minute.
+const SWITCHED_OFF: [&str; 4] = ["fsync", "autovacuum", "jit", "wal_init_zero"];
+
 /// Runs the server and waits until the test process closes the pipe, however it ends; then the
 /// server stops and its directory goes.
 const KEEPER: &str = r#"
-"$0/postgres" -D "$1/data" -k "$1" -c listen_addresses='' -c fsync=on -c max_connections=300 \
+"$0/postgres" -D "$1/data" -k "$1" -c listen_addresses='' -c max_connections=300 \
     >"$1/log" 2>&1 </dev/null &
 server=$!
 read _
@@ -31,7 +35,7 @@ wait "$server"
 rm -rf "$1"
 "#;
 
-/// A PostgreSQL server on a Unix socket in a directory of its own, with fsync on. It stops when
+/// A PostgreSQL server on a Unix socket in a directory of its own. It stops when
 /// this is dropped or the process ends, even by SIGKILL.
 #[derive(Debug)]
 pub struct TestPostgres {
@@ -176,6 +180,17 @@ impl TestPostgres {
         self.ask("postgres", "SELECT pg_reload_conf()::text");
     }
 
+    /// Switches on what tests do without, such as fsync, for a benchmark.
+    ///
+    /// # Panics
+    /// If the server does not answer.
+    pub fn use_default_settings(&self) {
+        for name in SWITCHED_OFF {
+            self.execute("postgres", &format!("ALTER SYSTEM SET {name} = on"));
+        }
+        self.ask("postgres", "SELECT pg_reload_conf()::text");
+    }
+
     /// Whether a role gets in with a password.
     pub fn logs_in(&self, role: &str, password: &str) -> bool {
         let mut config = postgres::Config::new();
@@ -230,6 +245,9 @@ fn init_cluster(binaries: &Path, directory: &Path, user: Option<User>) -> Result
     if !made.status.success() {
         return Err(SkipReason::Failed(String::from_utf8_lossy(&made.stderr).into_owned()));
     }
+    let path = directory.join("data/postgresql.conf");
+    let settings = SWITCHED_OFF.map(|name| format!("{name} = off\n")).concat();
+    std::fs::write(&path, std::fs::read_to_string(&path)? + settings.as_str())?;
     Ok(())
 }
 

@@ -13,6 +13,8 @@ const SCRIPTS: [(&str, &str); 3] = [
 ];
 /// Where Debian installs it.
 pub(crate) const CHROMIUM: &str = "/usr/bin/chromium";
+/// Starts [`CHROMIUM`] with options that save processor time.
+pub(crate) const CHROMIUM_LAUNCHER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/chromium.sh");
 
 /// A provider at which any name signs in with any password. It stops when this is dropped.
 #[derive(Debug)]
@@ -87,7 +89,7 @@ impl OpenIdProvider {
 
     /// Signs `ada` in with Chromium, confirms a terminal's code and signs out. Returns the text of the agent's pages.
     pub fn browse(&self, agent: &str, user_code: &str) -> Result<String, RigError> {
-        crate::output_of(self.node().args(["browser.mjs", CHROMIUM, agent, user_code]))
+        crate::output_of(self.node().args(["browser.mjs", CHROMIUM_LAUNCHER, agent, user_code]))
     }
 
     fn node(&self) -> Command {

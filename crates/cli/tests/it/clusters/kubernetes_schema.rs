@@ -3,12 +3,11 @@
 
 use crate::common::{Home, Ran};
 use crate::manual;
+use formwork_edits::kubernetes::Kubelet;
 use formwork_rig::Cluster;
 use serde_json::{Value, json};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 pub(super) fn run(home: &Home, line: &str) -> Ran {
     home.run(&line.split(' ').collect::<Vec<_>>())
@@ -265,32 +264,6 @@ fn the_schema_is_written_only_for_a_project_that_imports_it() {
     assert!(is_written());
 }
 
-/// Marks the pods of the pages' namespaces as running until `done`, as a kubelet would.
-fn run_pods(cluster: &Cluster, done: &AtomicBool) {
-    let status = r#"{"status":{"phase":"Running","conditions":[{"type":"Ready","status":"True"}]}}"#;
-    let list = ["get", "pods", "--all-namespaces", "--no-headers", "--field-selector=status.phase=Pending"];
-    while !done.load(Ordering::Relaxed) {
-        for line in cluster.kubectl(&list).unwrap_or_default().lines() {
-            if let [namespace @ ("guestbook" | "shop"), name, ..] =
-                line.split_whitespace().collect::<Vec<_>>()[..]
-            {
-                // The pod may be gone already.
-                _ = cluster.kubectl(&[
-                    "patch",
-                    "pod",
-                    name,
-                    "-n",
-                    namespace,
-                    "--subresource=status",
-                    "-p",
-                    status,
-                ]);
-            }
-        }
-        std::thread::sleep(Duration::from_secs(4));
-    }
-}
-
 #[test]
 fn every_command_of_the_tutorial_and_the_example_works() {
     let (Some(staging), Some(production)) = (Cluster::shared(34), Cluster::shared(30)) else { return };
@@ -310,14 +283,8 @@ fn every_command_of_the_tutorial_and_the_example_works() {
     home.write(".kube/config", kubeconfig.to_string());
     std::os::unix::fs::symlink(staging.kubectl_command().get_program(), home.path().join("kubectl"))
         .expect("linked");
-    let done = AtomicBool::new(false);
-    let failures = std::thread::scope(|scope| {
-        for cluster in [staging, production] {
-            scope.spawn(|| run_pods(cluster, &done));
-        }
-        let failures = scope.spawn(|| manual::run_kubernetes_pages(&home)).join();
-        done.store(true, Ordering::Relaxed);
-        failures.expect("the pages run")
-    });
+    let _kubelets = [(staging, "guestbook"), (staging, "shop"), (production, "shop")]
+        .map(|(cluster, namespace)| Kubelet::start(cluster, Some(namespace)).expect("it starts"));
+    let failures = manual::run_kubernetes_pages(&home);
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
 }

@@ -347,7 +347,9 @@ pub fn wait_for(what: &str, mut holds: impl FnMut() -> bool) {
         assert!(began.elapsed() < PATIENCE, "waited {PATIENCE:?} for {what}");
         // Many checks start a process, which must not take the processor from the work that a long wait is for.
         let is_long = began.elapsed() > Duration::from_secs(1);
-        thread::sleep(if is_long { checking.elapsed().max(POLL) } else { POLL });
+        let check = checking.elapsed();
+        let pause = (began.elapsed() / 4).clamp(check, check * 8);
+        thread::sleep(if is_long { pause.max(POLL) } else { POLL });
     }
 }
 
