@@ -87,6 +87,11 @@ impl FormaCase {
         cases.collect()
     }
 
+    /// Whether the create's outcome is unknown, so that the user's decision must wait for the call's deadline.
+    pub fn waits_for_deadline(&self) -> bool {
+        self.first == First::Unknown
+    }
+
     /// Plays the case.
     ///
     /// # Errors

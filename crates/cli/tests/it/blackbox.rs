@@ -75,12 +75,14 @@ fn three_servers_lose_and_double_nothing_under_kills_and_restarts() {
 
 #[test]
 fn no_failed_create_leaves_a_forma_without_a_way_out() {
-    let stage = stage();
+    let hasty = stage();
+    let patient = stage_with("env FAKE_CLOUD_TIMEOUT_MILLIS=15000");
+    let stage_of = |case: &FormaCase| if case.waits_for_deadline() { &hasty } else { &patient };
     let cases = FormaCase::all();
     let next = AtomicUsize::new(0);
     let play = || {
         let taken = std::iter::from_fn(|| cases.get(next.fetch_add(1, Ordering::Relaxed)));
-        taken.filter_map(|case| case.run(&stage).err()).collect::<Vec<_>>()
+        taken.filter_map(|case| case.run(stage_of(case)).err()).collect::<Vec<_>>()
     };
     let broken: Vec<String> = std::thread::scope(|scope| {
         let jobs: Vec<_> = (0..JOBS).map(|_| scope.spawn(play)).collect();

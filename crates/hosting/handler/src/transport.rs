@@ -149,8 +149,15 @@ mod tests {
 
     #[tokio::test]
     async fn an_answer_that_does_not_come_is_waited_for_until_the_timeout() {
-        let failure = post(Server::silent().url(), 1000).await.expect_err("no answer");
-        assert!(matches!(failure, NoReply { cause: Cause::TimedOut, sent: true }), "{failure:?}");
+        let mut millis = 1_000;
+        loop {
+            match post(Server::silent().url(), millis).await.expect_err("no answer") {
+                NoReply { cause: Cause::TimedOut, sent: true } => break,
+                // A slow machine may need longer to connect.
+                NoReply { sent: false, .. } if millis < 60_000 => millis *= 4,
+                failure => panic!("{failure:?}"),
+            }
+        }
     }
 
     #[tokio::test]

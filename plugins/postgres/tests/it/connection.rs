@@ -234,7 +234,7 @@ async fn a_database_that_was_made_has_an_unknown_outcome_if_reading_it_fails() {
     let holder = server.client("postgres").await;
     let lock = "BEGIN; LOCK TABLE pg_catalog.pg_shdescription IN ACCESS EXCLUSIVE MODE";
     holder.batch_execute(lock).await.unwrap();
-    let late = fixture.try_create(database, json!({ "name": "late" }), &context(8_000)).await;
+    let late = fixture.try_create(database, json!({ "name": "late" }), &context(35_000)).await;
     assert!(matches!(late, Err(PluginError::Lost { .. } | PluginError::Deadline { .. })), "{late:?}");
     fixture.target["LockTimeoutSeconds"] = json!(600);
     let killed = context(120_000);

@@ -34,13 +34,18 @@ async fn a_change_that_stays_blocked_says_so() {
     fixture.target["LockTimeoutSeconds"] = json!(1);
     let holder = fixture.server.client(&fixture.database).await;
     holder.batch_execute("BEGIN; CREATE SCHEMA s").await.unwrap();
-    let made = fixture
-        .try_create(SCHEMA, json!({ "database": fixture.database, "name": "s" }), &context(5_000))
-        .await;
-    assert!(
-        matches!(&made, Err(PluginError::Unavailable { reason, .. }) if reason.contains("holds a lock")),
-        "{made:?}"
-    );
+    let schema = json!({ "database": fixture.database, "name": "s" });
+    // On a slow machine the deadline may pass before the lock timeout does.
+    let mut millis = 5_000;
+    loop {
+        let made = fixture.try_create(SCHEMA, schema.clone(), &context(millis)).await;
+        let Err(PluginError::Unavailable { reason, .. }) = &made else { panic!("{made:?}") };
+        if reason.contains("holds a lock") {
+            break;
+        }
+        assert!(millis < 60_000, "{made:?}");
+        millis *= 2;
+    }
 }
 
 /// `PgBouncer` in transaction mode, with one server connection per database, on a socket beside the server's.

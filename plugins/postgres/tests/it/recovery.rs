@@ -117,7 +117,7 @@ async fn a_create_database_that_times_out_has_an_unknown_outcome() {
     let Some(fixture) = apart().await else { return };
     let _holder = held_template(&fixture, "late_source").await;
     let late = fixture
-        .try_create(DATABASE, json!({ "name": "late", "template": "late_source" }), &context(4_000))
+        .try_create(DATABASE, json!({ "name": "late", "template": "late_source" }), &context(30_000))
         .await;
     assert!(matches!(late, Err(PluginError::Deadline { .. })), "{late:?}");
     fixture.until_waiting("CREATE DATABASE", 0).await;

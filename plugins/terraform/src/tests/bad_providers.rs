@@ -90,7 +90,8 @@ async fn a_read_without_an_answer_does_not_mean_that_the_object_is_gone() {
 
 #[tokio::test]
 async fn a_provider_that_hangs_is_replaced() {
-    let limits = Limits { call_timeout_seconds: NonZeroU32::new(4).expect("not zero"), ..Limits::default() };
+    // The calls that must succeed have the same limit.
+    let limits = Limits { call_timeout_seconds: NonZeroU32::new(30).expect("not zero"), ..Limits::default() };
     let (rig, fake) = Fake::serving(limits).await;
     let error = rig.ask(THING, None, &json!({"mode": "hang"}), &[]).await.expect_err("a timeout").to_string();
     assert!(error.starts_with("the provider `fake` did not answer PlanResourceChange within"), "{error}");

@@ -1,6 +1,6 @@
 //! `mcp`, and the saved plan of a destroy. `cargo xtask test --suite mcp` has more, with the official clients.
 
-use crate::common::{Agent, Home};
+use crate::common::{Agent, Home, wait_for};
 use serde_json::{Value, json};
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::{ChildStdin, ChildStdout, Stdio};
@@ -37,7 +37,13 @@ impl Client {
     fn apply(&mut self, plan: &Value, content: &Value) -> Value {
         let planned = self.call("plan", plan, &Value::Null);
         assert!(planned["plan_id"].is_string(), "{planned}");
-        self.call("apply", &json!({ "plan_id": planned["plan_id"] }), content)
+        // A call waits only briefly for its operation. Repeating it starts nothing new.
+        let mut applied = Value::Null;
+        wait_for("the apply to end", || {
+            applied = self.call("apply", &json!({ "plan_id": planned["plan_id"] }), content);
+            !matches!(applied["status"].as_str(), Some("waiting" | "running"))
+        });
+        applied
     }
 }
 

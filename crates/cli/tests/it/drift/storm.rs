@@ -94,7 +94,7 @@ fn inventory_is_true(world: &World) -> bool {
 
 #[test]
 fn the_invariants_hold_while_everything_runs_at_once_and_dies() {
-    let world = World::with_short_deadlines();
+    let world = World::new();
     let mut dice = ChaCha8Rng::seed_from_u64(number("FORMWORK_SEED", 1));
     declare(&world, &mut dice, "first");
     world.apply("net.pkl", &[]).ok();
@@ -106,6 +106,8 @@ fn the_invariants_hold_while_everything_runs_at_once_and_dies() {
         ELSEWHERE,
         &resource("brief", ""),
     );
+    // After each kill, Formwork waits for the deadlines of the calls that were cut off.
+    world.shorten_deadlines();
     for round in 0..number("FORMWORK_ROUNDS", 3) {
         let agent = world.home.agent_with(&[], &OFTEN);
         world.cloud("a").script(&faults(&mut dice, round)).expect("written");
@@ -130,6 +132,7 @@ fn the_invariants_hold_while_everything_runs_at_once_and_dies() {
 
     // INV-12, INV-15: with the faults off, ordinary commands lead to what is declared, and then to nothing.
     world.cloud("a").script(&Script::default()).expect("written");
+    world.restore_deadlines();
     let _agent = world.home.agent_with(&[], &OFTEN);
     let succeeds = |command: &[&str]| {
         let ran = world.home.run(command);

@@ -84,10 +84,18 @@ impl<'w> Case<'w> {
 }
 
 fn matrix(operation: &str, run: impl Fn(&mut Case<'_>, &str, &dyn Fn())) -> String {
-    let world = World::with(|entry| entry["handler"]["timeout_seconds"] = json!(3));
-    let agent = world.home.agent();
+    let world = World::new();
+    let mut agent = world.home.agent();
+    let mut has_short_timeout = false;
     let mut whole = String::new();
     for (number, (name, act, deed)) in misdeeds().into_iter().enumerate() {
+        // Only a case that waits for the timeout gets a short one. The agent reads it when it starts.
+        let hangs = matches!(deed, Deed::Hang);
+        if hangs != has_short_timeout {
+            agent.kill();
+            agent = if hangs { world.with_timeout(10, || world.home.agent()) } else { world.home.agent() };
+            has_short_timeout = hangs;
+        }
         let mut case = Case::new(&world, &format!("{operation}: the handler {name}"));
         run(&mut case, &format!("s{number}"), &|| world.misbehave(operation, act, deed.clone()));
         world.handler.behave();

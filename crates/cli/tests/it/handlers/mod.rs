@@ -15,4 +15,4 @@ mod rollback;
 mod side_by_side;
 mod validation;
 mod wire;
-mod world;
+pub(crate) mod world;

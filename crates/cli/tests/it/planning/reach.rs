@@ -73,13 +73,6 @@ impl World {
         Self { home }
     }
 
-    /// A world for tests that cut calls off throughout, after which Formwork waits for their deadlines.
-    pub(crate) fn with_short_deadlines() -> Self {
-        let world = Self::new();
-        world.shorten_deadlines();
-        world
-    }
-
     /// Gives short deadlines to the calls of the operations that are planned from now on.
     pub(crate) fn shorten_deadlines(&self) {
         self.set_deadline(TIMEOUT_MILLIS);

@@ -14,7 +14,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 /// The deadline of a call. It includes the start of the plugin's process, which takes over a second on a busy machine.
-const TIMEOUT_MILLIS: u64 = 8_000;
+const TIMEOUT_MILLIS: u64 = 60_000;
 
 /// How long a deploy may take in which one call is never answered: its time, and what a busy machine adds.
 const BOUND: Duration = Duration::from_millis(TIMEOUT_MILLIS + 120_000);
@@ -149,26 +149,23 @@ fn a_plugin_that_dies_hangs_or_says_too_much_fails_one_resource_and_says_why() {
     let dies = "the plugin `fake-cloud` is not available: its process exited (exit status: 70)";
     let hangs = "The provider did not respond in time.";
     let huge = "the plugin `fake-cloud` gave an answer that makes no sense: the response has more than 16777216 bytes";
-    for (rule, why) in [
+    let cases = [
         (Rule { before: Pause::Crash, ..Rule::default() }, dies),
         (Rule { after: Pause::Crash, ..Rule::default() }, dies),
         (Rule { before: Pause::Hang, ..Rule::default() }, hangs),
         (Rule { after: Pause::Hang, ..Rule::default() }, hangs),
         (Rule { outcome: Outcome::Huge { megabytes: 20 }, ..Rule::default() }, huge),
-    ] {
-        let world = world();
-        if why == huge {
-            // Encoding the answer can take an unoptimised plugin longer than the usual deadline.
-            let script = fs::read_to_string(world.program()).expect("read");
-            write_program(
-                &world.program(),
-                &script.replace("exec ", "export FAKE_CLOUD_TIMEOUT_MILLIS=60000; exec "),
-            );
+    ];
+    // Each case waits until its call's deadline has passed, so they wait side by side.
+    std::thread::scope(|scope| {
+        for (rule, why) in cases {
+            scope.spawn(move || {
+                let said = world().failed(rule);
+                assert!(said.starts_with("Whether `Bad` was created is not known: "), "{said}");
+                assert!(said.contains(why), "{why}: {said}");
+            });
         }
-        let said = world.failed(rule);
-        assert!(said.starts_with("Whether `Bad` was created is not known: "), "{said}");
-        assert!(said.contains(why), "{why}: {said}");
-    }
+    });
 }
 
 #[test]

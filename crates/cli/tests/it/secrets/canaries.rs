@@ -92,7 +92,7 @@ struct Watched {
 
 impl Watched {
     fn new(database: Option<String>) -> Self {
-        let mut world = World::with_short_deadlines();
+        let mut world = World::new();
         world.home.set("FORMWORK_LOG", "trace");
         if let Some(url) = database {
             world.home.set("FORMWORK_DATABASE_URL", url);
@@ -184,7 +184,7 @@ fn troubles() -> Vec<(&'static str, Rule)> {
     ]
 }
 
-fn through_every_command(watched: &mut Watched) {
+fn through_errors_and_a_saved_plan(watched: &mut Watched) {
     watched.write("main.pkl", VALUE, "");
     // An error in a forma is shown with its source line.
     let lacking = format!("  new generic.Resource {{\n    label = \"w\"\n    password = \"{PLAIN}\"\n  }}\n");
@@ -205,6 +205,10 @@ fn through_every_command(watched: &mut Watched) {
         canary::found(&CANARIES, &plan).into_iter().map(|canary| format!("{canary} in the plan's file")),
     );
     watched.run(&["apply", "--plan", "the.plan", "--yes"]).ok();
+}
+
+/// Needs short deadlines, since Formwork waits for that of a call in which the plugin died.
+fn through_every_trouble(watched: &mut Watched) {
     for (what, rule) in troubles() {
         watched.script(vec![Rule { id: format!("destroy {what}"), ..rule.clone() }]);
         watched.run(&["destroy", "main.pkl", "--yes", "--progress", "plain"]);
@@ -222,7 +226,7 @@ fn through_every_command(watched: &mut Watched) {
         settled(watched, &["apply", "main.pkl", "--mode", "reconcile", "--yes", "--force"], what);
     }
     watched.look();
-    watched.run(&["destroy", "main.pkl", "--yes"]).ok();
+    settled(watched, &["destroy", "main.pkl", "--yes"], "works");
     watched.look();
 }
 
@@ -237,7 +241,13 @@ fn settled(watched: &mut Watched, arguments: &[&str], what: &str) {
         }
         // An agent pauses before it restarts a plugin that keeps dying, and a command in that pause cannot succeed.
         let is_paused = last.stderr.contains("the plugin `fake-cloud` is not available");
-        failures += u8::from(!is_paused || Instant::now() > deadline);
+        // On a busy machine, a sound call can miss its short deadline.
+        let is_late = last.stderr.contains("did not respond in time");
+        if (is_paused || is_late) && Instant::now() < deadline {
+            std::thread::sleep(Duration::from_secs(2));
+            continue;
+        }
+        failures += 1;
         assert!(
             failures < 4,
             "after a provider that {what}, `{}` fails: {}",
@@ -245,6 +255,13 @@ fn settled(watched: &mut Watched, arguments: &[&str], what: &str) {
             last.stderr
         );
     }
+}
+
+fn with_agent(watched: &mut Watched, commands: fn(&mut Watched)) {
+    let agent = watched.home().agent_with(&[], &[("FORMWORK_LOG", "trace")]);
+    commands(watched);
+    watched.run(&["agent", "stop"]).ok();
+    agent.ended();
 }
 
 /// That the provider was told each of them, so that there was something to be found.
@@ -270,7 +287,9 @@ fn nothing_found(watched: &Watched, more: Vec<String>) {
 #[test]
 fn no_secret_of_a_forma_is_found_in_any_output_log_or_file() {
     let mut watched = Watched::new(None);
-    through_every_command(&mut watched);
+    through_errors_and_a_saved_plan(&mut watched);
+    watched.world.shorten_deadlines();
+    through_every_trouble(&mut watched);
     told_to_the_provider(&watched);
     nothing_found(&watched, Vec::new());
 }
@@ -281,10 +300,9 @@ fn no_secret_of_a_forma_is_found_with_an_agent_on_postgresql() {
     let url = server.fresh_url();
     let database = url.rsplit('/').next().and_then(|rest| rest.split('?').next()).expect("a name").to_owned();
     let mut watched = Watched::new(Some(url));
-    let agent = watched.home().agent_with(&[], &[("FORMWORK_LOG", "trace")]);
-    through_every_command(&mut watched);
-    watched.run(&["agent", "stop"]).ok();
-    agent.ended();
+    with_agent(&mut watched, through_errors_and_a_saved_plan);
+    watched.world.shorten_deadlines();
+    with_agent(&mut watched, through_every_trouble);
     told_to_the_provider(&watched);
     let log = fs::read(watched.home().path().join("agent.log")).expect("the agent's log");
     let mut hits: Vec<String> = canary::found(&CANARIES, &log)

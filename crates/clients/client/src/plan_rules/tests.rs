@@ -142,13 +142,18 @@ fn a_rule_reads_no_file_and_no_variable() {
 #[test]
 fn a_limit_ends_the_rule_with_one_finding() {
     let changes = [0, 1].map(|index| change(index, json!({ "p": {} })));
-    let short = PklRules { time: Duration::from_secs(1), ..patient() };
+    let computing = |work: &str| rule(&format!("check = (c) -> \"\\({work})\""));
+    // The time limit also covers loading the rule, for which a busy machine needs a longer one.
+    let endless = [1, 8, 64].into_iter().find_map(|seconds| {
+        let short = PklRules { time: Duration::from_secs(seconds), ..patient() };
+        short.load(&computing("IntSeq(1, 9999999999).fold(0, (a, b) -> b)")).ok()
+    });
     let small = PklRules { memory: 32 << 20, ..patient() };
-    for (engine, work, expected) in [
-        (short, "IntSeq(1, 9999999999).fold(0, (a, b) -> b)", "timed out"),
-        (small, "IntSeq(1, 40).fold(\"x\", (a, _) -> a + a).length", "memory"),
+    let greedy = computing("IntSeq(1, 40).fold(\"x\", (a, _) -> a + a).length");
+    for (found, expected) in [
+        (endless.expect("a rule").judge(&Vec::from_iter(&changes)), "timed out"),
+        (judge(&small, &greedy, &changes), "memory"),
     ] {
-        let found = judge(&engine, &rule(&format!("check = (c) -> \"\\({work})\"")), &changes);
         assert!(
             matches!(&found[..], [Finding { kind: FindingKind::Failed(why), .. }] if why.contains(expected)),
             "{found:?}"

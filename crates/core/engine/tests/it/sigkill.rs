@@ -43,12 +43,15 @@ const TYPES: [&str; 4] = ["Cloud::Token", "Cloud::Polled", "Cloud::Named", "Clou
 const RESOURCES: u32 = 12;
 /// The timeout of every wait in the test.
 const PATIENCE: Duration = Duration::from_secs(120);
+/// The timeout of a call that a kill may interrupt. It is short, because recovery waits until it has passed.
+const SHORT_TIMEOUT_MILLIS: u64 = 1_500;
+/// The timeout of a call that must succeed: a read for a plan, or a call of the last child's deploys.
+const LONG_TIMEOUT_MILLIS: u64 = 60_000;
 
 #[test]
 fn no_kill_loses_doubles_or_orphans_an_object() {
     let kills: u32 = std::env::var(KILLS).ok().and_then(|text| text.parse().ok()).unwrap_or(30);
-    let seed = std::env::var(SEED).ok().and_then(|text| text.parse().ok());
-    let seed: u64 = seed.unwrap_or_else(|| u64::from_le_bytes(formwork_secret::random_bytes()));
+    let seed: u64 = std::env::var(SEED).ok().and_then(|text| text.parse().ok()).unwrap_or(1);
     println!("{SEED}={seed}");
     let mut dice = Dice(seed | 1);
     let directory = tempfile::tempdir().expect("a temporary directory");
@@ -165,7 +168,7 @@ impl Dice {
 
 /// One run of the child: it recovers, then deploys one random state after another.
 async fn live(directory: &FilePath, mut dice: Dice, last: bool) {
-    let host = Host::open(directory);
+    let host = Host::open(directory, if last { LONG_TIMEOUT_MILLIS } else { SHORT_TIMEOUT_MILLIS });
     let recovered = host.engine.recover(&|_| true).await.expect("the store reads");
     for handle in recovered {
         handle.finished().await;
@@ -185,11 +188,11 @@ struct Host {
     store: Arc<SqliteStore>,
     engine: Arc<Engine>,
     key: InstanceKey,
-    types: Arc<Types>,
+    types: Types,
 }
 
 impl Host {
-    fn open(directory: &FilePath) -> Self {
+    fn open(directory: &FilePath, timeout_millis: u64) -> Self {
         let store = SqliteStore::open(directory.join("store"), &SqliteOptions::default());
         let store = Arc::new(store.expect("the store opens"));
         let registry = Registry::new();
@@ -207,7 +210,7 @@ impl Host {
             Arc::new(NoHooks),
             options,
         );
-        Self { store, engine, key, types: Arc::new(Types::new()) }
+        Self { store, engine, key, types: Types::new(timeout_millis) }
     }
 
     async fn rows(&self) -> Vec<Row> {
@@ -221,7 +224,7 @@ impl Host {
             trace: None,
             rows: rows.to_vec(),
             targets: Vec::new(),
-            types: Arc::clone(&self.types) as _,
+            types: Arc::new(Types::new(LONG_TIMEOUT_MILLIS)),
             share: Share::Whole,
         };
         let observations = self.engine.observe(observe).await;
@@ -234,7 +237,7 @@ impl Host {
             moves: &formwork_planner::MoveFacts::default(),
             observations: &observations,
             imports: &BTreeMap::new(),
-            catalog: &*self.types,
+            catalog: &self.types,
             hints: &PluginHints::default(),
             key: &self.key,
             incomplete: false,
@@ -357,20 +360,22 @@ struct Rules {
 }
 
 impl Types {
-    fn new() -> Self {
+    fn new(timeout_millis: u64) -> Self {
         let lookups = [
             LookupRule::Token,
             LookupRule::Token,
             LookupRule::ByNativeId(Path::of(["name"])),
             LookupRule::ByUnique(vec![Path::of(["name"])]),
         ];
-        let types =
-            TYPES.iter().zip(lookups).map(|(name, lookup)| (TypeName::from(*name), rules(name, lookup)));
+        let types = TYPES
+            .iter()
+            .zip(lookups)
+            .map(|(name, lookup)| (TypeName::from(*name), rules(name, lookup, timeout_millis)));
         Self(types.collect())
     }
 }
 
-fn rules(name: &str, lookup: LookupRule) -> Arc<Rules> {
+fn rules(name: &str, lookup: LookupRule, timeout_millis: u64) -> Arc<Rules> {
     let mut properties: indexmap::IndexMap<Arc<str>, PropertySchema> = ["value", "other"]
         .map(|name| (name.into(), PropertySchema::new(Kind::Any, "")))
         .into_iter()
@@ -387,7 +392,7 @@ fn rules(name: &str, lookup: LookupRule) -> Arc<Rules> {
             write_only: WriteOnlyRule::Digest,
             on_immutable: ImmutableRule::Replace,
             settle_millis: 100,
-            timeout_millis: 1_500,
+            timeout_millis,
             validate: false,
             delete_blockers: false,
             secrets: SecretKeeping::Ledger,

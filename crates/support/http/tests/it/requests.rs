@@ -90,8 +90,15 @@ async fn a_timeout_during_the_tls_handshake_sent_nothing() {
 async fn the_deadline_covers_the_headers_and_a_trickling_body() {
     let server = start(None);
     for path in ["/silent", "/endless?pause=50"] {
-        let error = post(&Client::default(), &server.at(path), SHORT).await.unwrap_err();
-        assert!(matches!(error, Error::Timeout { connected: true }), "{path}: {error:?}");
+        let mut limit = SHORT;
+        loop {
+            match post(&Client::default(), &server.at(path), limit).await.unwrap_err() {
+                Error::Timeout { connected: true } => break,
+                // A slow machine may need longer to connect.
+                Error::Timeout { connected: false } if limit < PATIENCE => limit *= 4,
+                error => panic!("{path}: {error:?}"),
+            }
+        }
     }
 }
 

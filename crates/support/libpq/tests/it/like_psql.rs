@@ -217,7 +217,8 @@ fn a_server_that_is_silent_or_read_only_is_left_for_the_next() {
     let port = silent.address().port();
     rig.check(&format!("user=either port={port} connect_timeout=2"), &[], Err("no response within 2 s"));
     let both = format!("postgres://either@127.0.0.1:{port},127.0.0.1:$PORT");
-    rig.check(&both, &[("PGCONNECT_TIMEOUT", "4")], Ok("either plain"));
+    // The server that answers has the same limit as the silent one.
+    rig.check(&both, &[("PGCONNECT_TIMEOUT", "18")], Ok("either plain"));
     let read_only = [("PGOPTIONS", "-c default_transaction_read_only=on")];
     rig.check("user=either target_session_attrs=read-write", &read_only, Err("does not allow writes"));
     rig.check("user=either target_session_attrs=any", &read_only, Ok("either plain"));

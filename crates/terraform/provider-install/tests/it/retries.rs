@@ -34,9 +34,9 @@ fn without_pauses() -> Web {
     Web { patience, ..Web::default() }
 }
 
-/// Also gives up after a second of silence, for the tests of that limit.
+/// Also gives up after five seconds of silence, for the tests of that limit.
 fn hasty() -> Web {
-    let patience = Patience { silence: Duration::from_secs(1), ..without_pauses().patience };
+    let patience = Patience { silence: Duration::from_secs(5), ..without_pauses().patience };
     Web { patience, ..Web::default() }
 }
 
@@ -103,7 +103,7 @@ async fn a_slow_archive_is_not_a_stalled_one() {
     let server = faulty(ZIP, 1, |connection| {
         connection.send(Response::ok(ARCHIVE).head().as_bytes())?;
         ARCHIVE.chunks(ARCHIVE.len() / 30).try_for_each(|chunk| {
-            std::thread::sleep(Duration::from_millis(50));
+            std::thread::sleep(Duration::from_millis(200));
             connection.send(chunk)
         })
     });

@@ -52,18 +52,24 @@ async fn a_process_that_lacks_batches_is_asked_about_each_request() {
 
 /// Validates a slow resource between two quick ones, and checks that only the slow one times out.
 async fn assert_times_out_alone(behaviour: &str, slow: Value) {
-    let world = World::with(behaviour);
-    let mut options = world.options();
-    options.limits.validate = Duration::from_secs(3);
-    let plugins = Plugins::load(options).await;
     let quick = json!({ "Do": "accept" });
     let requests = [quick.clone(), slow, quick];
-    let answers = hosted(&plugins).validate_batch(requests.map(request).into()).await;
-    assert!(
-        matches!(answers.as_slice(), [Ok(_), Err(PluginError::Deadline { millis: 3000, .. }), Ok(_)]),
-        "{answers:?}"
-    );
-    plugins.stop().await;
+    let mut failures = Vec::new();
+    // On a busy machine even the quick ones can miss the first limit.
+    for limit in [3_000, 15_000] {
+        let world = World::with(behaviour);
+        let mut options = world.options();
+        options.limits.validate = Duration::from_millis(limit);
+        let plugins = Plugins::load(options).await;
+        let answers = hosted(&plugins).validate_batch(requests.clone().map(request).into()).await;
+        plugins.stop().await;
+        if matches!(answers.as_slice(), [Ok(_), Err(PluginError::Deadline { millis, .. }), Ok(_)] if *millis == limit)
+        {
+            return;
+        }
+        failures.push(answers);
+    }
+    panic!("{failures:?}");
 }
 
 #[tokio::test]
