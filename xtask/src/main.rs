@@ -24,6 +24,7 @@ mod metamorphic;
 mod model_schemas;
 mod modules;
 mod operators;
+mod other_features;
 mod pg_sweep;
 mod process;
 mod procfs;
@@ -188,6 +189,7 @@ fn main() -> ExitCode {
         ["release", "dist", rest @ ..] => dist::run(rest),
         ["release", "check", rest @ ..] => dist::check::run(rest),
         ["release", "cross", rest @ ..] => cross::run(rest),
+        ["release", "features"] => other_features::check(|_| true),
         ["release", "semver", rest @ ..] => semver::run(rest),
         _ => Err(TaskError::Usage),
     };

@@ -55,7 +55,7 @@ pub(crate) fn write_record(task: &str, record: &impl Serialize) -> Result<(), Ta
     let path = record_path(task);
     let write = || {
         fs::create_dir_all(cargo::build_directory())?;
-        let partial = path.with_extension("partial");
+        let partial = path.with_extension(format!("partial-{}", std::process::id()));
         fs::write(&partial, serde_json::to_vec(record)?)?;
         fs::rename(partial, &path)
     };

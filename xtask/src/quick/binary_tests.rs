@@ -17,7 +17,7 @@ pub(super) fn listed<'a>(list: &str, all: &'a BTreeSet<String>) -> Result<BTreeS
             selected.insert(test.as_str());
         } else if !name.is_empty() && !name.starts_with('#') {
             unknown.push(format!(
-                "{LIST}:{number}: there is no test `{name}`: name another test of that feature"
+                "{LIST}:{number}: there is no test `{name}`, or it is ignored: name another test of that feature"
             ));
         }
     }

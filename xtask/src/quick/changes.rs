@@ -8,7 +8,8 @@ use std::path::Path;
 use std::time::SystemTime;
 
 /// The files that decide how every crate is compiled or linted.
-const BUILD_SETTINGS: [&str; 4] = ["Cargo.toml", "Cargo.lock", "clippy.toml", ".cargo/config.toml"];
+const BUILD_SETTINGS: [&str; 5] =
+    ["Cargo.toml", "Cargo.lock", "clippy.toml", "rustfmt.toml", ".cargo/config.toml"];
 
 /// The inputs of one run.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]

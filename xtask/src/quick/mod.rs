@@ -2,15 +2,16 @@
 
 mod binary_tests;
 mod changes;
+mod file_times;
 
 use crate::test::programs::{self, BINARY_TESTS, Program};
 use crate::test::runner::{self, Job};
-use crate::{TaskError, cargo, dependency_cache, output, process, root, sources, workspace};
+use crate::{TaskError, cargo, dependency_cache, other_features, output, process, root, sources, workspace};
 use changes::{Changes, Record};
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
-use std::time::Instant;
+use std::time::{Instant, SystemTime};
 
 const RECORD: &str = "quick";
 
@@ -28,6 +29,8 @@ pub(crate) fn run() -> Result<(), TaskError> {
     // The files are hashed first, so that an edit during this run counts as a change in the next.
     let mut now =
         Record { compiler: output("rustc", &["--version"])?, files: sources::hashes()?, ..Record::default() };
+    file_times::touch_restored(&root(), &now.files)?;
+    let hashed_at = SystemTime::now();
     let members = workspace::members()?;
     let changes = Changes::since(sources::read_record(RECORD), &now, &root(), &members);
     match changes.packages.len() {
@@ -37,6 +40,7 @@ pub(crate) fn run() -> Result<(), TaskError> {
     }
 
     step("lints", || lint(&changes))?;
+    step("other features", || other_features::check(|package| changes.packages.contains(package)))?;
     let build = step("build", programs::build)?;
     dependency_cache::keep(&build.messages);
     for program in &build.programs {
@@ -49,12 +53,13 @@ pub(crate) fn run() -> Result<(), TaskError> {
     runner::print_skip_notices(&outcomes);
     runner::conclude(&outcomes)?;
 
+    file_times::forget_edited(&root(), &mut now.files, hashed_at);
     sources::write_record(RECORD, &now)?;
     let skipped: u64 = outcomes.iter().map(|outcome| outcome.counts.skipped).sum();
     println!("\nquick passed in {} s. It leaves these to CI (`bash .ci/run`):", started.elapsed().as_secs());
     println!("- {} tests through the binary, with the manual's commands", selection.other_binary_tests);
     println!("- {skipped} skipped tests, and the test programs that no change affects");
-    println!("- Clippy on the dependants, other sets of features, licences, and code that is not Rust");
+    println!("- Clippy on the dependants, licences, and code that is not Rust");
     println!("- the suites for the Pkl corpus, editors, MCP clients, the example rules and the packages");
     Ok(())
 }

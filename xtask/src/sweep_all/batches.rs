@@ -26,20 +26,18 @@ const SWEEPS: [Sweep; 12] = [
 
 /// A campaign that is a test, which takes its first seed and its size from variables.
 struct Test {
+    /// One filter only, so that the batch fails when its test is renamed.
     filter: &'static str,
     size_variable: &'static str,
     size: u64,
 }
 
-const TESTS: [Test; 9] = [
+const TESTS: [Test; 10] = [
     Test { filter: "no_random_forma_breaks_a_law", size_variable: "FORMWORK_FORMAS", size: 40 },
     Test { filter: "metamorphic::drift::", size_variable: "FORMWORK_DRIFTS", size: 10 },
     Test { filter: "metamorphic::refactor::", size_variable: "FORMWORK_REFACTORINGS", size: 25 },
-    Test {
-        filter: "survive_rough_weather tells_the_same_story",
-        size_variable: "FORMWORK_SIM_RUNS",
-        size: 300,
-    },
+    Test { filter: "survive_rough_weather", size_variable: "FORMWORK_SIM_RUNS", size: 300 },
+    Test { filter: "tells_the_same_story", size_variable: "FORMWORK_SIM_RUNS", size: 300 },
     Test { filter: "random_templates_agree", size_variable: "FORMWORK_TEMPLATE_RUNS", size: 60 },
     Test { filter: "killed_leaves_nothing_lost", size_variable: "FORMWORK_KILLS", size: 12 },
     Test { filter: "formae::round_trips::", size_variable: "FORMWORK_WORLDS", size: 2 },
@@ -93,12 +91,22 @@ pub(super) fn of_round(round: u64) -> Vec<Batch> {
         "second_day::pairs::",
         vec![("FORMWORK_TEST_PAIRS", format!("{},50", first_seed(50)))],
     ));
+    // This test makes its seed odd.
+    batches.push(Batch::test(
+        "no_kill_loses_doubles",
+        vec![("FORMWORK_SIGKILL_SEED", (2 * round + 1).to_string())],
+    ));
+    batches.push(Batch::test("cli::network::", vec![("NETWORK_SEED", (round + 1).to_string())]));
     for Sweep { words, size } in SWEEPS {
         batches.push(Batch::sweep(&format!("{words} {size} --seed {}", first_seed(size))));
     }
     batches.push(Batch::sweep(&format!("versus-helm testing/edits/chart --edits 5 --seed {round}")));
-    // These have no seed, so they run in one round only.
-    batches.push(Batch::test("::v1_30:: thirty_previews --ignored", Vec::new()));
+    // These are the same in every round, so they run only once.
+    batches.push(Batch::test("::v1_30:: --ignored", Vec::new()));
+    batches.push(Batch::test("thirty_previews --ignored", Vec::new()));
+    // With its first seeds, this campaign also asserts that it tries nearly every kind of refactoring.
+    let first_seeds = vec![("FORMWORK_SEED", "1".to_owned()), ("FORMWORK_REFACTORINGS", "25".to_owned())];
+    batches.push(Batch::test("metamorphic::refactor::", first_seeds));
     batches.push(Batch::sweep("fleet"));
     batches
 }

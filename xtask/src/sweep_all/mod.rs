@@ -1,4 +1,4 @@
-//! `cargo xtask sweep all`: every random campaign that needs no checkout of another project.
+//! `cargo xtask sweep all`: the random campaigns that need no checkout of another project.
 //!
 //! It records each batch that passes, so the same command resumes after an interruption, and repeats what failed.
 
@@ -40,12 +40,9 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     for part in formwork_rig::Part::FOR_TESTS {
         part.locate()?;
     }
-    let mut inputs = sources::hashes()?;
+    let mut inputs = without_prose(sources::hashes()?);
     let bin = cargo::programs(options.bin, cargo::FAST, &PROGRAMS)?;
-    for program in PROGRAMS.map(|name| bin.join(name)) {
-        let bytes = std::fs::read(&program).map_err(TaskError::file(&program))?;
-        inputs.insert(program.display().to_string(), sources::sha256(&bytes));
-    }
+    inputs.extend(program_versions(&bin)?);
     let recorded = if options.restart { None } else { sources::read_record(RECORD) };
     let mut progress = Progress::resume(recorded, inputs);
     sources::write_record(RECORD, &progress)?;
@@ -56,15 +53,51 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let started = Instant::now();
     let rounds = options.first_round..options.first_round + options.rounds;
     let batches = rounds.flat_map(batches::of_round);
-    let save = |progress: &Progress| sources::write_record(RECORD, progress);
+    let save = |progress: &Progress| {
+        // A batch of tests builds the sources as they are when it starts.
+        let mut now = without_prose(sources::hashes()?);
+        now.extend(program_versions(&bin)?);
+        let mut files = now.keys().chain(progress.inputs.keys());
+        if let Some(file) = files.find(|file| now.get(*file) != progress.inputs.get(*file)) {
+            return Err(failure(format!(
+                "`{file}` changed during the run: start again in a checkout to which nothing writes"
+            )));
+        }
+        sources::write_record(RECORD, progress)
+    };
     let failed = progress.complete(batches, |batch| passes(batch, &bin), save)?;
     if !failed.is_empty() {
-        let stderr =
-            format!("{} batch(es) did not pass. Repeat one with:\n{}", failed.len(), failed.join("\n"));
-        return Err(TaskError::Failed { command: "sweep all".to_owned(), stderr });
+        return Err(failure(format!(
+            "{} batch(es) did not pass. To repeat one, set {}=1, and give a sweep `--bin {}`:\n{}",
+            failed.len(),
+            formwork_rig::REQUIRE_ALL,
+            bin.display(),
+            failed.join("\n")
+        )));
     }
     println!("all {} round(s) pass; this run took {} s", options.rounds, started.elapsed().as_secs());
     Ok(())
+}
+
+fn failure(reason: String) -> TaskError {
+    TaskError::Failed { command: "sweep all".to_owned(), stderr: reason }
+}
+
+/// Identifies each program by its size and time, since hashing an unoptimised one takes seconds.
+fn program_versions(bin: &Path) -> Result<Hashes, TaskError> {
+    let mut versions = Hashes::new();
+    for program in PROGRAMS.map(|name| bin.join(name)) {
+        let metadata = program.metadata().map_err(TaskError::file(&program))?;
+        versions
+            .insert(program.display().to_string(), format!("{} {:?}", metadata.len(), metadata.modified()));
+    }
+    Ok(versions)
+}
+
+/// The files on which a batch's result can depend.
+fn without_prose(mut files: Hashes) -> Hashes {
+    files.retain(|file, _| Path::new(file).extension().is_none_or(|extension| extension != "md"));
+    files
 }
 
 /// Runs a batch in a process of its own, and prints its result.
@@ -102,9 +135,8 @@ impl<'a> Options<'a> {
 }
 
 impl Progress {
-    /// The recorded progress if it has the same inputs, apart from prose, and otherwise none.
-    fn resume(recorded: Option<Self>, mut inputs: Hashes) -> Self {
-        inputs.retain(|file, _| Path::new(file).extension().is_none_or(|extension| extension != "md"));
+    /// The recorded progress if it has the same inputs, and otherwise none.
+    fn resume(recorded: Option<Self>, inputs: Hashes) -> Self {
         match recorded {
             Some(recorded) if recorded.inputs == inputs => recorded,
             _ => Self { inputs, passed: BTreeSet::new() },
@@ -154,7 +186,10 @@ mod tests {
     fn played_again_after_writing(file: &str) -> Vec<String> {
         let mut progress = Progress::default();
         assert_eq!(play(&mut progress), ["a", "b", "c"]);
-        play(&mut Progress::resume(Some(progress), [(file.to_owned(), "new".to_owned())].into()))
+        play(&mut Progress::resume(
+            Some(progress),
+            without_prose([(file.to_owned(), "new".to_owned())].into()),
+        ))
     }
 
     #[test]

@@ -29,7 +29,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         let command = format!("cargo xtask test {}", arguments.join(" "));
         return Err(TaskError::Failed {
             command,
-            stderr: "no test ran: give a part of a test's name".to_owned(),
+            stderr: "no test ran: give a part of a test's name, and `--ignored` if it is ignored".to_owned(),
         });
     }
     Ok(())

@@ -81,8 +81,10 @@ pub(crate) fn conclude(outcomes: &[Outcome]) -> Result<(), TaskError> {
 /// Runs a test program, and counts its results.
 fn execute(mut job: Job, wait: Wait<'_>) -> Outcome {
     let started = Instant::now();
-    let (succeeded, output) =
+    let (exited_well, output) =
         capture(&mut job, wait).unwrap_or_else(|error| (false, format!("cannot run the program: {error}")));
+    // A test that exits its process with 0 would hide the failures before it, and the tests after it.
+    let succeeded = exited_well && output.lines().any(summary::is_result);
     let counts = Counts::of_output(&output);
     Outcome { name: job.name, succeeded, counts, duration: started.elapsed(), output }
 }
@@ -106,5 +108,22 @@ fn report(outcome: &Outcome) {
         println!("ok     {line}");
     } else {
         println!("FAILED {line}\n{}\n", summary::without_successes(&outcome.output));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_program_passes_only_with_both_a_result_and_exit_code_0() {
+        for (script, expected) in
+            [("echo test result:", true), ("exit 0", false), ("echo test result:; exit 1", false)]
+        {
+            let mut command = Command::new("sh");
+            command.args(["-c", script]);
+            let outcome = execute(Job { name: String::new(), command }, &|mut running| running.child.wait());
+            assert_eq!(outcome.succeeded, expected, "{script}");
+        }
     }
 }

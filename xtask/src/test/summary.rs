@@ -89,7 +89,7 @@ fn is_skip_notice(line: &str) -> bool {
     line.starts_with("skipped: ")
 }
 
-fn is_result(line: &str) -> bool {
+pub(super) fn is_result(line: &str) -> bool {
     line.starts_with("test result:")
 }
 
