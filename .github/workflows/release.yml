@@ -31,6 +31,7 @@ jobs:
       - name: Install musl's C compiler
         if: runner.os == 'Linux'
         run: sudo apt-get update && sudo apt-get install -y musl-tools
+      - run: cargo xtask release features
       - run: cargo xtask release dist --out packages
       - name: Try the packages
         shell: bash

@@ -10,6 +10,14 @@ permissions:
   contents: read
 
 jobs:
+  features:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: cargo xtask release features
+
   sweep:
     runs-on: ubuntu-24.04
     timeout-minutes: 360
