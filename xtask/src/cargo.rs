@@ -66,7 +66,7 @@ pub(crate) fn formwork_with_law_switches() -> Result<PathBuf, TaskError> {
 
 /// The directory in which Cargo puts the programs of a profile.
 fn built_in(profile: &str) -> PathBuf {
-    build_directory().join(profile)
+    build_directory().join(if profile == "dev" { "debug" } else { profile })
 }
 
 /// Cargo's `target`.
