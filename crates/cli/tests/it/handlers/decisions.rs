@@ -8,7 +8,7 @@ use formwork_example_handler::Deed;
 pub(crate) fn in_doubt(act: bool) -> (World, String) {
     let world = World::new();
     world.misbehave("create", act, Deed::Hang);
-    let failed = world.with_timeout(1, || world.create("s", &one("a", "sms"))).exits(1).json();
+    let failed = world.with_timeout(5, || world.create("s", &one("a", "sms"))).exits(1).json();
     assert_eq!(failed["error"]["code"], "FORMATION_HANDLER_FAILED");
     assert!(text(&failed["error"], "message").starts_with("Whether `Chan` was created is not known: "));
     let id = text(&failed, "id").to_owned();

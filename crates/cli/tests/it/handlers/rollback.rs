@@ -132,7 +132,7 @@ fn an_unknown_outcome_keeps_what_it_may_refer_to_and_nothing_else() {
         } },
     } });
     world.misbehave("create", true, Deed::Hang);
-    let failed = world.with_timeout(1, || world.create("s", &template)).exits(1).json();
+    let failed = world.with_timeout(5, || world.create("s", &template)).exits(1).json();
     let id = text(&failed, "id");
     let operations = world.home.json(&["list-formation-events", id]);
     let events = operations["data"][0]["events"].as_array().expect("events");
