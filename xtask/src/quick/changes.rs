@@ -17,6 +17,8 @@ pub(super) struct Record {
     /// The output of `rustc --version`.
     pub(super) compiler: String,
     pub(super) files: Hashes,
+    /// When those hashes had been taken.
+    pub(super) hashed_at: Option<SystemTime>,
     /// When each test program was built, by its name.
     pub(super) built: BTreeMap<String, SystemTime>,
 }
@@ -86,6 +88,7 @@ mod tests {
         Record {
             compiler: "1.95".to_owned(),
             files: [("store/src/lib.rs".to_owned(), "old".to_owned())].into(),
+            hashed_at: None,
             built: PACKAGES.map(|name| (name.to_owned(), UNIX_EPOCH)).into(),
         }
     }

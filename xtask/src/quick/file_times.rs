@@ -1,5 +1,6 @@
 //! Closes the gaps between the contents of files, which `quick` compares, and their times, which Cargo compares.
 
+use super::changes::Record;
 use crate::TaskError;
 use crate::sources::Hashes;
 use std::fs::{File, Metadata};
@@ -10,12 +11,18 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 /// An editor that saves by renaming a new file does so within this time.
 const SAVING: Duration = Duration::from_millis(100);
 
-/// Makes Cargo notice each file that was put in place with an older time, as by `mv` or `cp -p`.
-pub(super) fn touch_restored(root: &Path, files: &Hashes) -> Result<(), TaskError> {
-    for path in files.keys().map(|file| root.join(file)) {
+/// Makes Cargo notice each file that was put in place with an older time, as by `mv` or `cp -p`. `passed` is the last pass.
+pub(super) fn touch_restored(root: &Path, files: &Hashes, passed: Option<&Record>) -> Result<(), TaskError> {
+    for (file, hash) in files {
+        let path = root.join(file);
         let touch = || {
             let metadata = path.metadata()?;
-            if metadata.modified()? + SAVING < status_changed(&metadata) {
+            let modified = metadata.modified()?;
+            // Moving a directory changes no time of its files. They are then different, yet older than the last pass.
+            let came_with_directory = passed.is_some_and(|passed| {
+                passed.files.get(file) != Some(hash) && Some(modified) < passed.hashed_at
+            });
+            if came_with_directory || modified + SAVING < status_changed(&metadata) {
                 File::open(&path)?.set_modified(SystemTime::now())?;
             }
             Ok(())
@@ -56,10 +63,29 @@ mod tests {
         File::create(root.path().join("edited")).unwrap();
         let edited = modified("edited");
 
-        touch_restored(root.path(), &hashes(["restored", "edited"])).unwrap();
+        touch_restored(root.path(), &hashes(["restored", "edited"]), None).unwrap();
 
         assert!(modified("restored") >= edited);
         assert_eq!(modified("edited"), edited);
+    }
+
+    #[test]
+    fn a_changed_file_that_is_older_than_the_last_pass_is_touched() {
+        let root = tempfile::tempdir().unwrap();
+        let modified = |name| root.path().join(name).metadata().unwrap().modified().unwrap();
+        let names = ["moved", "same"];
+        for name in names {
+            File::create(root.path().join(name)).unwrap();
+        }
+        let same = modified("same");
+        let hashed_at = SystemTime::now();
+        let mut passed = Record { files: hashes(names), hashed_at: Some(hashed_at), ..Record::default() };
+        passed.files.insert("moved".to_owned(), "other".to_owned());
+
+        touch_restored(root.path(), &hashes(names), Some(&passed)).unwrap();
+
+        assert!(modified("moved") >= hashed_at);
+        assert_eq!(modified("same"), same);
     }
 
     #[test]

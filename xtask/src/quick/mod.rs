@@ -29,10 +29,12 @@ pub(crate) fn run() -> Result<(), TaskError> {
     // The files are hashed first, so that an edit during this run counts as a change in the next.
     let mut now =
         Record { compiler: output("rustc", &["--version"])?, files: sources::hashes()?, ..Record::default() };
-    file_times::touch_restored(&root(), &now.files)?;
+    let passed: Option<Record> = sources::read_record(RECORD);
+    file_times::touch_restored(&root(), &now.files, passed.as_ref())?;
     let hashed_at = SystemTime::now();
+    now.hashed_at = Some(hashed_at);
     let members = workspace::members()?;
-    let changes = Changes::since(sources::read_record(RECORD), &now, &root(), &members);
+    let changes = Changes::since(passed, &now, &root(), &members);
     match changes.packages.len() {
         0 => println!("no crate has changed since the last pass"),
         count if count == members.len() => println!("all crates count as changed"),
