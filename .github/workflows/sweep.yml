@@ -24,7 +24,6 @@ jobs:
     env:
       CARGO_INCREMENTAL: "0"
       CARGO_PROFILE_DEV_DEBUG: "false"
-      ROUNDS: "8"
     steps:
       - uses: actions/checkout@v5
         with:
@@ -35,4 +34,5 @@ jobs:
           "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/micromamba" --override-channels --channel conda-forge micromamba
           sudo ln -s "$RUNNER_TEMP/micromamba/bin/micromamba" /usr/local/bin/
       - run: cargo xtask rig
-      - run: cargo xtask sweep all --rounds "$ROUNDS" --first-round "$(((GITHUB_RUN_NUMBER - 1) * ROUNDS + 1))"
+      # A run has at most eight rounds.
+      - run: cargo xtask sweep all --first-round "$(((GITHUB_RUN_NUMBER - 1) * 8 + 1))"

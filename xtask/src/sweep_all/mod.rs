@@ -11,17 +11,19 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::num::NonZero;
 use std::path::Path;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 const RECORD: &str = "sweep";
-const ROUNDS: u64 = 8;
+/// Without `--rounds`, it runs this many, or fewer if they would take longer than [`TIME_LIMIT`].
+const MAX_ROUNDS: u64 = 8;
+const TIME_LIMIT: Duration = Duration::from_secs(4 * 3600);
 /// The programs that the batches expect in `--bin`.
 const PROGRAMS: [&str; 5] = ["formwork", "fake-cloud", "blackbox", "fleet", "postgres"];
 
 #[derive(Debug, PartialEq, Eq)]
 struct Options<'a> {
     first_round: u64,
-    rounds: u64,
+    rounds: Option<u64>,
     restart: bool,
     bin: Option<&'a Path>,
 }
@@ -51,8 +53,16 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     }
 
     let started = Instant::now();
-    let rounds = options.first_round..options.first_round + options.rounds;
-    let batches = rounds.flat_map(batches::of_round);
+    let mut rounds = 0;
+    let mut round_started = started;
+    let batches = (options.first_round..)
+        .take_while(|_| {
+            let last_round = std::mem::replace(&mut round_started, Instant::now()).elapsed();
+            let goes_on = options.allows_another_round(rounds, started.elapsed(), last_round);
+            rounds += u64::from(goes_on);
+            goes_on
+        })
+        .flat_map(batches::of_round);
     let save = |progress: &Progress| {
         // A batch of tests builds the sources as they are when it starts.
         let mut now = without_prose(sources::hashes()?);
@@ -75,7 +85,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
             failed.join("\n")
         )));
     }
-    println!("all {} round(s) pass; this run took {} s", options.rounds, started.elapsed().as_secs());
+    println!("{rounds} round(s) pass; this run took {} s", started.elapsed().as_secs());
     Ok(())
 }
 
@@ -118,19 +128,27 @@ fn passes(batch: &Batch, bin: &Path) -> bool {
 
 impl<'a> Options<'a> {
     fn parse(arguments: &[&'a str]) -> Option<Self> {
-        let mut options = Self { first_round: 1, rounds: ROUNDS, restart: false, bin: None };
+        let mut options = Self { first_round: 1, rounds: None, restart: false, bin: None };
         let number = |word: &str| word.parse::<NonZero<u32>>().ok().map(|number| u64::from(number.get()));
         let mut words = arguments.iter().copied();
         while let Some(flag) = words.next() {
             match flag {
                 "--first-round" => options.first_round = number(words.next()?)?,
-                "--rounds" => options.rounds = number(words.next()?)?,
+                "--rounds" => options.rounds = Some(number(words.next()?)?),
                 "--restart" => options.restart = true,
                 "--bin" => options.bin = Some(Path::new(words.next()?)),
                 _ => return None,
             }
         }
         Some(options)
+    }
+
+    /// Whether to start a round after `done` others. It is expected to take as long as the last one.
+    fn allows_another_round(&self, done: u64, elapsed: Duration, last_round: Duration) -> bool {
+        match self.rounds {
+            Some(rounds) => done < rounds,
+            None => done < MAX_ROUNDS && elapsed + last_round <= TIME_LIMIT,
+        }
     }
 }
 
@@ -206,6 +224,18 @@ mod tests {
     fn a_sweep_of_no_round_is_rejected() {
         assert_eq!(Options::parse(&["--rounds", "0"]), None);
         assert_eq!(Options::parse(&["--first-round", "0"]), None);
-        assert_eq!(Options::parse(&["--rounds", "2"]).map(|options| options.rounds), Some(2));
+        assert_eq!(Options::parse(&["--rounds", "2"]).and_then(|options| options.rounds), Some(2));
+    }
+
+    #[test]
+    fn a_round_that_would_pass_the_time_limit_starts_only_if_it_was_asked_for() {
+        let hours = |count: u64| Duration::from_secs(count * 3600);
+        let usual = Options::parse(&[]).unwrap();
+        assert!(usual.allows_another_round(3, hours(3), hours(1)));
+        assert!(!usual.allows_another_round(2, hours(3), hours(2)));
+        assert!(!usual.allows_another_round(MAX_ROUNDS, hours(1), hours(0)));
+        let three = Options::parse(&["--rounds", "3"]).unwrap();
+        assert!(three.allows_another_round(2, hours(9), hours(5)));
+        assert!(!three.allows_another_round(3, hours(0), hours(0)));
     }
 }
