@@ -10,9 +10,8 @@ use super::{HealthMonitor, Redeclarer};
 use crate::access::actors::{REAPER, system_principal};
 use crate::access::stacks::{DESTROY, stack_request};
 use crate::access::{Authoriser, ProjectRecords};
-use crate::deploy::{Clearance, Effects, Pipeline, Purpose};
+use crate::deploy::{RequestScope, Clearance, Effects, Pipeline, Purpose};
 use crate::forma::FormaStacks;
-use crate::forma::plan::cascade::RequestScope;
 use crate::services::Services;
 use crate::{ControlError, Principal, access};
 use formwork_core_model::{
@@ -133,7 +132,7 @@ impl Reaper {
                     p,
                     marked_as_reaped(&project, self.stacks.rebuild_declarations(&project, &due).await?),
                     &due,
-                    &named,
+                    named,
                 )
                 .await?;
             Ok(operation.map(|operation| ReapReport { project, targets, operation }))

@@ -9,10 +9,10 @@ use crate::access::actors::{EXPIRER, RECONCILER, system_principal};
 use crate::access::stacks::{APPLY, DESTROY, stack_request};
 use crate::access::{Authoriser, ProjectRecords};
 use crate::deploy::{
-    AssessRequest, Clearance, Effect, FrontEndWarnings, Intent, Pipeline, PreparedPlan, Purpose,
+    AssessRequest, Clearance, Effect, Intent, Pipeline, Purpose, RequestScope,
 };
 use crate::forma::plan::FormaPlanInput;
-use crate::forma::plan::cascade::{RequestScope, check_asked_for};
+use crate::forma::plan::command::Command;
 use crate::forma::stacks::StackRecord;
 use crate::forma::stacks::expiry::end;
 use crate::forma::stacks::paused::check_not_paused;
@@ -22,15 +22,15 @@ use crate::query::Query;
 use crate::services::Services;
 use crate::{ControlError, Principal, RequestOptions, access};
 use formwork_core_model::{
-    Desired, Diagnostic, DiagnosticCode, ErrorCode, GainedSafeguard, Json, Matching, Mode, OnFailure,
-    OperationId, OperationKind, Ownership, ProjectId, ResourceDesired, Row, RowId, StackDesired, StackKey,
+    Desired, ErrorCode, GainedSafeguard, Json, Matching, Mode, OnFailure,
+    OperationId, OperationKind, Ownership, ProjectId, ResourceDesired, Row, StackDesired, StackKey,
     Timestamp, WireCode,
 };
 use formwork_engine::Clock;
 use formwork_engine::versions::VersionChoice;
 use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// An action that a policy started or failed to start.
@@ -154,8 +154,8 @@ impl StackPolicies {
     /// Reverts the drift of a stack with an auto-reconcile policy immediately. Returns `None` if there is none.
     ///
     /// # Errors
-    /// `FORBIDDEN`, also if the stack has no such policy; `RESOURCE_NOT_FOUND`, `OPERATION_IN_PROGRESS`, and any error
-    /// from starting the operation.
+    /// `FORBIDDEN`, also if the stack has no such policy; `RESOURCE_NOT_FOUND`, `PLAN_OUTDATED`, and any error from
+    /// starting the operation.
     pub fn reconcile<'a>(
         &'a self,
         p: &'a Principal,
@@ -274,7 +274,7 @@ impl StackPolicies {
         let mut resources = self.stacks.rebuild_declarations(project, &rows).await?;
         own_unset_properties(&mut resources, &rows);
         self.redeclarer
-            .redeclare(p, as_declared(project, stack, resources), &rows, &own)
+            .redeclare(p, as_declared(project, stack, resources), &rows, own)
             .await
             .map_err(|error| with_reason(error, "reconcile", stack))
     }
@@ -299,93 +299,28 @@ impl Redeclarer {
         Self { planner: planner.clone(), pipeline: pipeline.clone() }
     }
 
-    /// Applies a desired state built from rows instead of from a forma. Changes nothing outside `own`.
+    /// Applies a desired state built from rows instead of from a forma. Changes nothing outside `scope`.
     ///
     /// # Errors
-    /// `OPERATION_IN_PROGRESS`, also if one of the rows has changed since it was read: applying it would undo a recent
-    /// declaration or recreate a resource that was just destroyed.
+    /// `OPERATION_IN_PROGRESS`; `PLAN_OUTDATED` if one of the rows has changed since it was read.
     pub(super) async fn redeclare(
         &self,
         p: &Clearance,
         desired: Desired,
         made_from: &[Row],
-        own: &RequestScope,
+        scope: RequestScope,
     ) -> Result<Option<OperationId>, ControlError> {
-        let mut input = FormaPlanInput::new(desired);
+        let mut input = FormaPlanInput { scope, ..FormaPlanInput::new(desired) };
         input.cascade.following = made_from.iter().map(|row| row.id.clone()).collect();
+        input.sources.add(made_from);
         self.planner.load(p, &mut input).await?;
-        check_unchanged(made_from, &input.rows)?;
-        // Plan again without the resources that cannot be restored: first those that lack a secret, then those
-        // whose update may lose data.
-        let mut planning = match self.planner.consulted_plan(p, &mut input).await {
-            Err(error) if leave_out_lost(&mut input.desired, &error) => {
-                self.planner.consulted_plan(p, &mut input).await
-            }
-            planned => planned,
-        }?;
-        let lossy = self.pipeline.assessor.lossy_updates(p, &planning, &input.rows, &input.observed).await?;
-        if !lossy.is_empty() {
-            leave_out_lossy(&mut input.desired, &lossy);
-            planning = self.planner.consulted_plan(p, &mut input).await?;
-        }
-        let planning = self.planner.with_cascade(p, &mut input, planning, OnFailure::Continue).await?;
-        // The cascade reloads the rows, so check them again.
-        check_unchanged(made_from, &input.rows)?;
-        // Fail if the plan cascades beyond `own`; `false` means that no cascade was requested.
-        check_asked_for(&self.planner.cascaded(&planning.plan, own).await?, false)?;
-        let prepared = self.pipeline.assessor.prepare(planning, input.rows).await?;
-        let prepared = PreparedPlan { observed: input.observed, is_unattended: true, ..prepared };
+        let planned = self.planner.plan_desired(p, input, Command::Policy).await?;
+        let (prepared, checks) = self.planner.prepare(p, planned, Vec::new()).await?;
         let request =
             AssessRequest { clearance: p, options: &RequestOptions::default(), intent: Intent::Run };
-        let assessed =
-            self.pipeline.assessor.assess(prepared, request, &FrontEndWarnings(Vec::new())).await?;
+        let assessed = self.pipeline.assessor.assess(prepared, request, &checks).await?;
         Ok(show_or_start(&self.pipeline, assessed, OperationKind::Update).await?.operation)
     }
-}
-
-/// Removes the resources that need an unavailable secret, so that they do not keep the others from being restored.
-/// Returns whether there were any.
-fn leave_out_lost(desired: &mut Desired, error: &ControlError) -> bool {
-    let lost: Vec<&Diagnostic> = error
-        .diagnostics
-        .iter()
-        .filter(|diagnostic| diagnostic.code == DiagnosticCode::SecretUnavailable)
-        .collect();
-    for diagnostic in &lost {
-        tracing::warn!(
-            reason = diagnostic.message,
-            "skipping a resource that only applying its forma can restore"
-        );
-    }
-    for stack in &mut desired.stacks {
-        stack
-            .resources
-            .retain(|resource| lost.iter().all(|diagnostic| !resource.path.contains(&diagnostic.path)));
-    }
-    !lost.is_empty()
-}
-
-/// Removes the resources that cannot be restored without a loss of data. Their drift stays for a user to see.
-fn leave_out_lossy(desired: &mut Desired, lossy: &BTreeMap<RowId, String>) {
-    for stack in &mut desired.stacks {
-        stack.resources.retain(|resource| {
-            let reason = resource.handling.follows.as_ref().and_then(|row| lossy.get(row));
-            if let Some(reason) = reason {
-                tracing::warn!(label = %resource.label, reason, "skipping a resource whose update may lose data");
-            }
-            reason.is_none()
-        });
-    }
-}
-
-/// Fails if any row of `before` has been deleted or has another revision in `now`.
-fn check_unchanged(before: &[Row], now: &[Row]) -> Result<(), ControlError> {
-    let now: BTreeSet<_> = now.iter().map(|row| (&row.id, row.revision)).collect();
-    let Some(moved) = before.iter().find(|row| !now.contains(&(&row.id, row.revision))) else {
-        return Ok(());
-    };
-    let message = format!("Another operation has just changed '{}'. Try again.", moved.label);
-    Err(ControlError::new(WireCode::OperationInProgress, message))
 }
 
 /// Makes the plan remove the values that have appeared in the properties which a reconciled forma omitted.

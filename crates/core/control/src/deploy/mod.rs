@@ -61,7 +61,7 @@ mod working_directory;
 pub use assess::assessment::{AffectedStacks, REFUSAL_DIAGNOSTICS};
 pub(crate) use assess::assessment::{Assessment, Intent, RefusalKind};
 pub use assess::decisions::Decisions;
-pub(crate) use assess::overwrite::{Overwrite, ResourceKey, key_of};
+pub(crate) use assess::overwrite::{Overwrite, ResourceKey, key_of, stack_name};
 pub(crate) use assess::prepared::PreparedPlan;
 pub(crate) use assess::{
     AssessRequest, AssessedPlan, FrontEndChecks, FrontEndWarnings, GuardContext, Preview, SavedFindings,
@@ -81,6 +81,8 @@ pub(crate) use effects::{
     Clearance, Effect, Effects, HIDDEN_RESOURCE, Purpose, TargetOwner, each_ref, forgotten_guest,
     forgotten_keeper, forgotten_reach, stored_reach,
 };
+pub(crate) use guards::cascades::RequestScope;
+pub(crate) use guards::drift::OverwriteConsent;
 pub(crate) use guards::modules::{ModuleDecisions, check_declared_protection, prevents_destroy};
 pub(crate) use guards::reviewed_objects::ObjectMarks;
 pub(crate) use locate::displacement::TargetConsent;

@@ -22,7 +22,7 @@ use super::{
 };
 use crate::{ControlError, RuleChecks};
 use async_trait::async_trait;
-use formwork_core_model::{Diagnostic, Failure, Plan, PlanHash};
+use formwork_core_model::{Diagnostic, Failure, Plan, PlanHash, WireCode};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
@@ -35,13 +35,22 @@ pub(crate) struct AssessRequest<'a> {
     pub(crate) intent: Intent,
 }
 
-/// The checks that need a front end's source or records, which the pipeline does not know. Two entries of the list of
-/// guards call them.
+/// The checks that need a front end's source or records, which the pipeline does not know. Guards call them.
 #[async_trait]
 pub(crate) trait FrontEndChecks: Sync {
-    /// Checks that the plan does no more than its request asks for. The plan has passed the safety laws.
+    /// Adds the warnings of planning, and runs the command's own checks. The plan has passed the safety laws.
     async fn check_request(&self, _: &GuardContext<'_>, _: &mut Assessment) -> Result<(), ControlError> {
         Ok(())
+    }
+
+    /// Checks the owners of the stacks and targets that the plan changes.
+    async fn check_environments(&self, _: &GuardContext<'_>, _: &mut Assessment) -> Result<(), ControlError> {
+        Ok(())
+    }
+
+    /// The error for drift that the request may not overwrite. Only the front end knows the source and the flags.
+    fn drift_error(&self, _: &GuardContext<'_>, _: &[&Overwrite]) -> ControlError {
+        ControlError::new(WireCode::Drifted, "The plan would overwrite drift. Run `formwork drift` to see it.")
     }
 
     /// Finds what keeps the plan from running now. The caller's permissions and the approved hash have been checked.

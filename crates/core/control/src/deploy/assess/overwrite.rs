@@ -1,7 +1,7 @@
 //! Finds the changes that were made outside Formwork and that a plan would overwrite.
 //!
-//! Users see such *drift* by planning, so it is not an error here. The front end refuses to start the plan without a
-//! flag. A *row* is the state's record of one resource, and an *observation* (`seen`) is the result of reading its
+//! Users see such *drift* by planning, so it is not an error here. The guard `drift` refuses to start the plan without
+//! a flag. A *row* is the state's record of one resource, and an *observation* (`seen`) is the result of reading its
 //! object.
 
 use super::attempts::Attempts;
@@ -9,7 +9,7 @@ use crate::deploy::{Assessor, PreparedPlan};
 use crate::{ControlError, DriftChange, DriftFound, ResourceDrift};
 use formwork_core_model::{
     Action, Catalog as _, Certainty, DeletionPolicy, IntentKind, Json, Label, Observation, Patch, PatchOp,
-    Path, Planned, Row, RowId, RowRef, StackId, Step, Stored, StoredLeaf, TypeName, Unabsorbed, digest_of,
+    Path, Plan, Planned, Row, RowId, RowRef, StackId, Step, Stored, StoredLeaf, TypeName, Unabsorbed, digest_of,
     same,
 };
 use formwork_planner::{changed_secrets, unabsorbed};
@@ -22,6 +22,11 @@ pub(crate) type ResourceKey = (StackId, TypeName, Label);
 /// The resource that a step is for.
 pub(crate) fn key_of(step: &Step) -> ResourceKey {
     (step.stack.clone(), step.type_name.clone(), step.label.clone())
+}
+
+/// The label of one of a plan's stacks.
+pub(crate) fn stack_name<'p>(plan: &'p Plan, stack: &StackId) -> &'p str {
+    plan.stacks.iter().find(|planned| planned.id == *stack).map_or("", |planned| &planned.key.name)
 }
 
 /// Drift that a plan would overwrite.

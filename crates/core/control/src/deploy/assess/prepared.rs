@@ -5,7 +5,7 @@
 
 use crate::ControlError;
 use crate::deploy::history::Notes;
-use crate::deploy::{Assessor, Places, RefreshReport, ResourceKey, StackConventions, TargetConsent};
+use crate::deploy::{Assessor, OverwriteConsent, Places, RefreshReport, RequestScope, ResourceKey, StackConventions, TargetConsent};
 use crate::state_edit::StateEdit;
 use formwork_core_model::{
     Action, Diagnostic, InputLeaf, InputPart, Json, Observation, Plan, PlanHash, Row, RowId, Secret,
@@ -59,6 +59,10 @@ pub(crate) struct PreparedPlan {
     pub(crate) takes_decisions_later: bool,
     /// The places that its request accepts for resources which a target has left behind.
     pub(crate) target_consent: TargetConsent,
+    /// The stacks and targets that its request names. Without a scope, no change counts as a cascade.
+    pub(crate) scope: Option<RequestScope>,
+    /// The drift that its request may overwrite. Without one, no drift stops it.
+    pub(crate) overwrite_consent: Option<OverwriteConsent>,
     /// For an apply with a restore: the encrypted facts that its note keeps.
     pub(crate) restore_inputs: Option<formwork_core_model::Sealed>,
 }
@@ -88,6 +92,8 @@ impl PreparedPlan {
             is_unattended: false,
             takes_decisions_later: false,
             target_consent: TargetConsent::default(),
+            scope: None,
+            overwrite_consent: None,
             restore_inputs: None,
         }
     }

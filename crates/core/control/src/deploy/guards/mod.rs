@@ -50,8 +50,11 @@ guards! {
     contents,
     replaced_history,
     deleted_history,
-    // Drift and dependents explain why a plan is not the approved one, so they come before the hash.
-    request_scope,
+    own_checks,
+    environments,
+    // Dependents and drift explain why a plan is not the approved one, so they come before the hash.
+    cascades,
+    drift,
     // A denied permission is reported before temporary obstacles, such as a lock.
     step_permissions,
     approved_hash,

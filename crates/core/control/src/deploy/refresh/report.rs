@@ -3,7 +3,7 @@
 
 use super::Refresh;
 use crate::deploy::describe::known_drift::KnownDrift;
-use crate::deploy::{Consultation, Observer, PreparedPlan};
+use crate::deploy::{Consultation, Observer, PreparedPlan, stack_name};
 use crate::{ControlError, DriftFound};
 use formwork_core_model::{
     Diagnostic, DiagnosticCode, Label, Path, Plan, Row, Timestamp, TypeName, is_target_stack,
@@ -115,8 +115,7 @@ impl Observer {
         let mut report = RefreshReport { mode: deferred.mode, ..RefreshReport::default() };
         for (stack, log) in &deferred.logs {
             let known = KnownDrift::load(&*self.reader, stack).await?;
-            let planned = prepared.plan.stacks.iter().find(|planned| planned.id == *stack);
-            let name = planned.map_or("", |planned| &*planned.key.name);
+            let name = stack_name(&prepared.plan, stack);
             for row in
                 prepared.rows.iter().filter(|row| row.stack == *stack && deferred.rows.contains(&row.id))
             {

@@ -4,7 +4,7 @@
 //! A *forma* is a Pkl file that declares stacks, targets and resources. A *row* is the stored state of one resource.
 
 use super::targets::TargetReplacements;
-use super::{FormaPlanInput, stack_labels};
+use super::FormaPlanInput;
 use crate::ControlError;
 use crate::deploy::target_replacement::{cannot_move, last_key, leaving};
 use crate::deploy::{Clearance, HIDDEN_RESOURCE};
@@ -12,11 +12,11 @@ use crate::forma::stacks::StackDoc;
 use crate::forma::state::from_rows::Rows;
 use crate::forma::{FormaPlanner, FormaStacks};
 use formwork_core_model::{
-    Action, Desired, Diagnostic, DiagnosticCode, Diagnostics, GainedSafeguard, Json, Matching, Mode,
-    OnFailure, Ownership, Path, Plan, ProjectId, Row, RowId, RowRef, StackDesired, StackId, StackKey, Step,
-    TARGET_STACK, WireCode, is_target_stack, stricter, target_stack,
+    Action, Desired, Diagnostic, DiagnosticCode, Diagnostics, GainedSafeguard, Matching, Mode,
+    OnFailure, Ownership, Path, Plan, Row, RowId, RowRef, StackDesired, StackId, StackKey,
+    TARGET_STACK, is_target_stack, stricter, target_stack,
 };
-use formwork_forma_model::{Forma, stack_id};
+use formwork_forma_model::Forma;
 use formwork_planner::KnownStacks;
 use formwork_store_core::{Record as _, UnreadableRecord};
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,51 +30,6 @@ pub(crate) struct Cascade {
     pub(crate) following: BTreeSet<RowId>,
     /// Additional stacks to load, which the references in the declarations may not reveal.
     pub(crate) known: KnownStacks,
-    /// The revisions of the rows that it has rebuilt declarations from.
-    revisions: BTreeMap<RowId, u64>,
-}
-
-/// A change to a resource in a stack that the forma does not name.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct CascadedChange {
-    pub(crate) stack: String,
-    pub(crate) type_name: String,
-    pub(crate) label: String,
-    pub(crate) action: &'static str,
-}
-
-/// The stacks and targets that a request names. A change to any other is a cascade.
-#[derive(Default)]
-pub(crate) struct RequestScope {
-    pub(crate) stacks: BTreeSet<StackId>,
-    pub(crate) targets: BTreeSet<String>,
-    /// The rows that use a generated value. Binding a property to a generator asks for its updates.
-    pub(crate) followers: BTreeSet<RowId>,
-}
-
-impl RequestScope {
-    /// The scope of a forma.
-    pub(crate) fn of(forma: &Forma, project: &ProjectId) -> Self {
-        let stacks = stack_labels(forma);
-        Self {
-            stacks: stacks.iter().map(|label| stack_id(project, label)).collect(),
-            targets: forma.targets.iter().map(|target| target.label.to_string()).collect(),
-            followers: BTreeSet::new(),
-        }
-    }
-
-    /// Whether the request asks for a step, so that it is not a cascade.
-    fn is_named(&self, step: &Step) -> bool {
-        self.stacks.contains(&step.stack)
-            || is_target_stack(&step.stack) && self.targets.contains(step.label.as_str())
-            || self.follows_generator(step)
-    }
-
-    /// Whether a step only gives an undeclared resource a generated value.
-    pub(in crate::forma) fn follows_generator(&self, step: &Step) -> bool {
-        matches!(step.action, Action::Update | Action::Record | Action::Resolve)
-            && step.row.existing().is_some_and(|row| self.followers.contains(row))
-    }
 }
 
 /// A row that depends on one that the plan replaces or deletes.
@@ -89,13 +44,6 @@ impl Cascade {
     pub(crate) fn has(&self, row: &RowId) -> bool {
         self.going.contains(row) || self.following.contains(row)
     }
-
-    /// Fails if one of the rows has changed since its declaration was rebuilt.
-    pub(in crate::forma) fn check_unchanged(&self, rows: &[Row]) -> Result<(), ControlError> {
-        let has_changed =
-            |row: &Row| self.revisions.get(&row.id).is_some_and(|revision| *revision != row.revision);
-        if rows.iter().any(has_changed) { Err(crate::deploy::outdated("A stack")) } else { Ok(()) }
-    }
 }
 
 impl FormaPlanner {
@@ -104,7 +52,7 @@ impl FormaPlanner {
     ///
     /// # Errors
     /// A dependent that cannot be changed: it belongs to a formation, or has no object to re-apply.
-    pub(crate) async fn extend(
+    pub(super) async fn extend(
         &self,
         p: &Clearance,
         input: &mut FormaPlanInput,
@@ -143,7 +91,8 @@ impl FormaPlanner {
         reached: &[Dependent],
         on_failure: OnFailure,
     ) -> Result<(), ControlError> {
-        let FormaPlanInput { desired, cascade, rows, .. } = input;
+        let FormaPlanInput { desired, cascade, rows, sources, .. } = input;
+        sources.add(reached.iter().map(|dependent| &dependent.row));
         let mut found = Diagnostics::default();
         let mut known = Rows::new();
         for Dependent { row, is_deleted } in reached {
@@ -173,7 +122,6 @@ impl FormaPlanner {
             resource.deletion_policy = stricter(resource.deletion_policy, stack.gained.policy);
             stack.resources.push(resource);
             cascade.following.insert(row.id.clone());
-            cascade.revisions.insert(row.id.clone(), row.revision);
             // The rebuilt declaration may refer to stacks that are not loaded yet.
             for reference in row.references.iter().filter(|id| rows.iter().all(|row| row.id != **id)) {
                 let Some(referred) = self.reader.row(reference).await? else { continue };
@@ -294,32 +242,6 @@ impl FormaPlanner {
         }
         if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
     }
-
-    /// The plan's changes to resources outside the request's scope.
-    pub(crate) async fn cascaded(
-        &self,
-        plan: &Plan,
-        named: &RequestScope,
-    ) -> Result<Vec<CascadedChange>, ControlError> {
-        let mut names: BTreeMap<&StackId, String> = BTreeMap::new();
-        let mut cascaded = Vec::new();
-        for step in plan.steps.iter().filter(|step| !named.is_named(step)) {
-            let action = match step.action {
-                Action::NoOp | Action::Read | Action::Delete { replacing: true } => continue,
-                _ => step.action.name(),
-            };
-            if !names.contains_key(&step.stack) {
-                names.insert(&step.stack, self.stacks.name_of_stack(&step.stack).await?);
-            }
-            cascaded.push(CascadedChange {
-                stack: names[&step.stack].clone(),
-                type_name: step.type_name.to_string(),
-                label: step.label.to_string(),
-                action,
-            });
-        }
-        Ok(cascaded)
-    }
 }
 
 impl FormaStacks {
@@ -349,68 +271,6 @@ impl FormaStacks {
         let member = if record.type_name == crate::forma::STACK { "label" } else { "name" };
         let name = record.doc[member].as_str().ok_or_else(|| UnreadableRecord::at(&record, member))?;
         Ok(name.to_owned())
-    }
-}
-
-/// Rejects changes to stacks outside the forma, unless `cascade` allows them.
-pub(crate) fn check_asked_for(cascaded: &[CascadedChange], cascade: bool) -> Result<(), ControlError> {
-    if cascade || cascaded.is_empty() {
-        return Ok(());
-    }
-    let listed: Vec<Json> = cascaded.iter().map(CascadedChange::to_json).collect();
-    let remedy = match count_destructive(cascaded) {
-        0 => "Change them too with --on-dependents cascade.".to_owned(),
-        count => format!(
-            "With --on-dependents cascade, {count} of them would be deleted or replaced, and lose their data. To keep \
-             them, first apply their stacks without the references."
-        ),
-    };
-    let message = format!("{} {remedy}", summary(cascaded));
-    Err(ControlError::new(WireCode::StillReferenced, message)
-        .with_meta(serde_json::json!({ "dependents": listed })))
-}
-
-/// A warning that lists the cascaded changes, if there are any.
-pub(in crate::forma) fn warning(cascaded: &[CascadedChange]) -> Option<Diagnostic> {
-    if cascaded.is_empty() {
-        return None;
-    }
-    let warning = Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::root(), summary(cascaded));
-    let mut warning = warning.hint(match count_destructive(cascaded) {
-        0 => "applying this requires `--on-dependents cascade`".to_owned(),
-        count => format!(
-            "applying this requires `--on-dependents cascade`, which deletes or replaces {count} of them with their data"
-        ),
-    });
-    warning.notes = cascaded.iter().map(CascadedChange::describe).collect();
-    Some(warning)
-}
-
-/// How many of the changes lose an object.
-fn count_destructive(cascaded: &[CascadedChange]) -> usize {
-    let losses = [Action::Delete { replacing: false }, Action::Replace].map(|action| action.name());
-    cascaded.iter().filter(|change| losses.contains(&change.action)).count()
-}
-
-fn summary(cascaded: &[CascadedChange]) -> String {
-    let named: Vec<String> = cascaded.iter().take(10).map(CascadedChange::describe).collect();
-    let more = if cascaded.len() > named.len() { ", …" } else { "" };
-    format!(
-        "{} resource(s) in stacks outside the forma would also change: {}{more}.",
-        cascaded.len(),
-        named.join(", ")
-    )
-}
-
-impl CascadedChange {
-    fn describe(&self) -> String {
-        format!("{} `{}/{}/{}`", self.action, self.stack, self.type_name, self.label)
-    }
-
-    fn to_json(&self) -> Json {
-        serde_json::json!({
-            "stack": self.stack, "type": self.type_name, "label": self.label, "action": self.action,
-        })
     }
 }
 

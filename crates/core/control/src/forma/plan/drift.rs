@@ -3,62 +3,67 @@
 //! A *forma* is a Pkl file that declares stacks, targets and resources. *Drift* is a change to an object that was made
 //! outside Formwork.
 
-use super::forced::Unforced;
-use crate::forma::FormaPlanner;
-
-use crate::deploy::{PreparedPlan, outdated};
-use crate::{ControlError, DriftChange, DriftFound, Principal, ResourceDrift};
+use super::forced::names_in_flags;
+use crate::ControlError;
+use crate::deploy::{DriftChange, DriftFound, GuardContext, Intent, Overwrite, PreparedPlan, ResourceDrift};
+use crate::forma::Rotate;
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Diagnostics, Json, Path, Plan, Row, WireCode, as_text, is_target_stack, same,
+    Diagnostic, DiagnosticCode, Diagnostics, Json, Path, Plan, Row, WireCode, as_text, same,
 };
 use formwork_forma_model::{Forma, stack_id};
-use std::collections::BTreeMap;
 
 /// The most resources for which the message spells out `--force`.
 const MAX_FLAGS: usize = 5;
 
-impl FormaPlanner {
-    /// Fails if the apparent drift may come from another operation that has run since the rows were read.
-    ///
-    /// # Errors
-    /// `OPERATION_IN_PROGRESS` if it still runs, `PLAN_OUTDATED` if it has ended.
-    pub(in crate::forma) async fn check_no_concurrent_operation(
-        &self,
-        p: &Principal,
-        prepared: &PreparedPlan,
-    ) -> Result<(), ControlError> {
-        let planned: BTreeMap<_, _> = prepared.rows.iter().map(|row| (&row.id, row.generation)).collect();
-        self.pipeline.locks.ensure_unlocked(p, &prepared.plan, &prepared.rows).await?;
-        for stack in prepared.plan.stacks.iter().filter(|stack| !is_target_stack(&stack.id)) {
-            let rows = self.reader.rows(&stack.id).await?;
-            if rows.iter().any(|row| planned.get(&row.id).is_some_and(|before| *before != row.generation)) {
-                return Err(outdated("A stack"));
-            }
-        }
-        Ok(())
-    }
+/// The error for an apply that would overwrite drift. It reports each change at its source location.
+pub(super) fn drift_error(forma: &Forma, prepared: &PreparedPlan, unforced: &[&Overwrite]) -> ControlError {
+    error_with_hints(forma, prepared, unforced, |name, edit| format!("{edit}, `--force={name}` overwrites it"))
 }
 
-/// The error for a plan that would overwrite drift. It reports each change at its source location.
-pub(in crate::forma) fn drift_error(
+/// The error for a rollback that would overwrite drift. Its hints suit a command without a source.
+pub(super) fn rollback_drift_error(context: &GuardContext<'_>, unforced: &[&Overwrite]) -> ControlError {
+    if context.intent == Intent::Review {
+        let message = "The rollback would overwrite drift. To submit it anyway, add `--force`.";
+        return ControlError::new(WireCode::Drifted, message);
+    }
+    error_with_hints(&Forma::default(), context.prepared, unforced, |name, _| {
+        format!("`--exclude {name}` keeps the change, `--force={name}` overwrites it")
+    })
+}
+
+/// The error for a rotation that would overwrite drift.
+pub(super) fn rotation_drift_error(request: &Rotate, unforced: &[&Overwrite]) -> ControlError {
+    let labels: Vec<&str> = unforced.iter().map(|overwrite| overwrite.drift.logical_id.as_str()).collect();
+    let message = format!(
+        "The rotation would overwrite the drift of `{}`. Resolve it as `formwork drift` suggests, or run `formwork rotate {} --force`.",
+        labels.join("`, `"),
+        formwork_rules::shell_word(&request.generator)
+    );
+    ControlError::new(WireCode::Drifted, message)
+}
+
+/// An error with a diagnostic for each change. `hint` gets the resource's name, and the edit that would keep the change.
+fn error_with_hints(
     forma: &Forma,
     prepared: &PreparedPlan,
-    unforced: &[Unforced],
+    unforced: &[&Overwrite],
+    hint: fn(&str, &str) -> String,
 ) -> ControlError {
-    let named: Vec<String> = unforced
+    let names = names_in_flags(&forma.resources, &prepared.plan, unforced);
+    let described: Vec<String> = unforced
         .iter()
         .map(|blocked| format!("{} ({})", blocked.drift.logical_id, blocked.drift.resource_type))
         .collect();
-    let flags: Vec<&str> = unforced.iter().map(|blocked| blocked.flag.as_str()).collect();
+    let flags: Vec<String> = names.iter().map(|name| format!("--force={name}")).collect();
     let flags = if flags.len() > MAX_FLAGS { "--force=LABEL for each".to_owned() } else { flags.join(" ") };
     let message = format!(
         "{} resource(s) changed since they were last applied: {}. Copy the changes into the forma, or \
          overwrite them with {flags}.",
-        named.len(),
-        named.join(", "),
+        described.len(),
+        described.join(", "),
     );
     let mut found = Diagnostics::default();
-    for Unforced { drift, flag } in unforced {
+    for (Overwrite { drift, .. }, name) in unforced.iter().zip(&names) {
         let at = declared_at(forma, &prepared.plan, &prepared.rows, drift);
         for (path, message) in drift_messages(drift) {
             let is_omitted = path.is_some_and(|path| is_unset(&prepared.rows, drift, path));
@@ -66,14 +71,14 @@ pub(in crate::forma) fn drift_error(
             let place = forma.source_map.place(&path);
             let error = Diagnostic::error(DiagnosticCode::Drifted, path, message).at(place);
             // Only the client has the source, and can tell whether `drift --absorb` could make the edit.
-            let keep = if prepared.plan.is_group(&drift.resource_type) {
+            let edit = if prepared.plan.is_group(&drift.resource_type) {
                 "an edit of the module's inputs keeps the change"
             } else if is_omitted {
                 "setting the value in the forma keeps it, `ignoreChanges` leaves it to others"
             } else {
                 "an edit of the forma keeps the change"
             };
-            found.push(error.hint(format!("{keep}, `{flag}` overwrites it")));
+            found.push(error.hint(hint(name, edit)));
         }
     }
     ControlError::new(WireCode::Drifted, message).with_diagnostics(found.errors().cloned())

@@ -8,14 +8,16 @@
 
 mod adoption;
 pub(crate) mod api_versions;
-pub(super) mod apply_checks;
 pub(crate) mod cascade;
+pub(crate) mod checks;
+pub(crate) mod command;
 mod comparison;
 mod create_options;
-pub(super) mod drift;
+mod desired_state;
+mod drift;
 mod exclusion;
 mod failed_outputs;
-pub(super) mod forced;
+mod forced;
 pub(super) mod former_rows;
 pub(super) mod left_behind;
 pub(super) mod losses;
@@ -24,16 +26,17 @@ mod moved_away;
 mod moves;
 mod notes;
 mod patch;
-mod process_state;
+mod restorable;
 pub(super) mod safeguards;
 mod selection;
 mod shared_targets;
+mod source_rows;
 mod targets;
 mod validate;
 mod whole_numbers;
 
 use super::effects::PolicyEdits;
-use super::generators::{self, Rotations};
+use super::generators::Rotations;
 use super::objects::requests;
 use super::stacks::settings::{self, SettingChange};
 use super::stacks::{NamedStack, RecordChanges};
@@ -44,26 +47,27 @@ use crate::access::stacks::{PLAN, stack_request};
 use crate::deploy::observe::relocation::{RelocationReads, Relocations};
 use crate::deploy::{
     AssessRequest, AssessedPlan, Clearance, Consultation, Consulted, Intent, PreparedPlan, Purpose,
-    ShownPlan, each_ref,
+    RequestScope, ShownPlan, each_ref,
 };
 use crate::{
     AffectedStacks, ApplyForma, ControlError, DeniedAction, PlanChange, Principal, RefreshReport,
     ResourceDrift, access,
 };
-use apply_checks::ApplyChecks;
-use cascade::{Cascade, RequestScope};
+use cascade::Cascade;
+use checks::CommandChecks;
+use command::{Apply, Command};
 use exclusion::Exclusion;
-use forced::Forced;
 use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{
     Action, Catalog as _, Desired, Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, ErrorCode,
-    Failure, Mode, Observation, OnFailure, OperationKind, Plan, PlanHash, ProjectId, RefTarget, Row, RowId,
+    Failure, Mode, Observation, OperationKind, Plan, PlanHash, ProjectId, RefTarget, Row, RowId,
     StackId, StackKey, TARGET_STACK, is_target_stack, target_stack,
 };
 use formwork_engine::progress::{self, Phase};
 use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
 use formwork_planner::{Imports, KnownStacks, PlanOutput, PlanRequest, plan};
 use misspelt_stacks::StackLabels;
+use source_rows::SourceRows;
 use targets::{TargetReplacements, mark, still_replaced};
 
 use futures_util::future::BoxFuture;
@@ -169,6 +173,9 @@ pub(crate) struct FormaPlanInput {
     pub(crate) consultation: Consultation,
     pub(crate) exclusion: Exclusion,
     pub(crate) rotations: Rotations,
+    /// The stacks and targets that the request names.
+    pub(crate) scope: RequestScope,
+    pub(crate) sources: SourceRows,
     /// For a restore: the differences between the stored rows and those that it is planned from.
     pub(crate) view: Option<super::restore::RowView>,
 }
@@ -186,6 +193,8 @@ impl FormaPlanInput {
             consultation: Consultation::default(),
             exclusion: Exclusion::default(),
             rotations: Rotations::default(),
+            scope: RequestScope::default(),
+            sources: SourceRows::default(),
             view: None,
         }
     }
@@ -275,13 +284,13 @@ impl FormaPlanner {
         p: &Clearance,
         project: &ProjectId,
         request: &'a ApplyForma,
-    ) -> Result<(PreparedPlan, ApplyChecks<'a>), ControlError> {
+    ) -> Result<(PreparedPlan, CommandChecks<'a>), ControlError> {
         let _phase = progress::enter(Phase::Planning);
         // Taken before `--only` narrows the forma, so that changes to its other stacks are not cascades.
-        let mut named = RequestScope::of(&request.forma, project);
+        let mut scope = scope_of(&request.forma, project);
         validate::check_no_repetition(&request.forma)?;
         let renames = self.stacks.renames(p, project, request).await?;
-        named.stacks.extend(renames.iter().map(|rename| rename.from.id.clone()));
+        scope.stacks.extend(renames.iter().map(|rename| rename.from.id.clone()));
         // From here on, `request` has only the resources of `--only`, and `whole` has all.
         let whole = request;
         let narrowed = selection::narrowed(&request.forma, &request.options.decisions)?;
@@ -313,7 +322,7 @@ impl FormaPlanner {
         let doubtful = self.stacks.add_emptied(request, &stacks, &mut desired).await?;
         let replacements = self.prepare_targets(&request.forma, &mut desired, targets).await?;
         // Load the rows, pair them with the declarations, and read their objects.
-        let mut input = FormaPlanInput::new(desired);
+        let mut input = FormaPlanInput { scope, ..FormaPlanInput::new(desired) };
         input.consultation = self.consultation(p, project, whole);
         self.allow_moves(p, request, &stacks, &mut input).await?;
         warnings.extend(super::stacks::stack_alias::check_origins(request, &renames)?);
@@ -342,66 +351,53 @@ impl FormaPlanner {
         if is_whole && instances.is_empty() {
             Box::pin(self.add_due_rotations(p, &mut input, self.stacks.clock.now())).await?;
         }
-        // Plan, add the cascade, and check the complete plan.
-        let mut planning = self.plan_adopting_found(p, &mut input).await?;
-        self.check_replacements_portable(p, &request.forma, &replacements, &planning.plan, &input.rows)
-            .await?;
-        planning = self.without_unchanged_targets(p, &mut input, planning).await?;
-        planning = self.with_cascade(p, &mut input, planning, request.on_failure).await?;
-        named.followers.clone_from(&input.rotations.followers);
+        // Plan, and check the complete plan against the forma.
+        let apply = Apply { request: whole, selected: Arc::clone(&request.forma), replacements };
+        let mut planned = self.plan_desired(p, input, Command::Apply(apply)).await?;
+        let input = &planned.input;
+        let plan = &mut planned.output.plan;
         if !instances.is_empty() {
-            adoption::check_no_writes(&planning.plan)?;
+            adoption::check_no_writes(plan)?;
         }
-        super::lookups::check_undisturbed(&request.forma, &planning.plan)?;
-        super::lookups::check_no_loss_by_guess(&request.forma, &planning.plan, &input.rows)?;
-        super::lookups::check_no_loss_by_sight(&request.forma, &planning.plan, &input.rows)?;
-        self.stacks.check_computable_outputs(p, &whole.forma, &planning.plan).await?;
-        self.check_accepted(p, &input.desired, &planning.plan).await?;
-        requests::hand_over(&input.desired, &planning.plan, &mut planning.secrets)?;
-        let forced = Forced::of(whole, &planning.plan)?;
-        let adopt_unchanged = forced.adopt_unchanged(&input.desired);
-        let FormaPlanInput { mut rows, observed, exclusion, mut consultation, relocations, .. } = input;
-        // The safety checks must see the excluded rows too.
-        rows.extend(exclusion.into_rows());
+        super::lookups::check_undisturbed(&request.forma, plan)?;
+        super::lookups::check_no_loss_by_guess(&request.forma, plan, &input.rows)?;
+        super::lookups::check_no_loss_by_sight(&request.forma, plan, &input.rows)?;
+        self.stacks.check_computable_outputs(p, &whole.forma, plan).await?;
+        requests::hand_over(&input.desired, plan, &mut planned.output.secrets)?;
+        let adopt_unchanged = forced::adopt_unchanged(&whole.forma, &planned.consent, &input.desired);
         // Add the changes to the records of stacks and policies, which have no steps.
-        let mut changes = self.stacks.records_for(project, request, &stacks, &planning.plan).await?;
-        warnings
-            .extend(self.stacks.follow_renames(p, &renames, &stacks, &planning.plan, &mut changes).await?);
+        let mut changes = self.stacks.records_for(project, request, &stacks, plan).await?;
+        warnings.extend(self.stacks.follow_renames(p, &renames, &stacks, plan, &mut changes).await?);
         let RecordChanges { writes: records, mut settings } = changes;
         warnings.extend(self.stacks.overdue_stacks(project, &request.forma, &stacks, &settings).await?);
         warnings.extend(self.stacks.earlier_versions(project, &stacks).await?);
         warnings.extend(super::stacks::paused::warnings(&request.forma, &stacks));
         // A takeover has no step, and a review needs a change.
-        if self.pipeline.approvals.guards_takeover(&planning.plan, &relocations.places).await? {
-            settings.extend(SettingChange::of_takeovers(&planning.plan, &relocations.places));
+        if self.pipeline.approvals.guards_takeover(plan, &input.relocations.places).await? {
+            settings.extend(SettingChange::of_takeovers(plan, &input.relocations.places));
         }
-        settings::attach(&mut planning.plan, settings);
-        warnings.extend(self.stacks.emptied_stacks(request, &stacks, &doubtful, &planning.plan).await?);
-        warnings.extend(self.stacks.left_by_apply(p, whole, &planning.plan).await?);
-        planning.plan.restore = request.options.restores.then_some(RestoreRole::Apply);
-        let mut prepared = self.pipeline.assessor.prepare(planning, rows).await?;
-        self.pipeline.observer.report_unread(&mut consultation, &mut prepared).await?;
-        // Cache the providers' answers for the apply of this plan.
-        self.pipeline.consultant.keep_reads(p, prepared.hash, consultation);
-        let mut prepared =
-            PreparedPlan { observed, records, known_places: relocations.places, adopt_unchanged, ..prepared };
-        prepared.target_consent = target_consent(whole);
-        Ok((
-            prepared,
-            ApplyChecks { planner: self, request: whole, narrowed, scope: named, forced, warnings },
-        ))
+        settings::attach(plan, settings);
+        warnings.extend(self.stacks.emptied_stacks(request, &stacks, &doubtful, plan).await?);
+        warnings.extend(self.stacks.left_by_apply(p, whole, plan).await?);
+        plan.restore = request.options.restores.then_some(RestoreRole::Apply);
+        let (prepared, checks) = self.prepare(p, planned, warnings).await?;
+        let target_consent = target_consent(whole);
+        Ok((PreparedPlan { records, adopt_unchanged, target_consent, ..prepared }, checks))
     }
 
-    /// Plans again without the targets' stack if the full plan changes no target after all.
-    async fn without_unchanged_targets(
+    /// The first plan of an apply. It adopts discovered objects, and has the targets' stack only if a target changes.
+    async fn plan_declared(
         &self,
         p: &Clearance,
         input: &mut FormaPlanInput,
-        planning: PlanOutput,
+        apply: &Apply<'_>,
     ) -> Result<PlanOutput, ControlError> {
+        let output = self.plan_adopting_found(p, input).await?;
+        self.check_replacements_portable(p, &apply.selected, &apply.replacements, &output.plan, &input.rows)
+            .await?;
         let has_targets = input.desired.stacks.iter().any(|stack| is_target_stack(&stack.id));
-        if !has_targets || changes_targets(&planning.plan) {
-            return Ok(planning);
+        if !has_targets || changes_targets(&output.plan) {
+            return Ok(output);
         }
         input.desired.stacks.retain(|stack| !is_target_stack(&stack.id));
         self.load(p, input).await?;
@@ -445,31 +441,13 @@ impl FormaPlanner {
         planned.is_ok_and(|planning| !changes_targets(&planning.plan))
     }
 
-    /// Plans again until the plan includes every cascaded update and deletion.
-    pub(crate) async fn with_cascade(
-        &self,
-        p: &Clearance,
-        input: &mut FormaPlanInput,
-        mut planning: PlanOutput,
-        on_failure: OnFailure,
-    ) -> Result<PlanOutput, ControlError> {
-        input.exclusion.check_unaffected(&planning.plan)?;
-        while self.extend(p, input, &planning.plan, on_failure).await? {
-            self.load(p, input).await?;
-            planning = self.consulted_plan(p, input).await?;
-            input.exclusion.check_unaffected(&planning.plan)?;
-        }
-        generators::check(input, &mut planning, &self.catalog)?;
-        Ok(planning)
-    }
-
     /// Plans without consulting providers. The result shows the order of steps and must not be applied.
     pub(crate) fn forma_plan(&self, input: &FormaPlanInput) -> Result<PlanOutput, ControlError> {
         plan(&input.request(self)).map_err(|found| safeguards::unplannable(&found))
     }
 
     /// Plans with the opinions of providers. Their responses are cached for the next plan of the same input.
-    pub(crate) async fn consulted_plan(
+    pub(in crate::forma) async fn consulted_plan(
         &self,
         p: &Clearance,
         input: &mut FormaPlanInput,
@@ -513,6 +491,9 @@ impl FormaPlanner {
     }
 
     /// The rows of the desired stacks and of the stacks that they refer to, and the names of the latter.
+    ///
+    /// # Errors
+    /// `PLAN_OUTDATED` if a declaration was rebuilt from another revision of one; the store fails.
     pub(super) async fn stored_rows(
         &self,
         input: &FormaPlanInput,
@@ -529,6 +510,7 @@ impl FormaPlanner {
             // Most formae have one stack, whose rows need not be moved.
             if rows.is_empty() { rows = more } else { rows.extend(more) }
         }
+        input.sources.check_unchanged(&rows)?;
         input.exclusion.set_aside(&mut rows);
         if let Some(view) = &input.view {
             view.adjust(&mut rows);
@@ -629,6 +611,15 @@ impl FormaPlanner {
         let labels = StackLabels { declared: BTreeSet::new(), referred };
         self.stacks.suggest_stacks(p, project, labels, &mut error.diagnostics).await?;
         Err(error)
+    }
+}
+
+/// The stacks and targets that a forma names.
+fn scope_of(forma: &Forma, project: &ProjectId) -> RequestScope {
+    RequestScope {
+        stacks: stack_labels(forma).iter().map(|label| stack_id(project, label)).collect(),
+        targets: forma.targets.iter().map(|target| target.label.to_string()).collect(),
+        followers: BTreeSet::new(),
     }
 }
 

@@ -45,7 +45,7 @@ impl FormaPlanner {
         &self,
         input: &mut FormaPlanInput,
     ) -> Result<Vec<Diagnostic>, ControlError> {
-        let FormaPlanInput { desired, rows, observed, imports, relocations, .. } = input;
+        let FormaPlanInput { desired, rows, observed, imports, relocations, sources, .. } = input;
         let mut known = Rows::new();
         let mut warnings = Vec::new();
         // The row of each resource, also under the label and stack that it moves to.
@@ -71,6 +71,10 @@ impl FormaPlanner {
                     }),
                 };
                 let Some(row) = row else { continue };
+                // The row of an import is not stored yet.
+                if imports.is_empty() {
+                    sources.add([row]);
+                }
                 let before = expression(&self.stacks.properties_of(&desired.project, row, &mut known).await?);
                 // A patch adds to the options, as it does to every list.
                 let mut lifecycle = self.stacks.lifecycle_of(&desired.project, row, &mut known).await?;

@@ -3,7 +3,6 @@
 //! With the same source and the same variables, an object named `db-3.0` would otherwise be replaced by `db-3`. The server
 //! sees only the evaluated forma, so it goes by the values that the plan changes, and by the variables in the history.
 
-use super::forced::Forced;
 use super::losses::{ValueSources, destroying_steps, is_removal};
 use super::stack_labels;
 use crate::deploy::history::{HistorySubject, read_entry};
@@ -71,18 +70,20 @@ impl FormaStacks {
     pub(in crate::forma) async fn losses_by_numbers(
         &self,
         numbers: &[WholeNumber<'_>],
+        forma: &Forma,
         prepared: &PreparedPlan,
         changes: &[PlanChange],
-        forced: &Forced<'_>,
     ) -> Result<Option<ControlError>, ControlError> {
         let plan = &*prepared.plan;
         let mut destroying = destroying_steps(plan, changes);
-        destroying.retain(|step| !forced.replaces(&key_of(step)));
+        let consent = prepared.overwrite_consent.as_ref();
+        let is_asked_for = |step: &Step| consent.is_some_and(|consent| consent.replaced.contains(&key_of(step)));
+        destroying.retain(|step| !is_asked_for(step));
         if destroying.is_empty() {
             return Ok(None);
         }
         let declared: BTreeSet<_> =
-            stack_labels(forced.forma()).iter().map(|label| stack_id(&plan.project, label)).collect();
+            stack_labels(forma).iter().map(|label| stack_id(&plan.project, label)).collect();
         let mut recorded = BTreeMap::new();
         for stack in plan.stacks.iter().filter(|stack| declared.contains(&stack.id)) {
             recorded.insert(&stack.id, self.last_variables(&plan.project, &stack.key.name).await?);
@@ -99,7 +100,7 @@ impl FormaStacks {
             for cause in sources.behind(vec![&step.row]) {
                 let row = cause.row.existing().and_then(|id| rows.get(id));
                 if let Some(row) = row
-                    && !forced.replaces(&key_of(cause))
+                    && !is_asked_for(cause)
                 {
                     add_changed_texts(cause, row, &creates, &mut texts);
                 }

@@ -7,30 +7,25 @@ use super::change::RestoreAction;
 use super::refusals::{refuse, refuse_as, refuse_with};
 use super::survey::{Survey, UNCONFIRMED};
 use super::{RestoreDeletes, limits};
-use crate::deploy::{Assessment, FrontEndChecks, GuardContext, Intent, key_of};
+use crate::deploy::{Assessment, GuardContext, Intent, key_of};
 use crate::forma::plan::FormaPlanInput;
 use crate::{ControlError, TypeCatalog};
-use async_trait::async_trait;
 use formwork_core_model::group::{GroupChanges, InnerAction};
 use formwork_core_model::{
     Action, Diagnostic, DiagnosticCode, ErrorCode, Observation, Path, Plan, RowId, Step,
 };
 
-/// The checks that need the findings of the guards.
-pub(super) struct RestoreChecks<'a>(pub(super) &'a Survey);
-
-#[async_trait]
-impl FrontEndChecks for RestoreChecks<'_> {
+impl Survey {
     /// Refuses the resources whose drift the restore would overwrite, and deletes of objects with unmanaged contents.
-    async fn check_request(
+    pub(in crate::forma) async fn check_nothing_lost(
         &self,
         context: &GuardContext<'_>,
-        assessment: &mut Assessment,
+        assessment: &Assessment,
     ) -> Result<(), ControlError> {
         let overwrites = context.overwrites().await?;
         let mut reasons = Vec::new();
         for step in &context.plan.steps {
-            let Some(change) = step.row.existing().and_then(|row| self.0.changes.get(row)) else { continue };
+            let Some(change) = step.row.existing().and_then(|row| self.changes.get(row)) else { continue };
             let row = &change.now;
             // A failed write may have left its values behind, which look like drift. The drift check recognises them
             // only for an object that never became ready.
@@ -50,9 +45,7 @@ impl FrontEndChecks for RestoreChecks<'_> {
         });
         refuse_with(refusals.collect())
     }
-}
 
-impl Survey {
     /// Refuses the resources that could not be read. If their target is to be returned, that stays first: the apply may have
     /// replaced credentials which have ended since.
     pub(super) fn check_all_read(&self, input: &FormaPlanInput) -> Result<(), ControlError> {

@@ -3,7 +3,7 @@
 //! A *restore* is the operation that undoes a failed apply. The plan of the apply warns of each such step.
 
 use super::defaults::{Overridden, overridden};
-use super::survey::stack_name;
+use crate::deploy::stack_name;
 use crate::TypeCatalog;
 use crate::deploy::PreparedPlan;
 use crate::forma::state::from_rows::by_id;

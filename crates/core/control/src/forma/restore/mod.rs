@@ -19,13 +19,14 @@ mod secrets;
 mod survey;
 mod view;
 
+pub(super) use survey::Survey;
 pub(super) use view::RowView;
 
 use super::{FormaPlanner, FormaStacks};
 use crate::attendance::Attendance;
 use crate::deploy::history::{HistorySubject, read_entry};
 use crate::deploy::restore::{GIVEN_UP, ReportDoc, RestoreNote, close, succeeded_steps};
-use crate::deploy::{Effects, Pipeline, Purpose};
+use crate::deploy::{Effects, Pipeline, Purpose, stack_name};
 use crate::engine::RunningOperations;
 use crate::services::Services;
 use crate::{
@@ -203,7 +204,7 @@ impl Restorer {
                 plan.steps.iter().filter(|step| limits::destroys(&plan, step) && !done.contains(&step.id))
             {
                 pending.deletes.push(RollbackDelete {
-                    stack: survey::stack_name(&plan, &step.stack).into(),
+                    stack: stack_name(&plan, &step.stack).into(),
                     type_name: step.type_name.clone(),
                     label: step.label.clone(),
                     native_id: match (&step.action, &step.guard) {
@@ -320,7 +321,7 @@ impl Restorer {
             let total = self.reader.operations(stack, 0, 0).await?.total;
             let latest = self.reader.operations(stack, 1, total.saturating_sub(1)).await?.items.pop();
             if latest.is_some_and(|latest| latest.id != *apply) {
-                let name = survey::stack_name(plan, stack);
+                let name = stack_name(plan, stack);
                 return Ok(Some(format!("another operation has changed the stack `{name}` since")));
             }
         }

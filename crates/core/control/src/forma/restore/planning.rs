@@ -6,20 +6,20 @@
 
 use super::arming::RestoreInputs;
 use super::change::{ChangedResource, RestoreAction};
-use super::checks::RestoreChecks;
 use super::defaults::overridden;
 use super::limits::gains_safeguard;
 use super::refusals::refuse;
 use super::secrets::{is_unchanged, kept_paths, own_secrets, with_secrets};
-use super::survey::{Survey, stack_name};
+use super::survey::Survey;
 use super::view::{Address, mask_of};
 use super::{Restorer, RowView};
 use crate::ControlError;
 use crate::deploy::approval::changes_state;
-use crate::deploy::kept_safeguards::keep_safeguards;
 use crate::deploy::restore::{ReportDoc, ReportEntry, RestoreOutcome, RestoredResource, close, note_removal};
-use crate::deploy::{AssessRequest, Clearance, Intent, NewOperation, PreparedPlan};
+use crate::deploy::{AssessRequest, Clearance, Intent, NewOperation, PreparedPlan, stack_name};
 use crate::forma::plan::FormaPlanInput;
+use crate::forma::plan::checks::CommandChecks;
+use crate::forma::plan::command::Command;
 use crate::forma::rollback::{PresentSecrets, Undone, lost_secret};
 use crate::forma::start::record_conflict;
 use crate::forma::state::from_rows::{by_id, without_former_references};
@@ -63,18 +63,18 @@ impl Restorer {
         } else {
             None
         };
-        let report = report(survey, &declarations, prepared.as_ref().map(|prepared| &*prepared.plan));
+        let report = report(survey, &declarations, prepared.as_ref().map(|(prepared, _)| &*prepared.plan));
         let reinstates =
             survey.changes.values().any(|change| !change.is_staying() && change.reinstatement().is_some());
         // Giving a row its replaced object back needs an operation, even if no step has anything to do.
-        let Some(mut prepared) = prepared.filter(|prepared| reinstates || !prepared.plan.is_no_op()) else {
+        let Some((mut prepared, checks)) = prepared.filter(|(prepared, _)| reinstates || !prepared.plan.is_no_op()) else {
             return close(&*self.store, &survey.apply, &report, records).await;
         };
         records.push(note_removal(&survey.apply));
         prepared.records = records;
         let stack = prepared.plan.stacks.first().map_or_else(|| "".into(), |stack| stack.id.clone());
         let request = AssessRequest { clearance: p, options: &inputs.options, intent: Intent::Run };
-        let mut assessed = self.pipeline.assessor.assess(prepared, request, &RestoreChecks(survey)).await?;
+        let mut assessed = self.pipeline.assessor.assess(prepared, request, &checks).await?;
         assessed.add_report(&survey.apply, report);
         let operation = NewOperation {
             id: restore_id(&survey.apply),
@@ -224,12 +224,12 @@ impl Restorer {
     }
 
     /// Plans the restore from the earlier declarations, and checks that plan.
-    async fn prepare(
-        &self,
+    async fn prepare<'a>(
+        &'a self,
         p: &Clearance,
-        survey: &Survey,
+        survey: &'a Survey,
         declarations: &[Declaration],
-    ) -> Result<PreparedPlan, ControlError> {
+    ) -> Result<(PreparedPlan, CommandChecks<'a>), ControlError> {
         let mut input = FormaPlanInput::new(desired(survey, declarations));
         input.consultation = self.pipeline.consultant.consultation(p, None);
         input.consultation.opinions.ignores_dry_runs = true;
@@ -239,6 +239,7 @@ impl Restorer {
         for (id, change) in survey.changes.iter().filter(|(_, change)| !change.is_staying()) {
             let deleted = if change.is_losing_object() { change.replacements.clone() } else { Vec::new() };
             view.changed.insert(id.clone(), deleted);
+            input.sources.add([&change.now]);
             view.reinstated.extend(change.reinstatement().map(|object| (id.clone(), object)));
             input.relocations.names_stacks |=
                 change.then.as_ref().is_some_and(|then| then.stack != change.now.stack);
@@ -258,23 +259,20 @@ impl Restorer {
         survey.check_all_read(&input)?;
         let matched = matched_rows(&input.request(&self.planner));
         check_rows_matched(&input, declarations, &matched)?;
-        // A restore never lifts a safeguard such as `protect`.
-        keep_safeguards(&mut input.desired, &input.rows, matched, &self.catalog, |_, _| false);
-        let mut planning = self.planner.consulted_plan(p, &mut input).await?;
-        let view = input.view.take().unwrap_or_default();
-        view.unmask(&mut planning.plan);
-        survey.check_harmless(&planning.plan, &self.catalog)?;
-        self.planner.check_accepted(p, &input.desired, &planning.plan).await?;
+        let mut planned = self.planner.plan_desired(p, input, Command::Restore(survey)).await?;
+        let plan = &mut planned.output.plan;
+        let view = planned.input.view.take().unwrap_or_default();
+        view.unmask(plan);
+        survey.check_harmless(plan, &self.catalog)?;
 
         // The guards and the engine get the whole rows.
-        let (mut rows, _) = self.planner.stored_rows(&input).await?;
+        let (mut rows, _) = self.planner.stored_rows(&planned.input).await?;
         view.reinstate(&mut rows);
-        planning.plan.restore =
-            Some(RestoreRole::Restore { reinstated: view.reinstated.into_values().collect() });
-        keep_unchanged_outputs(&survey.plan, &mut planning.plan);
-        name_hooks_again(&mut planning.plan, &*self.catalog, &rows, &BTreeMap::new());
-        let prepared = self.pipeline.assessor.prepare(planning, rows).await?;
-        Ok(PreparedPlan { observed: input.observed, known_places: input.relocations.places, ..prepared })
+        plan.restore = Some(RestoreRole::Restore { reinstated: view.reinstated.into_values().collect() });
+        keep_unchanged_outputs(&survey.plan, plan);
+        name_hooks_again(plan, &*self.catalog, &rows, &BTreeMap::new());
+        planned.input.rows = rows;
+        self.planner.prepare(p, planned, Vec::new()).await
     }
 }
 

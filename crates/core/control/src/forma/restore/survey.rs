@@ -9,6 +9,7 @@ use super::{RestoreDeletes, Restorer, limits};
 use crate::deploy::approval::changes_state;
 use crate::deploy::history::{EarlierRows, HistorySubject, read_entry};
 use crate::deploy::restore::succeeded_steps;
+use crate::deploy::stack_name;
 use crate::deploy::takeover::Takeover;
 use crate::{ControlError, RollbackDelete};
 use formwork_core_model::restore::{LastSteps, Reinstatement};
@@ -24,7 +25,7 @@ use std::sync::Arc;
 pub(super) const UNCONFIRMED: &str = "the apply was interrupted, and nobody has confirmed this delete";
 
 /// The resources that a failed apply has changed.
-pub(super) struct Survey {
+pub(crate) struct Survey {
     pub(super) apply: OperationId,
     /// The apply's plan.
     pub(super) plan: Arc<Plan>,
@@ -384,7 +385,3 @@ pub(super) fn is_past_return(plan: &Plan, journal: &[JournalEntry]) -> bool {
     plan.steps.iter().filter(is_needed).all(|step| last.contains(step) || succeeded.contains(&step.id))
 }
 
-/// The name of one of a plan's stacks.
-pub(super) fn stack_name<'p>(plan: &'p Plan, stack: &StackId) -> &'p str {
-    plan.stacks.iter().find(|planned| planned.id == *stack).map_or("", |planned| &planned.key.name)
-}

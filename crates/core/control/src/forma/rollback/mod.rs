@@ -4,7 +4,6 @@
 //!
 //! A *row* is the stored state of one resource.
 
-mod checks;
 mod former_labels;
 mod past;
 mod references;
@@ -14,23 +13,23 @@ pub(super) use past::Undone;
 pub(super) use secrets::{PresentSecrets, lost_secret};
 
 use super::plan::FormaPlanInput;
+use super::plan::checks::CommandChecks;
+use super::plan::command::Command;
 use super::stacks::{NamedStack, StackDoc};
 use super::start::show_or_start;
 use super::state::address::{Address, find};
 use super::state::from_rows::by_id;
-use super::{Formae, Origin};
+use super::{FormaPlanner, Formae, Origin};
 use crate::access::stacks::APPLY;
-use crate::deploy::kept_safeguards::keep_safeguards;
 use crate::deploy::{AssessRequest, Clearance, Effect, Intent, PreparedPlan, Purpose, retry_if_outdated};
 use crate::{AppliedForma, ControlError, Principal, RequestOptions};
-use checks::RollBackChecks;
 use formwork_core_model::{
     Action, Catalog as _, DeletionPolicy, Desired, Diagnostic, DiagnosticCode, ErrorCode, Matching, Mode,
-    OnFailure, OperationId, OperationKind, Ownership, Path, Plan, PlanOverrides, ProjectId, ResourceDesired,
+    OperationId, OperationKind, Ownership, Path, Plan, PlanOverrides, ProjectId, ResourceDesired,
     Row, RowId, StackDesired, StackKey, stricter,
 };
 use formwork_forma_model::Annotations;
-use formwork_planner::{PlanOutput, can_rename, matched_rows};
+use formwork_planner::{PlanOutput, can_rename};
 use formwork_rules::shell_word;
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
@@ -98,7 +97,7 @@ impl Formae {
         p: &Clearance,
         project: &ProjectId,
         request: &'a RollBack,
-    ) -> Result<(PreparedPlan, RollBackChecks<'a>), ControlError> {
+    ) -> Result<(PreparedPlan, CommandChecks<'a>), ControlError> {
         let origin = Origin::of(&request.options);
         let stack = self.stacks.known_stack(project, &request.stack).await?;
         self.pipeline.versions.follow([stack.id.clone()].into()).await?;
@@ -136,47 +135,18 @@ impl Formae {
             FormaPlanInput::new(Desired { project: project.clone(), stacks, source_map: Arc::default() });
         input.consultation = self.pipeline.consultant.consultation(p, request.options.plan_hash);
         input.exclusion.unread = excluded;
+        input.scope.stacks.insert(stack.id.clone());
+        input.sources.add_whole_stack(&stack.id, &now);
         self.planner.load(p, &mut input).await?;
-        check_stack_unchanged(&now, &input.rows, &stack)?;
         references::check_references(&input)?;
-        let matched = matched_rows(&input.request(&self.planner));
-        // A rollback never lifts a safeguard such as `protect`.
-        keep_safeguards(&mut input.desired, &input.rows, matched, &self.catalog, |_, _| false);
-        let planning = self.plan_around_excluded(p, &mut input).await?;
-        let planning = self.planner.with_cascade(p, &mut input, planning, OnFailure::Continue).await?;
-        self.planner.check_accepted(p, &input.desired, &planning.plan).await?;
-        let prepared = self.pipeline.assessor.prepare(planning, input.rows).await?;
-        self.pipeline.consultant.keep_reads(p, prepared.hash, input.consultation);
-        let mut prepared = PreparedPlan {
-            observed: input.observed,
-            records,
-            known_places: input.relocations.places,
-            ..prepared
-        };
-        prepared.notes.rollback_to = Some(request.to.clone());
-        Ok((prepared, RollBackChecks { planner: &self.planner, request, stack: stack.id, warnings }))
-    }
-
-    /// Plans without reading the excluded resources. One that must follow a changed reference is read after all, so that
-    /// its drift is not overwritten unseen.
-    async fn plan_around_excluded(
-        &self,
-        p: &Clearance,
-        input: &mut FormaPlanInput,
-    ) -> Result<PlanOutput, ControlError> {
-        let excluded = input.exclusion.unread.clone();
-        loop {
-            let planning = self.planner.consulted_plan(p, input).await?;
-            check_not_replaced(&planning.plan, &excluded)?;
-            let mut must_read = false;
-            for step in planning.plan.steps.iter().filter(|step| step.action == Action::Update) {
-                must_read |= step.row.existing().is_some_and(|row| input.exclusion.unread.remove(row));
-            }
-            if !must_read {
-                return Ok(planning);
-            }
-            self.planner.load(p, input).await?;
+        let planned = self.planner.plan_desired(p, input, Command::RollBack(request)).await?;
+        if !planned.output.plan.is_no_op() {
+            warnings.push(source_differs(request));
         }
+        let (mut prepared, checks) = self.planner.prepare(p, planned, warnings).await?;
+        prepared.records = records;
+        prepared.notes.rollback_to = Some(request.to.clone());
+        Ok((prepared, checks))
     }
 
     /// The declarations of the resources that stay as they are, and the earlier ones of the others.
@@ -222,6 +192,30 @@ impl Formae {
         resources
             .sort_by(|a, b| (&a.type_name, &a.label, &a.target).cmp(&(&b.type_name, &b.label, &b.target)));
         Ok(resources)
+    }
+}
+
+impl FormaPlanner {
+    /// Plans without reading the excluded resources. One that must follow a changed reference is read after all, so that
+    /// its drift is not overwritten unseen.
+    pub(in crate::forma) async fn plan_around_excluded(
+        &self,
+        p: &Clearance,
+        input: &mut FormaPlanInput,
+    ) -> Result<PlanOutput, ControlError> {
+        let excluded = input.exclusion.unread.clone();
+        loop {
+            let planning = self.consulted_plan(p, input).await?;
+            check_not_replaced(&planning.plan, &excluded)?;
+            let mut must_read = false;
+            for step in planning.plan.steps.iter().filter(|step| step.action == Action::Update) {
+                must_read |= step.row.existing().is_some_and(|row| input.exclusion.unread.remove(row));
+            }
+            if !must_read {
+                return Ok(planning);
+            }
+            self.load(p, input).await?;
+        }
     }
 }
 
@@ -301,11 +295,17 @@ fn check_not_replaced(plan: &Plan, excluded: &BTreeSet<RowId>) -> Result<(), Con
     }
 }
 
-/// Fails if an operation has changed the stack since its earlier state was worked out.
-fn check_stack_unchanged(before: &[Row], loaded: &[Row], stack: &NamedStack) -> Result<(), ControlError> {
-    let own = loaded.iter().filter(|row| row.stack == stack.id);
-    if own.map(|row| (&row.id, row.revision)).eq(before.iter().map(|row| (&row.id, row.revision))) {
-        return Ok(());
-    }
-    Err(crate::deploy::outdated("The stack"))
+/// The warning that the next apply of the unchanged source undoes the rollback.
+fn source_differs(request: &RollBack) -> Diagnostic {
+    let message = format!(
+        "After this rollback, the source of `{}` differs from its resources, and the next apply undoes the rollback",
+        request.stack
+    );
+    let hint = format!(
+        "change the source too; `formwork history {}` shows the commit of that operation",
+        request.to
+    );
+    Diagnostic::warning(DiagnosticCode::InvalidValue, Path::root(), message)
+        .refined(ErrorCode::SourceDiffers)
+        .hint(hint)
 }

@@ -4,21 +4,17 @@
 //! stored state of one resource.
 
 use crate::access::stacks::APPLY;
-use crate::deploy::{
-    AssessRequest, Assessment, Clearance, Effect, FrontEndChecks, GuardContext, Intent, PreparedPlan,
-    Purpose, retry_if_outdated,
-};
+use crate::deploy::{AssessRequest, Clearance, Effect, Intent, PreparedPlan, Purpose, retry_if_outdated};
+use crate::forma::Formae;
 use crate::forma::plan::FormaPlanInput;
-use crate::forma::plan::forced::Forced;
-use crate::forma::stacks::NamedStack;
-use crate::forma::start::{labels_of, show_or_start};
+use crate::forma::plan::checks::CommandChecks;
+use crate::forma::plan::command::Command;
+use crate::forma::start::show_or_start;
 use crate::forma::state::address::{Address, find};
-use crate::forma::{FormaPlanner, Formae, Origin};
 use crate::query::Query;
-use crate::{AppliedForma, ApplyForma, ControlError, Principal, RequestOptions};
-use async_trait::async_trait;
+use crate::{AppliedForma, ControlError, Principal, RequestOptions};
 use formwork_core_model::generator::is_generator;
-use formwork_core_model::{Action, Desired, Mode, OnFailure, OperationKind, ProjectId, Row, WireCode};
+use formwork_core_model::{Action, Desired, OnFailure, OperationKind, Plan, ProjectId, Row};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
@@ -68,9 +64,8 @@ impl Formae {
             .authorise(p, &project, purpose, Effect::Stack(stack.clone()).into())
             .await?;
         let address = format!("{stack}/{}", row.label);
-        let mut prepared = Box::pin(self.prepare_rotation(p, &project, request, row)).await?;
+        let (mut prepared, checks) = Box::pin(self.prepare_rotation(p, &project, request, row)).await?;
         prepared.notes.rotates = Some(address);
-        let checks = RotationChecks { planner: &self.planner, request };
         let request = AssessRequest { clearance: p, options: &request.options, intent };
         let assessed = self.pipeline.assessor.assess(prepared, request, &checks).await?;
         show_or_start(&self.pipeline, assessed, OperationKind::Update).await
@@ -135,13 +130,13 @@ impl Formae {
     }
 
     /// Plans the generator's new value, and as its cascade the updates of all resources that use it.
-    async fn prepare_rotation(
-        &self,
+    async fn prepare_rotation<'a>(
+        &'a self,
         p: &Clearance,
         project: &ProjectId,
-        request: &Rotate,
+        request: &'a Rotate,
         generator: Row,
-    ) -> Result<PreparedPlan, ControlError> {
+    ) -> Result<(PreparedPlan, CommandChecks<'a>), ControlError> {
         self.pipeline.versions.follow([generator.stack.clone()].into()).await?;
         let id = generator.id.clone();
         let mut input = self.input_of(p, project, generator).await?;
@@ -152,63 +147,18 @@ impl Formae {
         } else {
             input.rotations.draws.insert(id, "is rotated on request".to_owned());
         }
-        let planning = self.planner.consulted_plan(p, &mut input).await?;
-        let planning = self.planner.with_cascade(p, &mut input, planning, OnFailure::Continue).await?;
-        // The declarations were rebuilt from rows that may have changed while the plan was made.
-        input.cascade.check_unchanged(&input.rows)?;
-        let prepared = self.pipeline.assessor.prepare(planning, input.rows).await?;
-        self.pipeline.consultant.keep_reads(p, prepared.hash, input.consultation);
-        Ok(PreparedPlan { observed: input.observed, known_places: input.relocations.places, ..prepared })
+        let planned = self.planner.plan_desired(p, input, Command::Rotate(request)).await?;
+        self.planner.prepare(p, planned, Vec::new()).await
     }
 }
 
-/// The checks of a rotation that wait until its plan has passed the safety laws.
-struct RotationChecks<'a> {
-    planner: &'a FormaPlanner,
-    request: &'a Rotate,
-}
-
-#[async_trait]
-impl FrontEndChecks for RotationChecks<'_> {
-    /// Rejects a rotation that replaces a resource, reaches another environment, or overwrites drift without
-    /// `--force`.
-    async fn check_request(
-        &self,
-        context: &GuardContext<'_>,
-        assessment: &mut Assessment,
-    ) -> Result<(), ControlError> {
-        let plan = context.plan;
-        if let Some(step) = plan.steps.iter().find(|step| step.action == Action::Replace) {
-            return Err(ControlError::validation(format!(
-                "Cannot rotate `{}`: that would replace `{}`. Apply the forma that declares it, then try again.",
-                self.request.generator, step.label
-            )));
-        }
-        // A schedule is a part of its stack, and belongs to no environment of its own.
-        if !self.request.is_scheduled {
-            let stacks = self.planner.stacks.stacks_labelled(&plan.project, &labels_of(plan)).await?;
-            Origin::of(context.options).check(Mode::Patch, &NamedStack::docs(&stacks), None)?;
-        }
-        // The rules of `--force` are those of an apply, so describe the request as one with an empty forma.
-        let as_apply = ApplyForma {
-            project_id: None,
-            forma: Arc::default(),
-            mode: Mode::Reconcile,
-            on_failure: OnFailure::Continue,
-            options: context.options.clone(),
-        };
-        let overwrites = context.overwrites().await?;
-        let unforced = Forced::of(&as_apply, plan)?.unforced(plan, &overwrites, &mut Vec::new());
-        assessment.drift = overwrites.into_iter().map(|overwrite| overwrite.drift).collect();
-        if unforced.is_empty() {
-            return Ok(());
-        }
-        let labels: Vec<&str> = unforced.iter().map(|unforced| unforced.drift.logical_id.as_str()).collect();
-        let message = format!(
-            "The rotation would overwrite the drift of `{}`. Resolve it as `formwork drift` suggests, or run `formwork rotate {} --force`.",
-            labels.join("`, `"),
-            formwork_rules::shell_word(&self.request.generator)
-        );
-        self.planner.refuse_drift(context, ControlError::new(WireCode::Drifted, message), assessment).await
+impl Rotate {
+    /// Rejects the plan of a rotation if it replaces a resource.
+    pub(in crate::forma) fn check_no_replacement(&self, plan: &Plan) -> Result<(), ControlError> {
+        let Some(step) = plan.steps.iter().find(|step| step.action == Action::Replace) else { return Ok(()) };
+        Err(ControlError::validation(format!(
+            "Cannot rotate `{}`: that would replace `{}`. Apply the forma that declares it, then try again.",
+            self.generator, step.label
+        )))
     }
 }

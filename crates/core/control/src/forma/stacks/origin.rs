@@ -5,21 +5,19 @@
 //! A *reconcile* deletes the undeclared resources of its stacks; a *patch* keeps them. A *forma* is a Pkl file that
 //! declares stacks; the plural is *formae*.
 
+use super::StackDoc;
 use super::policies::rewrite;
-use super::{NamedStack, StackDoc};
-use crate::forma::plan::cascade::CascadedChange;
-use crate::forma::plan::stack_labels;
-use crate::forma::{FormaStacks, Formae};
+use crate::forma::Formae;
 
 use crate::deploy::approval::Requirements;
 use crate::{ApplyForma, ControlError, EnvironmentName, RequestOptions, RequestSource};
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json, Mode, Path, Plan, ProjectId, WireCode,
+    Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json, Mode, Path, ProjectId, WireCode,
 };
 use formwork_forma_model::{Forma, stack_id};
 use formwork_store_core::{DomainTx, ObjectChange};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// The options of a request that decide which stacks are its own. A saved request keeps them in this form.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -284,27 +282,6 @@ impl Owners {
             }
         }
         Ok(())
-    }
-}
-
-impl FormaStacks {
-    /// Checks an apply's origin against the stacks that its plan cascades to or moves resources out of, except for
-    /// those that it reconciles, which are checked by name.
-    pub(in crate::forma) async fn check_reached_stacks(
-        &self,
-        request: &ApplyForma,
-        plan: &Plan,
-        cascaded: &[CascadedChange],
-    ) -> Result<Vec<Diagnostic>, ControlError> {
-        let sources = plan.steps.iter().filter_map(|step| step.move_source()?.stack);
-        let reached = sources.chain(cascaded.iter().map(|change| change.stack.as_str()));
-        let mut labels: BTreeSet<String> = reached.map(str::to_owned).collect();
-        if request.mode == Mode::Reconcile {
-            labels = &labels - &stack_labels(&request.forma);
-        }
-        request
-            .origin()
-            .check_reached(&NamedStack::docs(&self.stacks_labelled(&plan.project, &labels).await?))
     }
 }
 

@@ -1,6 +1,4 @@
-//! Checks that a plan does no more than its request asks for. Overwriting drift or changing another stack needs a flag.
-//!
-//! Only the *front end* (the code for formae or for templates) knows what its request names, so it makes this check.
+//! Adds the warnings of planning, and runs the checks that only one command has.
 
 use crate::ControlError;
 use crate::deploy::{Assessment, GuardContext};

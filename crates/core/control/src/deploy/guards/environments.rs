@@ -1,0 +1,13 @@
+//! Refuses a plan that changes a stack of another environment or project, or a target that another environment uses.
+//!
+//! The owners are in the front end's records, so it makes the comparison.
+
+use crate::ControlError;
+use crate::deploy::{Assessment, GuardContext};
+
+pub(super) async fn check(
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<(), ControlError> {
+    context.front_end.check_environments(context, assessment).await
+}
