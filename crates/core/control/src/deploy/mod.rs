@@ -51,6 +51,7 @@ pub(crate) mod restore;
 
 mod guards;
 pub(crate) mod rules;
+mod side_records;
 mod stages;
 mod start;
 pub(crate) mod takeover;

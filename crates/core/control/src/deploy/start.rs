@@ -78,11 +78,8 @@ impl Starter {
         let facts = assessment.facts;
         // A plan without changes starts no operation, but what planning has learnt is still recorded.
         if !prepared.needs_operation(self.conventions) {
-            self.record_stranded(&prepared, &facts.places).await?;
-            self.locator.record_places(&prepared, &facts.places).await?;
-            self.locator.store_displacements(&prepared.plan.project, facts.displacements).await?;
-            self.log_reads(&prepared).await?;
-            self.versions.record_unchanged(&prepared).await?;
+            let records = self.side_records(&prepared, &facts, None).await?;
+            self.commit_without_operation(records).await?;
             return Ok(Started { operation: None, shown });
         }
         let mut audit = audit_records(request, &operation, &shown, &facts);
@@ -121,14 +118,10 @@ impl Starter {
             prepared.records.extend(writes);
         }
         let beginning = Beginning { operation: &operation.id, minted: &minted };
-        let reads = self.read_log_writes(&prepared, beginning).await?;
-        let stranded = self.stranded_writes(&prepared, &facts.places).await?;
-        let versions = self.versions.writes(&prepared).await?;
+        let side_records = self.side_records(&prepared, &facts, Some(beginning)).await?;
         let PreparedPlan { plan, mut secrets, rows, mut records, state_edit, restore_inputs, .. } = prepared;
         records.extend(restore_inputs.map(|inputs| RestoreNote::insertion(&operation.id, &plan, inputs)));
-        records.extend(reads);
-        records.extend(stranded);
-        records.extend(versions.into_values());
+        records.extend(side_records.into_writes());
         for (row, decided) in &facts.decided_objects {
             hand_over_decisions(row, decided, &mut secrets);
         }
@@ -144,10 +137,6 @@ impl Starter {
         records.extend(facts.closed_scopes.insertion(&operation.id));
         let elsewhere =
             self.locator.owners_elsewhere(clearance, &plan, &secrets, &minted, &facts.decided_steps).await?;
-        records.extend(self.locator.place_writes(&plan, &rows, &facts.places, &minted).await?);
-        for (target, record) in &facts.displacements {
-            records.extend(record.writes(&plan.project, target));
-        }
         Ok(BeginRequest {
             id: operation.id.clone(),
             kind: operation.kind,

@@ -9,13 +9,13 @@
 use super::PreparedPlan;
 use crate::ControlError;
 use formwork_core_model::{
-    Action, Desired, EditRole, Json, Plan, PlannedStack, Row, StackId, Step, TypeName, is_target_stack,
+    Action, Desired, EditRole, Plan, PlannedStack, Row, StackId, Step, TypeName, is_target_stack,
 };
 use formwork_engine::Engine;
 use formwork_engine::versions::{
     Provider, ProviderVersions, SavedVersions, VersionChoice, Versions, is_older,
 };
-use formwork_store_core::{DomainTx, ObjectWrite, Store};
+use formwork_store_core::{ObjectWrite, Store};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -255,7 +255,8 @@ impl VersionKeeper {
         Ok(())
     }
 
-    /// The writes that record the versions of a plan's stacks, by stack.
+    /// The writes that record the versions of a plan's stacks, by stack. An apply without changes makes them too, so that
+    /// an upgrade needs no change to take effect.
     ///
     /// # Errors
     /// The store fails.
@@ -277,30 +278,6 @@ impl VersionKeeper {
             }
         }
         Ok(writes)
-    }
-
-    /// Records the versions of an apply without changes, so that an upgrade needs no change to take effect.
-    ///
-    /// # Errors
-    /// The store fails.
-    pub(super) async fn record_unchanged(&self, prepared: &PreparedPlan) -> Result<(), ControlError> {
-        for (stack, write) in self.writes(prepared).await? {
-            // A running operation takes its versions from the record.
-            if self.store.reader().lease(&stack).await?.is_some() {
-                continue;
-            }
-            let job = Box::new(move |tx: &mut dyn DomainTx| {
-                if tx.get(stack.as_str())?.is_some() {
-                    write.apply(tx)?;
-                }
-                Ok(Json::Null)
-            });
-            // A record that has changed meanwhile is newer, and stays.
-            if let Err(error) = self.store.domain(None, None, job).await {
-                tracing::debug!(%error, "the versions of an apply without changes were not recorded");
-            }
-        }
-        Ok(())
     }
 
     /// The version of each provider that these rows of one stack use.

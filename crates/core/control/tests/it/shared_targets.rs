@@ -1,5 +1,6 @@
 //! An environment changes no target at which another has resources, unless it takes that over.
 
+use crate::Paused;
 use crate::effects::{allow, with};
 use crate::world::{Cloud, World, forma};
 use formwork_control::{
@@ -7,7 +8,10 @@ use formwork_control::{
 };
 use formwork_core_model::{ErrorCode, Json};
 use formwork_plugin::Scope;
+use formwork_store::{Fault, MemOptions, MemStore};
 use serde_json::json;
+use std::sync::Arc;
+use tokio::time::Instant;
 
 /// The stack of an environment, at a target whose `User` changes in place.
 fn as_user(environment: &str, user: &str) -> Json {
@@ -161,4 +165,28 @@ async fn a_saved_plan_changes_no_target_that_another_environment_has_come_to_use
     assert_eq!(refused.diagnostics[0].precise_code, Some(ErrorCode::StackAppliedElsewhere));
     let applied = formae.apply_plan_file(&world.admin, file(taking_over)).await.unwrap();
     world.succeeds(&applied.operation.unwrap()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_takeover_without_changes_stores_its_place_and_the_displaced_resources_together() {
+    for failing_write in 0..4 {
+        let clock = Arc::new(Paused(Instant::now()));
+        let store = Arc::new(MemStore::new(MemOptions { clock: clock.clone(), ..MemOptions::default() }));
+        let world = World::over(store.clone(), clock, Cloud::default()).await;
+        let switch_to =
+            |place: &'static str| world.cloud().on_scope = Some(Box::new(move |_| Ok(Scope::new(place))));
+        switch_to("one");
+        world.run_request(world.request_in("prod", "user")).await;
+        world.run_request(world.request_in("dev", "user")).await;
+
+        switch_to("two");
+        let mut takeover = world.request_in("dev", "user");
+        takeover.options.take_over = true;
+        store.fail_at(store.writes() + failing_write, Fault::FailBefore);
+        drop(world.control.formae().apply(&world.admin, takeover).await);
+
+        // Either the target still has its old place, or prod's resources are known to be there.
+        let refused = world.destroy_in("prod", false).await.unwrap_err();
+        assert_eq!(refused.diagnostics[0].precise_code, Some(ErrorCode::WrongCluster), "{refused:?}");
+    }
 }

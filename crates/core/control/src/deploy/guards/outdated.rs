@@ -5,9 +5,10 @@
 
 use crate::ControlError;
 use crate::deploy::approval::changes_state;
+use crate::deploy::side_records::expected_version;
 use crate::deploy::{Assessment, GuardContext, SavedAt};
 use formwork_core_model::{Action, OperationRecord, PlannedStack, RowId, Step, WireCode, is_target_stack};
-use formwork_store_core::{HistoryKey, ObjectWrite};
+use formwork_store_core::HistoryKey;
 use std::collections::BTreeSet;
 
 /// The most later operations of a stack that are examined. A plan that is older is outdated.
@@ -104,13 +105,7 @@ fn is_later(saved_at: SavedAt, number: u64, operation: &OperationRecord) -> bool
 /// Whether a record that the plan writes is not the one that it was made from.
 async fn has_changed_record(context: &GuardContext<'_>) -> Result<bool, ControlError> {
     for write in &context.prepared.records {
-        let (id, expected) = match write {
-            ObjectWrite::Insert(object) => (&object.id, None),
-            ObjectWrite::Update(change) if change.expected_version.is_some() => {
-                (&change.id, change.expected_version)
-            }
-            ObjectWrite::Update(_) | ObjectWrite::Delete { .. } => continue,
-        };
+        let Some((id, expected)) = expected_version(write) else { continue };
         if context.assessor.reader.object(id).await?.map(|object| object.version) != expected {
             return Ok(true);
         }

@@ -6,9 +6,8 @@
 //! `guards/displaced.rs` keeps and enforces the record.
 
 use crate::ControlError;
-use crate::deploy::Locator;
-use formwork_core_model::{Digest, Json, ProjectId, RowId};
-use formwork_store_core::{DomainTx, ObjectWrite, Reader, Record};
+use formwork_core_model::{Digest, ProjectId, RowId};
+use formwork_store_core::{ObjectWrite, Reader, Record};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -84,32 +83,6 @@ impl Displacements {
             writes.push(ObjectWrite::Insert(self.new_object(&record_id(target), Some(project))));
         }
         writes
-    }
-}
-
-impl Locator {
-    /// Stores the changed records of a plan that needs no operation, by their targets.
-    pub(in crate::deploy) async fn store_displacements(
-        &self,
-        project: &ProjectId,
-        records: BTreeMap<RowId, Displacements>,
-    ) -> Result<(), ControlError> {
-        if records.is_empty() {
-            return Ok(());
-        }
-        let project = project.clone();
-        let job = Box::new(move |tx: &mut dyn DomainTx| {
-            for (target, record) in &records {
-                let id = record_id(target);
-                tx.delete(&id)?;
-                if !record.entries.is_empty() {
-                    record.insert(tx, &id, Some(&project))?;
-                }
-            }
-            Ok(Json::Null)
-        });
-        self.store.domain(None, None, job).await?;
-        Ok(())
     }
 }
 

@@ -9,7 +9,7 @@ use super::displacement::Displacements;
 use super::places::{Arrival, PlaceFinding, Places, Reason, known};
 use super::scopes::is_target_named;
 use crate::ControlError;
-use crate::deploy::{Locator, PreparedPlan};
+use crate::deploy::Locator;
 use formwork_core_model::{Action, Json, Plan, ProjectId, Row, RowId, Step, TARGET_TYPE};
 use formwork_engine::{Ending, ScopeRecord};
 use formwork_plugin::Scope;
@@ -17,7 +17,8 @@ use formwork_store_core::{DomainError, DomainTx, ObjectWrite, Reader, StoreError
 use std::collections::BTreeSet;
 
 impl Locator {
-    /// The writes to scope records that begin with an operation. `minted` has the ids of the plan's new rows.
+    /// The writes to scope records when a plan starts, so that a user has to accept a new place only once. `minted`
+    /// has the ids of the plan's new rows.
     pub(in crate::deploy) async fn place_writes(
         &self,
         plan: &Plan,
@@ -27,16 +28,6 @@ impl Locator {
     ) -> Result<Vec<ObjectWrite>, ControlError> {
         let records = self.changed_records(plan, rows, places, minted).await?;
         Ok(records.iter().flat_map(|(target, record)| record.writes(&plan.project, target)).collect())
-    }
-
-    /// Records the places of a plan that needs no operation, so that a user has to accept a new one only once.
-    pub(in crate::deploy) async fn record_places(
-        &self,
-        prepared: &PreparedPlan,
-        places: &Places,
-    ) -> Result<(), ControlError> {
-        let records = self.changed_records(&prepared.plan, &prepared.rows, places, &[]).await?;
-        self.store_scopes(&prepared.plan.project, records).await
     }
 
     /// Stores scope records, each under the id of its target's row, in one transaction.

@@ -15,7 +15,7 @@ use formwork_core_model::{
     Planned, Row, RowId, StackId, Step, TARGET_TYPE, Timestamp, TypeName, canonical_bytes, is_target_stack,
     same, sha256_hex,
 };
-use formwork_store_core::{DomainTx, ObjectWrite, Original, Reader, Record};
+use formwork_store_core::{ObjectWrite, Original, Reader, Record};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
@@ -341,48 +341,29 @@ impl Starter {
         Ok(revised)
     }
 
-    /// The writes that record a plan's reads when its operation begins.
+    /// The writes that record a plan's reads, each with its stack. `beginning` is its operation, unless it needs none.
     pub(in crate::deploy) async fn read_log_writes(
         &self,
         prepared: &PreparedPlan,
-        beginning: Beginning<'_>,
-    ) -> Result<Vec<ObjectWrite>, ControlError> {
+        beginning: Option<Beginning<'_>>,
+    ) -> Result<Vec<(StackId, ObjectWrite)>, ControlError> {
         let mut writes = Vec::new();
-        for (stack, RevisedLog { log, .. }) in self.revised_logs(prepared, Some(beginning)).await? {
-            // Delete and insert: an update checks the version, which an apply without changes could raise at any
-            // moment.
-            writes.push(deletion(&stack));
-            writes
-                .push(ObjectWrite::Insert(log.new_object(&record_id(&stack), Some(&prepared.plan.project))));
+        // A stack policy checks every few seconds, which is too often to record.
+        if prepared.is_unattended && beginning.is_none() {
+            return Ok(writes);
+        }
+        let project = Some(&prepared.plan.project);
+        for (stack, RevisedLog { original, log }) in self.revised_logs(prepared, beginning).await? {
+            let id = record_id(&stack);
+            if beginning.is_some() {
+                // Delete and insert: an update checks the version, which an apply without changes could raise at any
+                // moment.
+                writes.push((stack.clone(), deletion(&stack)));
+                writes.push((stack, ObjectWrite::Insert(log.new_object(&id, project))));
+            } else {
+                writes.push((stack, log.write(&id, project, original.as_ref())));
+            }
         }
         Ok(writes)
-    }
-
-    /// Records the reads of an apply without changes. A record that has changed meanwhile is newer, and stays.
-    pub(in crate::deploy) async fn log_reads(&self, prepared: &PreparedPlan) -> Result<(), ControlError> {
-        // A stack policy checks every few seconds, which is too often to record.
-        if prepared.is_unattended {
-            return Ok(());
-        }
-        let mut writes = Vec::new();
-        for (stack, RevisedLog { original, log }) in self.revised_logs(prepared, None).await? {
-            let write = log.write(&record_id(&stack), Some(&prepared.plan.project), original.as_ref());
-            writes.push((stack, write));
-        }
-        if writes.is_empty() {
-            return Ok(());
-        }
-        let job = Box::new(move |tx: &mut dyn DomainTx| {
-            for (stack, write) in writes {
-                if tx.get(stack.as_str())?.is_some() {
-                    write.apply(tx)?;
-                }
-            }
-            Ok(Json::Null)
-        });
-        if let Err(error) = self.locator.store.domain(None, None, job).await {
-            tracing::debug!(%error, "the reads of an apply without changes were not recorded");
-        }
-        Ok(())
     }
 }

@@ -9,8 +9,8 @@ use crate::ControlError;
 use crate::damaged::to_replace;
 use crate::deploy::locate::scopes::is_target_named;
 use crate::deploy::{Places, PreparedPlan, Starter};
-use formwork_core_model::{Json, OperationKind, RowId, StackId, is_target_stack};
-use formwork_store_core::{DomainTx, ObjectWrite, Original, Reader, Record};
+use formwork_core_model::{OperationKind, RowId, StackId, is_target_stack};
+use formwork_store_core::{ObjectWrite, Original, Reader, Record};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
@@ -79,26 +79,6 @@ impl Starter {
             }
         }
         Ok(writes)
-    }
-
-    /// Makes those writes for an apply without changes. They must be stored before its places are.
-    pub(in crate::deploy) async fn record_stranded(
-        &self,
-        prepared: &PreparedPlan,
-        places: &Places,
-    ) -> Result<(), ControlError> {
-        let writes = self.stranded_writes(prepared, places).await?;
-        if writes.is_empty() {
-            return Ok(());
-        }
-        let job = Box::new(move |tx: &mut dyn DomainTx| {
-            for write in writes {
-                write.apply(tx)?;
-            }
-            Ok(Json::Null)
-        });
-        self.locator.store.domain(None, None, job).await?;
-        Ok(())
     }
 
     /// The rows of all stacks at the targets that a plan gives a place, apart from those that it has planned.
