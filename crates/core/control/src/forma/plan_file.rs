@@ -167,13 +167,15 @@ impl Formae {
     /// Plans a forma and returns the contents of a plan file for [`apply_plan_file`](Self::apply_plan_file). Nothing
     /// is changed.
     ///
+    /// A plan that a guard has rejected gets no file: the checks that need the forma are not repeated when it is applied.
+    ///
     /// # Errors
     /// `FORBIDDEN`, `VALIDATION_FAILED`, `DRIFTED` for a plan that an apply would reject.
     pub fn seal_plan<'a>(
         &'a self,
         p: &'a Principal,
         request: &'a ApplyForma,
-    ) -> BoxFuture<'a, Result<(PlannedForma, String), ControlError>> {
+    ) -> BoxFuture<'a, Result<(PlannedForma, Option<String>), ControlError>> {
         Box::pin(self.seal_plan_for(p, request, Intent::Save))
     }
 
@@ -183,7 +185,7 @@ impl Formae {
         p: &Principal,
         request: &ApplyForma,
         intent: Intent,
-    ) -> Result<(PlannedForma, String), ControlError> {
+    ) -> Result<(PlannedForma, Option<String>), ControlError> {
         let project = crate::access::project_of(p, request.project_id.as_ref())?;
         let p = &self.planner.authorise(p, &project, Purpose::Plan, &request.forma).await?;
         let after_operation = Some(SavedAt::latest_operation(&*self.reader, &project).await?);
@@ -194,10 +196,14 @@ impl Formae {
                 "A saved plan cannot include decisions about `unknown_outcomes`: give them when you apply it.",
             ));
         }
+        let planned = PlannedForma { lookups: request.forma.lookups.clone(), ..shown.into() };
+        if planned.is_rejected {
+            return Ok((planned, None));
+        }
         let stacks = self.stacks.stacks_labelled(&project, &labels_of(&prepared.plan)).await?;
-        let file_changes = self.file_changes(&project, request, &shown.warnings).await?;
-        let confirmations = self.confirmations_before(&prepared.plan, &shown.changes).await?;
-        let reads = self.reads_to_repeat(p, request, &prepared.plan, &shown.changes).await?;
+        let file_changes = self.file_changes(&project, request, &planned.warnings).await?;
+        let confirmations = self.confirmations_before(&prepared.plan, &planned.changes).await?;
+        let reads = self.reads_to_repeat(p, request, &prepared.plan, &planned.changes).await?;
         let confirms = if prepared.plan.is_no_op() {
             super::stacks::confirmed_parts::of(request, &prepared.plan)
         } else {
@@ -234,7 +240,7 @@ impl Formae {
             target_consent: prepared.target_consent,
             partial_texts: prepared.partial_texts,
             provider_values: prepared.provider_values,
-            rule_checks: shown.rule_checks,
+            rule_checks: planned.rule_checks,
             effects: p.effects(),
             notes: prepared.notes,
             file_changes,
@@ -245,7 +251,7 @@ impl Formae {
             destroy: None,
         };
         let text = self.seal_parts(public, &prepared.secrets, &rest)?;
-        Ok((PlannedForma { lookups: request.forma.lookups.clone(), ..shown.into() }, text))
+        Ok((planned, Some(text)))
     }
 
     /// Plans a destroy and returns the contents of a plan file, as [`seal_plan`](Self::seal_plan) does.
@@ -256,11 +262,14 @@ impl Formae {
         &'a self,
         p: &'a Principal,
         request: DestroyForma,
-    ) -> BoxFuture<'a, Result<(PlannedForma, String), ControlError>> {
+    ) -> BoxFuture<'a, Result<(PlannedForma, Option<String>), ControlError>> {
         Box::pin(async move {
             let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), DESTROY).await?;
             let after_operation = Some(SavedAt::latest_operation(&*self.reader, &project).await?);
             let planned = self.destroy_once(p, &request, Intent::Save).await?.planned;
+            if planned.is_rejected {
+                return Ok((planned, None));
+            }
             let public = PublicPart {
                 formwork_plan: FORMAT_OF_DESTROY,
                 lookups: Vec::new(),
@@ -281,7 +290,7 @@ impl Formae {
                 rule_checks: planned.rule_checks,
                 ..SealedPart::default()
             };
-            Ok((planned, self.seal_parts(public, &SecretSlots::new(), &rest)?))
+            Ok((planned, Some(self.seal_parts(public, &SecretSlots::new(), &rest)?)))
         })
     }
 

@@ -1,6 +1,6 @@
 //! A limited caller reaches only what its permissions cover, whatever its forma names.
 
-use crate::world::{Cloud, World, forma};
+use crate::world::{Sealed as _, Cloud, World, forma};
 use formwork_control::{
     ApplyPlanFile, ControlError, DestroyForma, DestroySelector, HostAccess, InventoryQuery, Principal,
     RequestOptions, Role,
@@ -276,7 +276,7 @@ async fn a_plan_file_is_authorised_for_whoever_applies_it() {
             "stack-policies:ChangeStackPolicy stack-policy:life",
         ),
     ] {
-        let (_, text) = world.control.formae().seal_plan(&world.admin, &world.request(forma)).await.unwrap();
+        let (_, text) = world.control.formae().seal_plan(&world.admin, &world.request(forma)).await.sealed();
         let file =
             ApplyPlanFile { project_id: None, text, simulate: false, options: RequestOptions::default() };
         assert_eq!(missing(world.control.formae().apply_plan_file(&dev, file).await), [lack]);

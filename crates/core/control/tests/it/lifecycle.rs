@@ -1,7 +1,7 @@
 //! `dependsOn` and `ignoreChanges`, against a provider whose updates replace the whole object.
 
 use crate::effects::{referring, site, with};
-use crate::world::{Cloud, World, forma};
+use crate::world::{Sealed as _, Cloud, World, forma};
 use formwork_control::{ApplyPlanFile, DestroySelector, ForgetResources, RequestOptions};
 use formwork_core_model::{DiagnosticCode, Json, OperationErrorCode, WireCode};
 use formwork_plugin::Operation;
@@ -211,7 +211,7 @@ async fn a_path_counts_from_the_apply_that_adds_it_until_it_is_removed() {
 async fn a_saved_plan_sends_the_value_that_is_live_when_it_is_applied() {
     let world = World::with(Cloud::default(), ignoring("declared", "one")).await;
     let request = world.request(ignoring("declared", "two"));
-    let (_, text) = world.control.formae().seal_plan(&world.admin, &request).await.unwrap();
+    let (_, text) = world.control.formae().seal_plan(&world.admin, &request).await.sealed();
     world.set_first("meanwhile");
     let request =
         ApplyPlanFile { project_id: None, text, simulate: false, options: RequestOptions::default() };

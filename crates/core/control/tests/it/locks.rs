@@ -1,6 +1,6 @@
 //! Operations that run at the same time: which of them wait for each other, and what the others learn of the holder.
 
-use crate::world::{Cloud, World, forma};
+use crate::world::{Sealed as _, Cloud, World, forma};
 use formwork_control::{
     ApplyForma, ApplyPlanFile, ControlError, DestroyForma, DestroySelector, Principal, RequestOptions, Role,
 };
@@ -62,7 +62,7 @@ impl World {
     }
 
     async fn saves(&self, request: ApplyForma) -> String {
-        self.control.formae().seal_plan(&self.admin, &request).await.unwrap().1
+        self.control.formae().seal_plan(&self.admin, &request).await.sealed().1
     }
 
     async fn applies_saved(&self, text: String) -> Result<(), ControlError> {

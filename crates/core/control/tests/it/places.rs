@@ -1,6 +1,6 @@
 //! The right place: nothing is read or written at a target that leads elsewhere than to its resources.
 
-use crate::world::{Cloud, World, forma};
+use crate::world::{Sealed as _, Cloud, World, forma};
 use formwork_control::{
     ApplyForma, ApplyPlanFile, ControlError, DestroyForma, DestroySelector, ForgetResources, RequestOptions,
 };
@@ -89,7 +89,7 @@ async fn no_command_calls_a_target_that_leads_elsewhere_or_disarms_the_check() {
     let formae = world.control.formae();
     let policies = world.control.stack_policies();
     let admin = &world.admin;
-    let (_, sealed) = formae.seal_plan(admin, &world.request(changed(declared.clone()))).await.unwrap();
+    let (_, sealed) = formae.seal_plan(admin, &world.request(changed(declared.clone()))).await.sealed();
     let mut respelled = declared.clone();
     respelled["Targets"][0]["Config"]["Token"] = json!("another spelling");
     world.switch_to("two");
@@ -126,7 +126,7 @@ async fn a_new_place_is_accepted_once_and_a_target_without_resources_follows_by_
     // A plan file keeps the consent, but only for the place that it was made for.
     world.switch_to("three");
     let request = ApplyForma { options: taking_over(), ..world.request(forma("a", 1)) };
-    let (_, sealed) = world.control.formae().seal_plan(&world.admin, &request).await.unwrap();
+    let (_, sealed) = world.control.formae().seal_plan(&world.admin, &request).await.sealed();
     world.switch_to("four");
     assert_refused(world.apply_sealed(&sealed).await, "wrong-cluster");
     world.switch_to("three");

@@ -1,6 +1,6 @@
 //! The parts of a plan other than its steps: plugins' reviews and changed settings.
 
-use crate::world::{Cloud, World, approving, forma};
+use crate::world::{Sealed as _, Cloud, World, approving, forma};
 use formwork_control::{
     ApplyForma, ApplyPlanFile, DestroyForma, DestroySelector, PlannedForma, RequestOptions,
 };
@@ -130,7 +130,7 @@ async fn a_plan_file_shows_the_policy_of_a_stack_without_resources() {
     let mut empty = forma("app", 0);
     empty["Stacks"][0]["Policies"] = json!([ttl(60)]);
     let (planned, text) =
-        world.control.formae().seal_plan(&world.admin, &world.request(empty.clone())).await.unwrap();
+        world.control.formae().seal_plan(&world.admin, &world.request(empty.clone())).await.sealed();
     assert!(planned.warnings[0].hint.as_ref().unwrap().contains("destroy --query stack:app"));
 
     let file = ApplyPlanFile { project_id: None, text, simulate: false, options: RequestOptions::default() };
@@ -149,7 +149,7 @@ async fn a_large_create_is_planned_with_one_copy_and_applied_whole() {
     for through_a_file in [false, true] {
         let world = World::with(Cloud::default(), forma("app", 1)).await;
         let request = world.request(declared.clone());
-        let (planned, text) = world.control.formae().seal_plan(&world.admin, &request).await.unwrap();
+        let (planned, text) = world.control.formae().seal_plan(&world.admin, &request).await.sealed();
         let [create] = &planned.plan.steps[..] else { panic!("one step") };
         assert!(create.inputs.is_none() && create.has_inputs());
         let applied = if through_a_file {

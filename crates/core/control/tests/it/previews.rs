@@ -1,7 +1,7 @@
 //! A preview fails for the reasons that its run would.
 
 use crate::MINUTE;
-use crate::world::{Cloud, World, forma};
+use crate::world::{Sealed as _, Cloud, World, forma};
 use formwork_control::{ApplyForma, Decisions, DestroyForma, DestroySelector, PlannedForma, RequestOptions};
 use formwork_core_model::{DiagnosticCode, ErrorCode, Json, WireCode};
 use formwork_plugin::Operation;
@@ -40,7 +40,7 @@ async fn a_preview_names_the_operation_that_holds_its_stack() {
     sleep(MINUTE / 4).await;
 
     let refused = formae.apply(&world.admin, world.request(forma("a", 2))).await.unwrap_err();
-    let (saved, _) = formae.seal_plan(&world.admin, &world.request(forma("a", 2))).await.unwrap();
+    let (saved, _) = formae.seal_plan(&world.admin, &world.request(forma("a", 2))).await.sealed();
     for planned in [world.previewed(forma("a", 2), &none).await, world.destroy_previewed("a").await, saved] {
         assert_eq!(codes(&planned), [refused.code.as_str()]);
         let warning = planned.warnings.last().unwrap();
@@ -72,7 +72,7 @@ async fn a_create_of_unknown_outcome_fails_a_preview_until_it_is_decided() {
         assert!(message.contains("--adopt a1=ID") && message.contains("--discard a1"), "{message}");
     }
     // A plan file gets its decisions when it is applied.
-    let (saved, _) = formae.seal_plan(&world.admin, &world.request(forma("a", 2))).await.unwrap();
+    let (saved, _) = formae.seal_plan(&world.admin, &world.request(forma("a", 2))).await.sealed();
     assert_eq!((codes(&saved).len(), saved.warnings[0].code), (0, DiagnosticCode::OutcomeUnknown));
 
     let wrong = adopting("nothing");

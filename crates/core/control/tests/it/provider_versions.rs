@@ -1,7 +1,7 @@
 //! Stacks that use different versions of one provider, on one server.
 
 use crate::Paused;
-use crate::world::{World, open};
+use crate::world::{Sealed as _, World, open};
 use async_trait::async_trait;
 use formwork_control::{
     ApplyForma, ApplyPlanFile, Control, ControlError, DestroyForma, DestroySelector, ForgetResources,
@@ -339,7 +339,7 @@ async fn a_plan_file_and_a_recovered_operation_run_with_the_version_that_planned
     let mut server = Server::with_two_stacks().await;
     let request = server.request("a", &json!({ "a": 2 }));
     let (_, text) =
-        locked(OLD).scope(server.control.formae().seal_plan(&server.admin, &request)).await.unwrap();
+        locked(OLD).scope(server.control.formae().seal_plan(&server.admin, &request)).await.sealed();
     let file = ApplyPlanFile { project_id: None, text, simulate: false, options: RequestOptions::default() };
     let applied =
         locked(NEW).scope(server.control.formae().apply_plan_file(&server.admin, file)).await.unwrap();

@@ -1,7 +1,7 @@
 //! Plans that read only the objects which they change, or none.
 
 use crate::MINUTE;
-use crate::world::{Cloud, World, forma};
+use crate::world::{Sealed as _, Cloud, World, forma};
 use formwork_control::{
     ApplyForma, ApplyPlanFile, ControlError, CreateFormation, ObservePolicy, PlanFormation, PlannedForma,
     Proposal, Refresh, RequestOptions, Submission, TemplateInput, UpdateFormation,
@@ -213,7 +213,7 @@ async fn a_saved_plan_keeps_its_account_of_the_unread_resources() {
     let world = applied().await;
     let formae = world.control.formae();
     let changed = request(&world, valued("new"), Refresh::Changed);
-    let (planned, text) = formae.seal_plan(&world.admin, &changed).await.unwrap();
+    let (planned, text) = formae.seal_plan(&world.admin, &changed).await.sealed();
     assert_eq!(planned.refresh.as_ref().unwrap().unread, 2);
     assert_eq!(formae.show_plan_file(&world.admin, &text).await.unwrap().refresh, planned.refresh);
     let saved = ApplyPlanFile { project_id: None, text, simulate: false, options: RequestOptions::default() };

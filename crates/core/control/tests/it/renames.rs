@@ -1,6 +1,6 @@
 //! Renaming a stack, and the warnings about stacks and resources that a forma leaves behind.
 
-use crate::world::{Cloud, World, forma};
+use crate::world::{Sealed as _, Cloud, World, forma};
 use formwork_control::{
     ApplyForma, DestroyForma, DestroySelector, InventoryQuery, RequestOptions, RequestSource,
 };
@@ -106,7 +106,7 @@ async fn a_rename_that_fails_halfway_is_finished_by_the_next_apply() {
     let world = World::with(Cloud::default(), in_stack("old", None, 2)).await;
     let new = in_stack("new", Some("old"), 1);
     let (_, text) =
-        world.control.formae().seal_plan(&world.admin, &world.request(new.clone())).await.unwrap();
+        world.control.formae().seal_plan(&world.admin, &world.request(new.clone())).await.sealed();
     world.cloud().refusal = Some(OperationErrorCode::AccessDenied);
     let file = formwork_control::ApplyPlanFile {
         project_id: None,

@@ -2,7 +2,7 @@
 
 use crate::Paused;
 use crate::effects::{ttl, with};
-use crate::world::{Cloud, World, forma, open_over, rule_engine};
+use crate::world::{Sealed as _, Cloud, World, forma, open_over, rule_engine};
 use formwork_control::{
     ApplyForma, ApplyPlanFile, OutsideTypes, PluginTypes, Principal, Proposal, RequestOptions, Requirement,
     RestoreDeletes, RestoreReport, RestoreStatus, Submission,
@@ -432,7 +432,7 @@ async fn a_plan_file_and_a_review_keep_the_restore_and_the_approval_covers_it() 
     let bench = Bench::with(things("web=1")).await;
     let World { control, admin, .. } = &bench.world;
     let after = with_bad(things("web=2"));
-    let (planned, text) = control.formae().seal_plan(admin, &bench.request(after.clone())).await.unwrap();
+    let (planned, text) = control.formae().seal_plan(admin, &bench.request(after.clone())).await.sealed();
     assert!(text.contains(r#""formwork_plan": 4"#), "a release must refuse it");
     assert_ne!(
         planned.hash,

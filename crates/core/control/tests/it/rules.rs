@@ -2,7 +2,7 @@
 
 use crate::Paused;
 use crate::effects::{allow, site, with};
-use crate::world::{Cloud, FRAGILE_RULE_LOADS, World, forma};
+use crate::world::{Sealed as _, Cloud, FRAGILE_RULE_LOADS, World, forma};
 use formwork_control::{
     ApplyForma, ApplyPlanFile, ControlError, DestroyForma, DestroySelector, Principal, Proposal,
     RequestOptions, RuleChecks, Submission,
@@ -35,7 +35,7 @@ async fn a_stored_rule_stops_an_apply_an_earlier_plan_file_and_a_review() {
     let formae = world.control.formae();
     let admin = &world.admin;
     let request = world.request(valued("a", "public"));
-    let (_, text) = formae.seal_plan(admin, &request).await.unwrap();
+    let (_, text) = formae.seal_plan(admin, &request).await.sealed();
     world.store_rule("private", "public").await;
 
     let violated = Some(ErrorCode::RuleViolated);
@@ -66,7 +66,7 @@ async fn a_plan_and_its_file_count_the_rules_and_their_changes_under_the_same_ha
 
     world.store_rule("one", "public").await;
     world.store_rule("two", "open").await;
-    let (planned, text) = formae.seal_plan(&world.admin, &request).await.unwrap();
+    let (planned, text) = formae.seal_plan(&world.admin, &request).await.sealed();
     assert_eq!(planned.rule_checks, Some(RuleChecks { rules: 2, changes: 1 }));
     assert_eq!(planned.hash, unchecked.hash);
     assert_eq!(formae.show_plan_file(&world.admin, &text).await.unwrap().rule_checks, planned.rule_checks);

@@ -1,6 +1,6 @@
 //! Nothing stale runs (INV-40): plan files, saved plans and reviews, and their dry runs.
 
-use crate::world::{Cloud, World, forma};
+use crate::world::{Sealed as _, Cloud, World, forma};
 use formwork_control::{
     AppliedForma, ApplyForma, ApplyPlanFile, ControlError, CreateFormation, DestroyForma, DestroySelector,
     LookUp, ObservePolicy, PlanFormation, Proposal, RequestOptions, ReviewStatus, Submission, TemplateInput,
@@ -29,7 +29,7 @@ fn publishing(count: usize, name: &str) -> Json {
 }
 
 async fn save(world: &World, forma: Json) -> String {
-    world.control.formae().seal_plan(&world.admin, &world.request(forma)).await.unwrap().1
+    world.control.formae().seal_plan(&world.admin, &world.request(forma)).await.sealed().1
 }
 
 async fn apply_saved(world: &World, text: &str, simulate: bool) -> Result<AppliedForma, ControlError> {
@@ -80,7 +80,7 @@ async fn a_plan_that_deletes_is_outdated_by_any_later_operation_on_its_stack() {
     let removal = save(&world, forma("a", 1)).await;
     let what = DestroySelector::Declared(world.request(forma("a", 2)).forma);
     let destroy = DestroyForma { project_id: None, what, simulate: true, options: RequestOptions::default() };
-    let (_, destroy) = world.control.formae().seal_destroy(&world.admin, destroy).await.unwrap();
+    let (_, destroy) = world.control.formae().seal_destroy(&world.admin, destroy).await.sealed();
     world.apply(forma("b", 1)).await.unwrap();
     for text in [&removal, &destroy] {
         apply_saved(&world, text, true).await.unwrap();
@@ -118,7 +118,7 @@ async fn an_apply_without_changes_outdates_the_plans_that_do_more_than_create() 
     }
     let what = DestroySelector::Stack("a".to_owned());
     let destroy = DestroyForma { project_id: None, what, simulate: true, options: RequestOptions::default() };
-    stale.push(world.control.formae().seal_destroy(&world.admin, destroy).await.unwrap().1);
+    stale.push(world.control.formae().seal_destroy(&world.admin, destroy).await.sealed().1);
     // The new resource comes first, which gives the others new positions.
     let mut inserting = forma("a", 3);
     inserting["Resources"].as_array_mut().unwrap().rotate_right(1);

@@ -2,7 +2,7 @@
 
 use crate::Paused;
 use crate::effects::{allow, with};
-use crate::world::{Cloud, World, forma};
+use crate::world::{Sealed as _, Cloud, World, forma};
 use formwork_control::{
     ApplyForma, ApplyPlanFile, ControlError, DestroyForma, DestroySelector, EnvironmentName, RequestOptions,
 };
@@ -154,10 +154,10 @@ async fn a_saved_plan_changes_no_target_that_another_environment_has_come_to_use
     world.run_request(world.request_in("dev", "first")).await;
     let formae = world.control.formae();
     let mut request = world.request_in("dev", "dev");
-    let (_, unaware) = formae.seal_plan(&world.admin, &request).await.unwrap();
+    let (_, unaware) = formae.seal_plan(&world.admin, &request).await.sealed();
     world.run_request(world.request_in("prod", "first")).await;
     request.options.take_over = true;
-    let (_, taking_over) = formae.seal_plan(&world.admin, &request).await.unwrap();
+    let (_, taking_over) = formae.seal_plan(&world.admin, &request).await.sealed();
 
     let file =
         |text| ApplyPlanFile { project_id: None, text, simulate: false, options: RequestOptions::default() };

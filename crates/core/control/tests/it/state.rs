@@ -1,6 +1,6 @@
 //! Moving and forgetting resources in the state, and the ownership of the stacks that a request reaches.
 
-use crate::world::{Cloud, World, approving, forma};
+use crate::world::{Sealed as _, Cloud, World, approving, forma};
 use formwork_control::{
     AppliedForma, ApplyForma, ApplyPlanFile, ControlError, DestroyForma, DestroySelector, ForgetResources,
     MoveResource, RequestOptions, RequestSource,
@@ -216,7 +216,7 @@ async fn a_plan_file_is_outdated_once_another_project_has_taken_its_stack_over()
     let world = World::of_two_projects().await;
     let file = async |options| {
         let request = ApplyForma { options, ..world.request(forma("a", 3)) };
-        let text = world.control.formae().seal_plan(&world.admin, &request).await.unwrap().1;
+        let text = world.control.formae().seal_plan(&world.admin, &request).await.sealed().1;
         ApplyPlanFile { project_id: None, text, simulate: false, options: RequestOptions::default() }
     };
     let of_one = file(from("one", false)).await;

@@ -51,3 +51,12 @@ async fn a_stack_whose_label_loses_its_point_is_not_created_again() {
     assert_refused(&apply(json!(3), "shop-3").await.unwrap_err(), "alias");
     world.succeeds(&apply(json!(4), "shop-4").await.unwrap().operation.unwrap()).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_rejected_plan_is_shown_and_gets_no_plan_file() {
+    let world = World::with(Cloud::default(), numbered(json!(3.0), "db-3.0", "db-3.0")).await;
+    let mut new = numbered(json!(3), "db-3", "db-3");
+    new["Resources"][0]["Properties"]["value"] = "other".into();
+    let (planned, text) = world.control.formae().seal_plan(&world.admin, &world.request(new)).await.unwrap();
+    assert_eq!((planned.refusals.len(), text), (1, None));
+}

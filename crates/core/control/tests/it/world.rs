@@ -4,7 +4,7 @@
 
 use formwork_control::rule_engine::{Finding, FindingKind, LoadedRule, RuleChange, RuleEngine, RuleSettings};
 use formwork_control::{
-    ApplyForma, Clock, Control, ControlError, ControlOptions, OutsideTypes, PluginTypes, Principal,
+    ApplyForma, Clock, Control, ControlError, ControlOptions, OutsideTypes, PlannedForma, PluginTypes, Principal,
     RequestOptions, Role, Synchronize, Synchronized,
 };
 use formwork_core_model::{
@@ -124,6 +124,20 @@ pub(crate) fn forma(stack: &str, count: usize) -> Json {
         "Schemas": { THING: schema },
         "Resources": (0..count).map(thing).collect::<Json>(),
     })
+}
+
+/// The answer to a request for a plan file.
+pub(crate) trait Sealed {
+    /// The plan and its file, which it must have.
+    fn sealed(self) -> (PlannedForma, String);
+}
+
+impl Sealed for Result<(PlannedForma, Option<String>), ControlError> {
+    #[track_caller]
+    fn sealed(self) -> (PlannedForma, String) {
+        let (planned, text) = self.expect("it is planned");
+        (planned, text.expect("it is not rejected"))
+    }
 }
 
 /// The options of a request that accepts only the plan with this hash.

@@ -225,7 +225,7 @@ async fn apply(
     match wanted {
         (true, true) => {
             let (planned, text) = app.control.formae().seal_plan(&principal, &apply).await?;
-            answer(None, planned, Some(text))
+            answer(None, planned, text)
         }
         (true, false) => {
             let planned = app.control.formae().plan(&principal, &apply).await?;
@@ -400,7 +400,7 @@ async fn destroy(
             return Err(decisions_in_plan_file());
         }
         let (planned, text) = app.control.formae().seal_destroy(&principal, destroy).await?;
-        return answer(None, planned, Some(text));
+        return answer(None, planned, text);
     }
     let control = app.control.clone();
     applied(detached(async move { control.formae().destroy(&principal, &destroy).await }).await?)

@@ -164,6 +164,11 @@ impl Assessment {
         self.refusals.iter().any(|refusal| refusal.kind.is_listed())
     }
 
+    /// Whether the plan itself must change before it may run.
+    pub(super) fn is_rejected(&self) -> bool {
+        self.refusals.iter().any(|refusal| refusal.kind == RefusalKind::Rejected)
+    }
+
     /// Whether a refusal stops a request with this intent.
     pub(crate) fn stops(&self, intent: Intent) -> bool {
         self.refusals.iter().any(|refusal| refusal.kind.stops(intent))

@@ -109,6 +109,8 @@ pub(crate) struct ShownPlan {
     pub(crate) unauthorized: Vec<DeniedAction>,
     /// The errors that its run would end with. Empty once it has started.
     pub(crate) refusals: Vec<Failure>,
+    /// Whether one of them is about the plan itself.
+    pub(crate) is_rejected: bool,
     pub(crate) stacks: AffectedStacks,
     pub(crate) object_marks: super::ObjectMarks,
     pub(crate) refresh: Option<RefreshReport>,
@@ -234,6 +236,7 @@ impl AssessedPlan<'_> {
 impl ShownPlan {
     /// Takes all but the facts out of an assessment.
     pub(super) fn take(prepared: &PreparedPlan, assessment: &mut Assessment, intent: Intent) -> Self {
+        let is_rejected = assessment.is_rejected();
         let refusals = if intent == Intent::Run { Vec::new() } else { assessment.take_listed_refusals() };
         Self {
             plan: Arc::clone(&prepared.plan),
@@ -243,6 +246,7 @@ impl ShownPlan {
             drift: std::mem::take(&mut assessment.drift),
             unauthorized: std::mem::take(&mut assessment.unauthorized),
             refusals,
+            is_rejected,
             stacks: std::mem::take(&mut assessment.stacks),
             object_marks: std::mem::take(&mut assessment.object_marks),
             refresh: prepared.refresh.clone(),

@@ -93,6 +93,8 @@ pub struct PlannedForma {
     pub unauthorized: Vec<DeniedAction>,
     /// Of a preview: the errors that its run would end with.
     pub refusals: Vec<Failure>,
+    /// Whether one of them is about the plan itself.
+    pub(crate) is_rejected: bool,
     /// The stacks that it affects. Empty for a plan that is not assessed.
     pub stacks: AffectedStacks,
     /// For a review: the state of the objects that it depends on.
@@ -115,6 +117,7 @@ impl From<ShownPlan> for PlannedForma {
             drift,
             unauthorized,
             refusals,
+            is_rejected,
             stacks,
             object_marks,
             refresh,
@@ -125,6 +128,7 @@ impl From<ShownPlan> for PlannedForma {
             drift,
             unauthorized,
             refusals,
+            is_rejected,
             stacks,
             object_marks,
             refresh,
@@ -146,6 +150,7 @@ impl PlannedForma {
             drift: Vec::new(),
             unauthorized: Vec::new(),
             refusals: Vec::new(),
+            is_rejected: false,
             stacks: AffectedStacks::default(),
             object_marks: crate::deploy::ObjectMarks::default(),
             lookups: Vec::new(),

@@ -6,7 +6,7 @@ mod retained;
 
 use crate::Paused;
 use crate::effects::allow;
-use crate::world::{Cloud, World, open};
+use crate::world::{Sealed as _, Cloud, World, open};
 use formwork_control::{
     ApplyPlanFile, ControlError, CreateFormation, DestroySelector, PluginTypes, RequestOptions, RollBack,
     TemplateInput, UpdateFormation,
@@ -183,7 +183,7 @@ async fn a_saved_plan_overwrites_no_object_that_was_created_since() {
     let scene = Scene::new().await;
     let World { control, admin, .. } = &scene.world;
     let request = scene.world.request(site("dev", "one", &[(PLAIN, "own", "y", "test")]));
-    let (_, text) = control.formae().seal_plan(admin, &request).await.unwrap();
+    let (_, text) = control.formae().seal_plan(admin, &request).await.sealed();
     scene.world.apply(site("other", "one", &[(PLAIN, "own", "y", "other")])).await.unwrap();
     let file = ApplyPlanFile { project_id: None, text, simulate: false, options: RequestOptions::default() };
     refusal(control.formae().apply_plan_file(admin, file).await);

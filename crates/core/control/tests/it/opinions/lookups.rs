@@ -2,7 +2,7 @@
 
 use super::provider::{CAPABILITIES, DATA, THING};
 use super::{Scene, forma, to};
-use crate::world::World;
+use crate::world::{Sealed as _, World};
 use formwork_control::{
     ApplyForma, ApplyPlanFile, ControlError, DestroyForma, DestroySelector, LookUp, Principal, Proposal,
     RequestOptions, Role, Submission,
@@ -203,7 +203,7 @@ async fn a_saved_plan_and_a_stack_keep_the_answer() {
     let formae = scene.control.formae();
     let first = scene.look_up(named("x".into())).await.unwrap();
     let (planned, text) =
-        formae.seal_plan(&scene.admin, &scene.evaluated("s", "two", &[&first])).await.unwrap();
+        formae.seal_plan(&scene.admin, &scene.evaluated("s", "two", &[&first])).await.sealed();
     assert_eq!(planned.lookups, std::slice::from_ref(&first));
     assert!(text.contains(r#""formwork_plan": 2"#), "a release must refuse it");
 
@@ -260,7 +260,7 @@ async fn a_forma_cannot_change_what_it_has_looked_up() {
 async fn a_saved_delete_is_outdated_by_another_answer_but_not_by_another_time() {
     let scene = Scene::with(&json!({ "a": {}, "b": {} })).await;
     scene.provider.cloud().clock = Some(tokio::time::Instant::now());
-    let (_, text) = scene.control.formae().seal_plan(&scene.admin, &scene.removing_b().await).await.unwrap();
+    let (_, text) = scene.control.formae().seal_plan(&scene.admin, &scene.removing_b().await).await.sealed();
     tokio::time::sleep(std::time::Duration::from_secs(3600)).await;
     scene.assert_follows_region(&text).await;
     assert_eq!(scene.writes(), ["delete b"]);
@@ -272,11 +272,11 @@ async fn a_saved_replacement_is_outdated_only_by_an_attribute_that_it_refers_to(
     let scene = Scene::with(&declared("region")).await;
     let formae = scene.control.formae();
     "north".clone_into(&mut scene.provider.cloud().region);
-    let (_, text) = formae.seal_plan(&scene.admin, &scene.request(&declared("region"))).await.unwrap();
+    let (_, text) = formae.seal_plan(&scene.admin, &scene.request(&declared("region"))).await.sealed();
     scene.assert_follows_region(&text).await;
     assert_eq!(scene.writes(), ["delete a", "create a"]);
 
-    let (_, text) = formae.seal_plan(&scene.admin, &scene.request(&declared("name"))).await.unwrap();
+    let (_, text) = formae.seal_plan(&scene.admin, &scene.request(&declared("name"))).await.sealed();
     "south".clone_into(&mut scene.provider.cloud().region);
     scene.apply_saved(&text, false).await.unwrap();
     assert_eq!(scene.writes(), ["delete a", "create a"]);
@@ -320,7 +320,7 @@ async fn a_saved_delete_runs_although_a_source_without_arguments_names_another_c
     removal["Lookups"] = json!([scene.look_up(data("here".into(), json!({}))).await.unwrap()]);
     removal["LookupQuestions"] = json!([{ "target": "here", "arguments": {} }]);
     let request = World::reconciling(wire::from_json(removal, &scene.project).unwrap());
-    let (_, text) = scene.control.formae().seal_plan(&scene.admin, &request).await.unwrap();
+    let (_, text) = scene.control.formae().seal_plan(&scene.admin, &request).await.sealed();
     "of another role".clone_into(&mut scene.provider.cloud().region);
     scene.apply_saved(&text, false).await.unwrap();
     assert_eq!(scene.writes(), ["delete b"]);
@@ -370,7 +370,7 @@ async fn no_object_of_a_source_is_deleted_on_a_guess() {
     assert!(told(&error).1.starts_with("The plan would delete `b`"), "{error:?}");
 
     // A saved plan is applied as it was made, whatever the target offers by then.
-    let (_, text) = formae.seal_plan(&scene.admin, &without_b("other")).await.unwrap();
+    let (_, text) = formae.seal_plan(&scene.admin, &without_b("other")).await.sealed();
     "changed".clone_into(&mut scene.provider.cloud().region);
     scene.apply_saved(&text, false).await.unwrap();
     assert!(scene.writes().contains(&"delete b".to_owned()));
