@@ -155,6 +155,18 @@ fn rotation() -> Rotate {
     }
 }
 
+pub(crate) fn rollback_to(to: OperationId) -> RollBack {
+    RollBack {
+        project_id: None,
+        stack: "a".to_owned(),
+        to,
+        exclude: Vec::new(),
+        force: Vec::new(),
+        simulate: false,
+        options: RequestOptions::default(),
+    }
+}
+
 async fn rotate(world: &World) -> Result<OperationStatus, ControlError> {
     let operation = world.control.formae().rotate(&world.admin, &rotation()).await?.operation.unwrap();
     Ok(status(world, &operation).await)
@@ -382,15 +394,7 @@ async fn neither_a_rollback_nor_a_restore_brings_an_old_value_back() {
     world.succeeds(&to).await;
     rotate(&world).await.unwrap();
     let second = password(&world);
-    let rollback = RollBack {
-        project_id: None,
-        stack: "a".to_owned(),
-        to,
-        exclude: Vec::new(),
-        force: Vec::new(),
-        simulate: true,
-        options: RequestOptions::default(),
-    };
+    let rollback = RollBack { simulate: true, ..rollback_to(to) };
     let planned = formae.roll_back(&world.admin, &rollback).await.unwrap().planned;
     assert!(planned.plan.steps.iter().all(|step| step.action == Action::NoOp), "{:?}", planned.plan.steps);
     assert!(planned.warnings.is_empty(), "{:?}", planned.warnings);
@@ -404,6 +408,30 @@ async fn neither_a_rollback_nor_a_restore_brings_an_old_value_back() {
     sleep(MINUTE).await;
     world.apply(with_generator(&hourly())).await.unwrap();
     assert_ne!(password(&world), second);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rollback_keeps_the_value_of_a_generator_whose_settings_have_changed() {
+    let (world, _) = world_with_store().await;
+    let formae = world.control.formae();
+    let applied = formae.apply(&world.admin, world.request(with_generator(&hourly()))).await.unwrap();
+    let to = applied.operation.unwrap();
+    world.succeeds(&to).await;
+    world.apply(with_generator(&json!({ "length": 40 }))).await.unwrap();
+    let present = password(&world);
+
+    let rolled_back = formae.roll_back(&world.admin, &rollback_to(to)).await.unwrap();
+    world.succeeds(&rolled_back.operation.unwrap()).await;
+
+    assert_eq!(password(&world), present);
+    let warning = &rolled_back.planned.warnings[0];
+    assert_eq!(warning.message, "The generator `password` is not rolled back: it keeps its present value and settings");
+    let mut with_earlier_schedule = hourly();
+    with_earlier_schedule["length"] = 40.into();
+    assert!(is_up_to_date(&world, with_generator(&with_earlier_schedule)).await);
+    // As the warning's hint says.
+    world.apply(with_generator(&hourly())).await.unwrap();
+    assert_eq!(password(&world).len(), 32);
 }
 
 /// INV-26.

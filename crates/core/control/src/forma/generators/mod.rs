@@ -16,10 +16,10 @@ use super::plan::FormaPlanInput;
 use crate::deploy::{Clearance, ResourceKey, each_ref};
 use crate::generator_type::{Settings, due_at, in_words};
 use crate::{ControlError, TypeCatalog};
-use formwork_core_model::generator::{self, GENERATION, is_generator};
+use formwork_core_model::generator::{self, GENERATION, ROTATION, is_generator};
 use formwork_core_model::{
     Certainty, Desired, Expr, Json, Observation, Path, Place, Ref, RefTarget, ResourceDesired, Row, RowId,
-    SecretSlots, StackId, Timestamp,
+    SecretSlots, StackId, Stored, Timestamp,
 };
 use formwork_forma_model::stack_id;
 use formwork_planner::{PlanOutput, matched_rows};
@@ -158,6 +158,25 @@ fn set_generations(input: &mut FormaPlanInput, matched: &[Option<usize>]) {
         declared[GENERATION] = Json::from(if draws { latest + 1 } else { stored });
         resource.handling.draw_reason = reason.map(Into::into);
     }
+}
+
+/// Gives a generator's earlier declaration the `present` settings, since the earlier ones would draw another value. Its
+/// schedule stays the earlier one. Returns whether the settings differed.
+pub(super) fn keep_settings(earlier: &mut ResourceDesired, present: &Stored) -> bool {
+    let ResourceDesired { type_name, properties: Expr::Plain(declared), .. } = earlier else { return false };
+    if !is_generator(type_name) {
+        return false;
+    }
+    let mut kept = present.comparable();
+    if Settings::read(type_name, declared).ok() == Settings::read(type_name, &kept).ok() {
+        return false;
+    }
+    if let Some(members) = kept.as_object_mut() {
+        members.shift_remove(ROTATION);
+        members.extend(declared.get(ROTATION).map(|schedule| (ROTATION.to_owned(), schedule.clone())));
+    }
+    *declared = kept;
+    true
 }
 
 fn resources(desired: &Desired) -> impl Iterator<Item = &ResourceDesired> {

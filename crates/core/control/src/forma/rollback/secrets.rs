@@ -7,6 +7,7 @@ use crate::deploy::kept_secrecy::{
     StatedSecrets, is_secret_at, own_digest, rewritten, sent, with_secret_literals, with_secret_text,
 };
 use crate::deploy::kept_write_only::{keep_present, undeclared_write_only};
+use crate::forma::generators::keep_settings;
 use formwork_core_model::{
     Catalog as _, Diagnostic, DiagnosticCode, Digest, Expr, ExprLeaf, InstanceKey, Json, Path,
     ResourceDesired, Row, RowId, Segment, Stored, digest_of,
@@ -70,6 +71,9 @@ impl PresentSecrets {
             // A declaration that was rebuilt from a row has the path `rows.ID`.
             let [_, Segment::Key(row)] = resource.path.segments() else { continue };
             let Some(versions) = self.resources.get(&RowId::from(&**row)) else { continue };
+            if versions.exists && keep_settings(resource, &versions.latest) {
+                warnings.push(settings_not_rolled_back(resource));
+            }
             let rules = catalog.get(&resource.type_name);
             let identity = rules.as_ref().map_or(&[][..], |rules| rules.identity());
             let mut has_secret_text = false;
@@ -172,4 +176,11 @@ fn not_rolled_back(resource: &ResourceDesired, path: &Path) -> Diagnostic {
     let message = format!("The secret `{label}.{path}` is not rolled back: it keeps its present value");
     Diagnostic::warning(DiagnosticCode::SecretUnavailable, Path::of(["resources", label]), message)
         .hint("to return to its earlier value, apply the source of that operation with that secret")
+}
+
+fn settings_not_rolled_back(generator: &ResourceDesired) -> Diagnostic {
+    let label = generator.label.as_str();
+    let message = format!("The generator `{label}` is not rolled back: it keeps its present value and settings");
+    Diagnostic::warning(DiagnosticCode::SecretUnavailable, Path::of(["resources", label]), message)
+        .hint("to draw a new value with its earlier settings, apply the source of that operation")
 }
