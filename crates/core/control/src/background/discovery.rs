@@ -165,7 +165,11 @@ impl Discovery {
             let mut all = None;
             let mut next = BTreeMap::new();
             for project in self.projects.ids().await? {
-                let mut targets = self.reader.rows(&target_stack(&project)).await?;
+                // A failure in one project must not stop the others.
+                let mut targets = self.reader.rows(&target_stack(&project)).await.unwrap_or_else(|error| {
+                    tracing::warn!(%project, error = &error as &dyn std::error::Error, "discovery failed");
+                    Vec::new()
+                });
                 targets.retain(|row| row.current.is_some() && is_discoverable(row) && !row.is_reaped());
                 for target in targets {
                     // A changed target has a new generation, and so no timer: it is scanned soon.

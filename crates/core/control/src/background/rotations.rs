@@ -40,6 +40,16 @@ struct WatchedStack {
     /// The number of the stack's operations, if all had ended.
     operations: Option<usize>,
     generators: BTreeMap<RowId, WatchedGenerator>,
+    /// Whether a failure to read it has been logged.
+    is_unreadable: bool,
+}
+
+/// The result of looking at a stack.
+enum Look {
+    Unchanged,
+    Changed,
+    /// Its last operation still runs, so it is left for a later call.
+    Busy,
 }
 
 #[derive(Debug)]
@@ -96,7 +106,11 @@ impl RotationSchedules {
             let mut existing = BTreeSet::new();
             for project in self.projects.ids().await? {
                 let stacks = self.stacks.readable_stacks(&project).await?;
-                self.watch(&project, &stacks, timers).await?;
+                // A failure in one project must not stop the others, nor the generators that are known.
+                if let Err(error) = self.watch(&project, &stacks, timers).await {
+                    let error = &error as &dyn std::error::Error;
+                    tracing::warn!(%project, error, "cannot look for changed generators");
+                }
                 for stack in stacks {
                     existing.insert(stack.id.clone());
                     let Some(watched) = timers.stacks.get_mut(&stack.id) else { continue };
@@ -134,29 +148,19 @@ impl RotationSchedules {
         let mut has_changed = false;
         for stack in stacks {
             let watched = timers.stacks.entry(stack.id.clone()).or_default();
-            let total = self.reader.operations(&stack.id, 0, 0).await?.total;
-            if watched.operations == Some(total) {
-                continue;
-            }
-            // Leave a stack for a later call while its last operation runs.
-            let last = self.reader.operations(&stack.id, 1, total.saturating_sub(1)).await?.items.pop();
-            if last.is_some_and(|last| last.finished_at.is_none()) {
-                is_idle = false;
-                continue;
-            }
-            let mut earlier = std::mem::take(&mut watched.generators);
-            for row in self.reader.rows(&stack.id).await? {
-                if is_generator(&row.type_name) && row.current.is_some() {
-                    // Keep a generator's back-off until it draws a new value.
-                    let known = earlier.remove(&row.id).filter(|known| draws(&known.row) == draws(&row));
-                    let attempts = known.as_ref().map_or(0, |known| known.attempts);
-                    let not_before = known.map(|known| known.not_before).unwrap_or_default();
-                    let generator = WatchedGenerator { row, is_settled: false, attempts, not_before };
-                    watched.generators.insert(generator.row.id.clone(), generator);
+            match self.watch_stack(&stack.id, watched).await {
+                Ok(Look::Unchanged) => {}
+                Ok(Look::Changed) => has_changed = true,
+                Ok(Look::Busy) => is_idle = false,
+                // A damaged row stops the schedules of its own stack only, until it is repaired.
+                Err(error) => {
+                    if !std::mem::replace(&mut watched.is_unreadable, true) {
+                        let error = &error as &dyn std::error::Error;
+                        tracing::warn!(%project, stack = stack.doc.label, error, "cannot read a stack's generators");
+                    }
+                    is_idle = false;
                 }
             }
-            watched.operations = Some(total);
-            has_changed = true;
         }
         if has_changed {
             // A resource of any stack may have been bound while a rotation ran.
@@ -170,6 +174,33 @@ impl RotationSchedules {
             timers.projects.insert(project.clone(), latest);
         }
         Ok(())
+    }
+
+    /// Reads the generators of a stack, if an operation has ended there since they were last read.
+    async fn watch_stack(&self, stack: &StackId, watched: &mut WatchedStack) -> Result<Look, ControlError> {
+        let total = self.reader.operations(stack, 0, 0).await?.total;
+        if watched.operations == Some(total) {
+            return Ok(Look::Unchanged);
+        }
+        let last = self.reader.operations(stack, 1, total.saturating_sub(1)).await?.items.pop();
+        if last.is_some_and(|last| last.finished_at.is_none()) {
+            return Ok(Look::Busy);
+        }
+        let rows = self.reader.rows(stack).await?;
+        let mut earlier = std::mem::take(&mut watched.generators);
+        for row in rows {
+            if is_generator(&row.type_name) && row.current.is_some() {
+                // Keep a generator's back-off until it draws a new value.
+                let known = earlier.remove(&row.id).filter(|known| draws(&known.row) == draws(&row));
+                let attempts = known.as_ref().map_or(0, |known| known.attempts);
+                let not_before = known.map(|known| known.not_before).unwrap_or_default();
+                let generator = WatchedGenerator { row, is_settled: false, attempts, not_before };
+                watched.generators.insert(generator.row.id.clone(), generator);
+            }
+        }
+        watched.operations = Some(total);
+        watched.is_unreadable = false;
+        Ok(Look::Changed)
     }
 
     /// Does the work of one generator's schedule, if it has any, and returns the operation.

@@ -109,7 +109,7 @@ impl StackPolicies {
                     let policies = named.acting_on(&stack.doc);
                     let acting =
                         VersionChoice::default().scope(self.act_on(&project, &stack, &policies, timers));
-                    if let Some((actor, outcome)) = acting.await? {
+                    if let Some((actor, outcome)) = acting.await {
                         let project = project.clone();
                         let stack = stack.doc.label;
                         actions.push(PolicyAction { project, stack, actor, outcome });
@@ -188,32 +188,34 @@ impl StackPolicies {
         stack: &StackRecord,
         policies: &[&Json],
         timers: &mut PolicyTimers,
-    ) -> Result<Option<(&'static str, Result<OperationId, ControlError>)>, ControlError> {
+    ) -> Option<(&'static str, Result<OperationId, ControlError>)> {
         let now = self.clock.now();
         if timers.is_backing_off(&stack.id, now) {
-            return Ok(None);
+            return None;
         }
         // Expiry takes precedence over reconciling.
         let end = end(policies, stack.created_at).filter(|end| end.at <= now);
         let (actor, outcome) = match (end, interval(policies)) {
             (Some(end), _) => (EXPIRER, self.expire(project, stack, end.cascade).await),
-            (None, Some(interval)) if self.is_due(timers, stack, interval, now).await? => {
-                (RECONCILER, self.revert(&system_principal(RECONCILER, project), project, stack).await)
-            }
-            (None, _) => return Ok(None),
+            (None, Some(interval)) => match self.is_due(timers, stack, interval, now).await {
+                Ok(true) => (RECONCILER, self.revert(&system_principal(RECONCILER, project), project, stack).await),
+                Ok(false) => return None,
+                Err(error) => (RECONCILER, Err(error)),
+            },
+            (None, None) => return None,
         };
         match &outcome {
             Ok(_) => timers.acted(&stack.id),
             // A conflict with another operation is not a failure: retry without back-off.
             Err(error) if matches!(error.code, WireCode::OperationInProgress | WireCode::PlanOutdated) => {
-                return Ok(None);
+                return None;
             }
             Err(_) => timers.failed(&stack.id, now),
         }
         if outcome.is_ok() && actor == RECONCILER {
             timers.reconciled(&stack.id, now);
         }
-        Ok(outcome.transpose().map(|outcome| (actor, outcome)))
+        outcome.transpose().map(|outcome| (actor, outcome))
     }
 
     /// Whether `interval` has passed since a stack's last operation and its last reconcile.

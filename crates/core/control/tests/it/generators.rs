@@ -3,20 +3,21 @@
 use crate::world::{Cloud, World, forma, open};
 use crate::{MINUTE, Paused};
 use formwork_control::{
-    ControlError, PluginTypes, PolicyAction, Proposal, RequestOptions, Requirement, RestoreDecision,
+    Clock, ControlError, PluginTypes, PolicyAction, Proposal, RequestOptions, Requirement, RestoreDecision,
     ReviewFilter, RollBack, Rotate, RotationTimers, Submission,
 };
 use formwork_core_model::generator::PASSWORD;
 use formwork_core_model::{
     Action, Catalog, ErrorCode, Expr, ExprLeaf, Json, Kind, NativeId, OperationErrorCode, OperationId,
-    OperationStatus, Part, PropertySchema, Schema, Secret, TypeCapabilities, TypeName, TypeRules, WireCode,
+    OperationStatus, Part, PropertySchema, Schema, Secret, Timestamp, TypeCapabilities, TypeName, TypeRules, WireCode,
 };
 use formwork_forma_model::wire;
 use formwork_plugin::Operation;
 use formwork_scripted_plugin::{How, ScriptedPlugin};
-use formwork_store::{MemOptions, MemStore};
+use formwork_store::{MemOptions, MemStore, SqliteOptions, SqliteStore, SystemClock};
 use serde_json::json;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::time::{Instant, sleep};
 
 const THING: &str = "MEM::Test::Thing";
@@ -49,7 +50,8 @@ impl Catalog for Thing {
     }
 }
 
-async fn world_with_store() -> (World, Arc<MemStore>) {
+/// A provider of things, and the types that it serves.
+pub(crate) fn things() -> (Arc<ScriptedPlugin>, PluginTypes) {
     let property = || PropertySchema::new(Kind::Any, "");
     let properties = [
         ("name", property()),
@@ -60,11 +62,17 @@ async fn world_with_store() -> (World, Arc<MemStore>) {
     let properties = properties.map(|(name, property)| (name.into(), property)).into();
     let schema = Schema { type_name: THING.into(), doc: "".into(), properties };
     let provider = ScriptedPlugin::new("MEM", Cloud { id_property: Some("name"), ..Cloud::default() });
+    let capabilities = TypeCapabilities { validate: true, ..TypeCapabilities::of_plugin() };
     let plugins = PluginTypes {
-        catalog: Some(Arc::new(Thing(Arc::new(schema), TypeCapabilities::of_plugin()))),
+        catalog: Some(Arc::new(Thing(Arc::new(schema), capabilities))),
         served: vec![(provider.clone(), vec![THING.into()])],
         ..PluginTypes::default()
     };
+    (provider, plugins)
+}
+
+async fn world_with_store() -> (World, Arc<MemStore>) {
+    let (provider, plugins) = things();
     let clock = Arc::new(Paused(Instant::now()));
     let store = Arc::new(MemStore::new(MemOptions { clock: clock.clone(), ..MemOptions::default() }));
     let (control, admin, project) = open("things", store.clone(), clock, plugins).await;
@@ -75,7 +83,7 @@ fn secret_of(type_name: &str, label: &str) -> Json {
     json!({ "$res": true, "$label": label, "$type": type_name, "$stack": "a", "$property": "value", "$visibility": "Opaque" })
 }
 
-fn generated() -> Json {
+pub(crate) fn generated() -> Json {
     secret_of(PASSWORD, "password")
 }
 
@@ -93,7 +101,7 @@ fn connection_string() -> Json {
 }
 
 /// A stack with things, each by its label and its `value`.
-fn stack(label: &str, things: &[(&str, Json)]) -> Json {
+pub(crate) fn stack(label: &str, things: &[(&str, Json)]) -> Json {
     let mut declared = forma(label, 0);
     declared["Resources"] = things
         .iter()
@@ -107,10 +115,12 @@ fn stack(label: &str, things: &[(&str, Json)]) -> Json {
 
 /// The stack `a`: `role` has the password, `copy` has the secret of `role`, and `url` has a string with the password.
 fn with_generator(settings: &Json) -> Json {
-    let mut declared = stack(
-        "a",
-        &[("role", generated()), ("copy", secret_of(THING, "role")), ("url", connection_string())],
-    );
+    let users = [("role", generated()), ("copy", secret_of(THING, "role")), ("url", connection_string())];
+    add_generator(stack("a", &users), settings)
+}
+
+/// Adds the generator `password` to the stack `a`.
+pub(crate) fn add_generator(mut declared: Json, settings: &Json) -> Json {
     declared["Schemas"][PASSWORD] = declared["Schemas"][THING].clone();
     let generator =
         json!({ "Label": "password", "Type": PASSWORD, "Stack": "a", "Target": "", "Properties": settings });
@@ -145,7 +155,7 @@ fn password(world: &World) -> String {
     password
 }
 
-fn rotation() -> Rotate {
+pub(crate) fn rotation() -> Rotate {
     Rotate {
         project_id: None,
         generator: "password".to_owned(),
@@ -432,6 +442,43 @@ async fn a_rollback_keeps_the_value_of_a_generator_whose_settings_have_changed()
     // As the warning's hint says.
     world.apply(with_generator(&hourly())).await.unwrap();
     assert_eq!(password(&world).len(), 32);
+}
+
+/// A clock that only the test advances. SQLite's threads would not wait for a paused one.
+#[derive(Default)]
+struct Hours(AtomicU64);
+
+impl Clock for Hours {
+    fn now(&self) -> Timestamp {
+        SystemClock.now().plus(self.0.load(Ordering::SeqCst) * 3_600_000)
+    }
+}
+
+#[tokio::test]
+async fn a_damaged_row_stops_no_schedule_of_another_stack_or_project() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("ledger");
+    let store = Arc::new(SqliteStore::open(&file, &SqliteOptions::default()).unwrap());
+    let clock = Arc::new(Hours::default());
+    let (provider, plugins) = things();
+    let (control, admin, project) = open("first", store, clock.clone(), plugins).await;
+    let mut world = World { control, admin, project, provider };
+    for name in ["second", "third"] {
+        world.apply(stack("0", &[(&format!("broken-before-{name}"), json!("plain"))])).await.unwrap();
+        world.apply(add_generator(stack("a", &[(name, generated())]), &hourly())).await.unwrap();
+        world.project = world.control.projects().create(&world.admin, name).await.unwrap().id;
+        world.admin.default_project = Some(world.project.clone());
+    }
+    let before = ["second", "third"].map(|name| value(&world, name));
+    let database = rusqlite::Connection::open(&file).unwrap();
+    assert_eq!(database.execute("UPDATE rows SET body = '{' WHERE label LIKE 'broken-%'", []).unwrap(), 2);
+    clock.0.store(2, Ordering::SeqCst);
+
+    let actions = check(&world, &mut RotationTimers::default()).await;
+
+    assert_eq!(actions.iter().filter(|action| action.outcome.is_ok()).count(), 2, "{actions:?}");
+    assert_ne!(value(&world, "second"), before[0]);
+    assert_ne!(value(&world, "third"), before[1]);
 }
 
 /// INV-26.

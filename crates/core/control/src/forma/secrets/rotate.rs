@@ -56,7 +56,7 @@ impl Formae {
     ) -> Result<AppliedForma, ControlError> {
         let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), APPLY).await?;
         self.projects.check_project_exists(&project).await?;
-        let (stack, row) = self.find_generator(p, &project, &request.generator).await?;
+        let (stack, row) = self.find_generator(p, &project, request).await?;
         let purpose = if intent == Intent::Run { Purpose::Apply } else { Purpose::Plan };
         let p = &self
             .pipeline
@@ -86,15 +86,20 @@ impl Formae {
         Ok(!input.rotations.draws.is_empty() || !input.rotations.behind.is_empty())
     }
 
-    /// The generator that a name means among those that the caller may list, with the label of its stack.
+    /// The generator that a request names among those that the caller may list, with the label of its stack.
     async fn find_generator(
         &self,
         p: &Principal,
         project: &ProjectId,
-        name: &str,
+        request: &Rotate,
     ) -> Result<(String, Row), ControlError> {
+        let name = &request.generator;
         let mut generators = Vec::new();
         for stack in self.stacks.visible_stacks(p, project, &Query::default(), "stack").await? {
+            // A schedule names its stack, so a damaged row of another one need not stop it.
+            if request.is_scheduled && !name.starts_with(&format!("{}/", stack.doc.label)) {
+                continue;
+            }
             for row in self.reader.rows(&stack.id).await? {
                 if is_generator(&row.type_name) && row.current.is_some() {
                     generators.push((stack.doc.label.clone(), row));
