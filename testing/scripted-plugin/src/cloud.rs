@@ -45,6 +45,8 @@ pub struct Cloud {
     pub lists_properties: bool,
     /// The first to be asked for each page.
     pub on_list: Option<ListHook>,
+    /// The problem that it finds in every declaration that it validates.
+    pub problem: Option<&'static str>,
     /// The reviewer of changes. Without one, there are no objections.
     pub review: Option<ReviewHook>,
     /// The source of scopes. Without one, they are empty.

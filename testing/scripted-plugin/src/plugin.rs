@@ -2,12 +2,12 @@
 
 use crate::cloud::{Cloud, REFUSAL};
 use async_trait::async_trait;
-use formwork_model::{Failure, Json, NativeId, Secret};
+use formwork_model::{Failure, Json, NativeId, Path, Secret};
 use formwork_plugin::{
     CallContext, Contents, ContentsRequest, CreateRequest, DeleteRequest, LabelConfig, ListRequest,
-    ListResult, MatchFilter, Operation, OperationErrorCode, PluginError, ProgressResult, RateLimitConfig,
-    ReadRequest, ReadResult, ResourcePlugin, Review, ReviewRequest, Scope, ScopeRequest, StatusRequest,
-    UpdateRequest,
+    ListResult, MatchFilter, Operation, OperationErrorCode, PluginError, ProgressResult, PropertyProblem,
+    RateLimitConfig, ReadRequest, ReadResult, ResourcePlugin, Review, ReviewRequest, Scope, ScopeRequest,
+    StatusRequest, UpdateRequest, ValidateRequest,
 };
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -315,8 +315,10 @@ impl ResourcePlugin for ScriptedPlugin {
         if let Some(How::Lost) = how {
             return Err(PluginError::Lost { namespace: self.namespace.into(), reason: "it died".into() });
         }
-        if let Some(How::Hang) = how {
-            std::future::pending::<()>().await;
+        match how {
+            Some(How::Hang) => std::future::pending().await,
+            Some(How::Gate) => self.gate.notified().await,
+            _ => {}
         }
         let refusal = match &how {
             // A read that lags behind does not find the object.
@@ -400,6 +402,11 @@ impl ResourcePlugin for ScriptedPlugin {
     ) -> Result<Vec<Contents>, PluginError> {
         let hook = self.cloud().contents;
         hook.map_or_else(|| Ok(Vec::new()), |contents| contents(&request))
+    }
+
+    async fn validate(&self, _: ValidateRequest) -> Result<Vec<PropertyProblem>, PluginError> {
+        let problem = |message: &str| PropertyProblem { path: Path::root(), message: message.to_owned() };
+        Ok(Vec::from_iter(self.cloud().problem.map(problem)))
     }
 
     async fn review_change(&self, _: &CallContext, request: ReviewRequest) -> Result<Review, PluginError> {

@@ -10,7 +10,7 @@ use super::{HealthMonitor, Redeclarer};
 use crate::access::actors::{REAPER, system_principal};
 use crate::access::stacks::{DESTROY, stack_request};
 use crate::access::{Authoriser, ProjectRecords};
-use crate::deploy::{RequestScope, Clearance, Effects, Pipeline, Purpose};
+use crate::deploy::{Clearance, Effects, Pipeline, Purpose, RequestScope};
 use crate::forma::FormaStacks;
 use crate::services::Services;
 use crate::{ControlError, Principal, access};

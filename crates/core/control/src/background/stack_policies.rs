@@ -8,9 +8,7 @@ use super::policy_schedule::{PolicyTimers, interval};
 use crate::access::actors::{EXPIRER, RECONCILER, system_principal};
 use crate::access::stacks::{APPLY, DESTROY, stack_request};
 use crate::access::{Authoriser, ProjectRecords};
-use crate::deploy::{
-    AssessRequest, Clearance, Effect, Intent, Pipeline, Purpose, RequestScope,
-};
+use crate::deploy::{AssessRequest, Clearance, Effect, Intent, Pipeline, Purpose, RequestScope};
 use crate::forma::plan::FormaPlanInput;
 use crate::forma::plan::command::Command;
 use crate::forma::stacks::StackRecord;
@@ -22,9 +20,8 @@ use crate::query::Query;
 use crate::services::Services;
 use crate::{ControlError, Principal, RequestOptions, access};
 use formwork_core_model::{
-    Desired, ErrorCode, GainedSafeguard, Json, Matching, Mode, OnFailure,
-    OperationId, OperationKind, Ownership, ProjectId, ResourceDesired, Row, StackDesired, StackKey,
-    Timestamp, WireCode,
+    Desired, ErrorCode, GainedSafeguard, Json, Matching, Mode, OnFailure, OperationId, OperationKind,
+    Ownership, ProjectId, ResourceDesired, Row, StackDesired, StackKey, Timestamp, WireCode,
 };
 use formwork_engine::Clock;
 use formwork_engine::versions::VersionChoice;
@@ -198,7 +195,9 @@ impl StackPolicies {
         let (actor, outcome) = match (end, interval(policies)) {
             (Some(end), _) => (EXPIRER, self.expire(project, stack, end.cascade).await),
             (None, Some(interval)) => match self.is_due(timers, stack, interval, now).await {
-                Ok(true) => (RECONCILER, self.revert(&system_principal(RECONCILER, project), project, stack).await),
+                Ok(true) => {
+                    (RECONCILER, self.revert(&system_principal(RECONCILER, project), project, stack).await)
+                }
                 Ok(false) => return None,
                 Err(error) => (RECONCILER, Err(error)),
             },

@@ -156,7 +156,8 @@ impl Reviews {
             Proposal::Apply(request) => {
                 let (planned, text) = self.formae.seal_plan_for(principal, &request, Intent::Review).await?;
                 // A rejection stops a review, so the plan has its file.
-                let text = text.ok_or_else(|| ControlError::new(WireCode::InternalError, "The plan has no file."))?;
+                let text =
+                    text.ok_or_else(|| ControlError::new(WireCode::InternalError, "The plan has no file."))?;
                 (planned, Request::PlanFile(text))
             }
             Proposal::Destroy(request) => {

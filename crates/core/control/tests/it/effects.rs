@@ -1,6 +1,6 @@
 //! A limited caller reaches only what its permissions cover, whatever its forma names.
 
-use crate::world::{Sealed as _, Cloud, World, forma};
+use crate::world::{Cloud, Sealed as _, World, forma};
 use formwork_control::{
     ApplyPlanFile, ControlError, DestroyForma, DestroySelector, HostAccess, InventoryQuery, Principal,
     RequestOptions, Role,

@@ -9,7 +9,8 @@ use formwork_control::{
 use formwork_core_model::generator::PASSWORD;
 use formwork_core_model::{
     Action, Catalog, ErrorCode, Expr, ExprLeaf, Json, Kind, NativeId, OperationErrorCode, OperationId,
-    OperationStatus, Part, PropertySchema, Schema, Secret, Timestamp, TypeCapabilities, TypeName, TypeRules, WireCode,
+    OperationStatus, Part, PropertySchema, Schema, Secret, Timestamp, TypeCapabilities, TypeName, TypeRules,
+    WireCode,
 };
 use formwork_forma_model::wire;
 use formwork_plugin::Operation;
@@ -435,7 +436,10 @@ async fn a_rollback_keeps_the_value_of_a_generator_whose_settings_have_changed()
 
     assert_eq!(password(&world), present);
     let warning = &rolled_back.planned.warnings[0];
-    assert_eq!(warning.message, "The generator `password` is not rolled back: it keeps its present value and settings");
+    assert_eq!(
+        warning.message,
+        "The generator `password` is not rolled back: it keeps its present value and settings"
+    );
     let mut with_earlier_schedule = hourly();
     with_earlier_schedule["length"] = 40.into();
     assert!(is_up_to_date(&world, with_generator(&with_earlier_schedule)).await);

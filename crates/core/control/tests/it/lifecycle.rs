@@ -1,7 +1,7 @@
 //! `dependsOn` and `ignoreChanges`, against a provider whose updates replace the whole object.
 
 use crate::effects::{referring, site, with};
-use crate::world::{Sealed as _, Cloud, World, forma};
+use crate::world::{Cloud, Sealed as _, World, forma};
 use formwork_control::{ApplyPlanFile, DestroySelector, ForgetResources, RequestOptions};
 use formwork_core_model::{DiagnosticCode, Json, OperationErrorCode, WireCode};
 use formwork_plugin::Operation;

@@ -1,6 +1,6 @@
 //! Operations that run at the same time: which of them wait for each other, and what the others learn of the holder.
 
-use crate::world::{Sealed as _, Cloud, World, forma};
+use crate::world::{Cloud, Sealed as _, World, forma};
 use formwork_control::{
     ApplyForma, ApplyPlanFile, ControlError, DestroyForma, DestroySelector, Principal, RequestOptions, Role,
 };

@@ -5,6 +5,7 @@
 
 mod architecture;
 mod assessments;
+mod commands;
 mod contents;
 mod damaged_records;
 mod effects;

@@ -1,6 +1,6 @@
 //! The right place: nothing is read or written at a target that leads elsewhere than to its resources.
 
-use crate::world::{Sealed as _, Cloud, World, forma};
+use crate::world::{Cloud, Sealed as _, World, forma};
 use formwork_control::{
     ApplyForma, ApplyPlanFile, ControlError, DestroyForma, DestroySelector, ForgetResources, RequestOptions,
 };

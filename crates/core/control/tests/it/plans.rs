@@ -1,6 +1,6 @@
 //! The parts of a plan other than its steps: plugins' reviews and changed settings.
 
-use crate::world::{Sealed as _, Cloud, World, approving, forma};
+use crate::world::{Cloud, Sealed as _, World, approving, forma};
 use formwork_control::{
     ApplyForma, ApplyPlanFile, DestroyForma, DestroySelector, PlannedForma, RequestOptions,
 };

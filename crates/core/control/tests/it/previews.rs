@@ -1,7 +1,7 @@
 //! A preview fails for the reasons that its run would.
 
 use crate::MINUTE;
-use crate::world::{Sealed as _, Cloud, World, forma};
+use crate::world::{Cloud, Sealed as _, World, forma};
 use formwork_control::{ApplyForma, Decisions, DestroyForma, DestroySelector, PlannedForma, RequestOptions};
 use formwork_core_model::{DiagnosticCode, ErrorCode, Json, WireCode};
 use formwork_plugin::Operation;

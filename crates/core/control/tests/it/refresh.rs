@@ -1,7 +1,7 @@
 //! Plans that read only the objects which they change, or none.
 
 use crate::MINUTE;
-use crate::world::{Sealed as _, Cloud, World, forma};
+use crate::world::{Cloud, Sealed as _, World, forma};
 use formwork_control::{
     ApplyForma, ApplyPlanFile, ControlError, CreateFormation, ObservePolicy, PlanFormation, PlannedForma,
     Proposal, Refresh, RequestOptions, Submission, TemplateInput, UpdateFormation,

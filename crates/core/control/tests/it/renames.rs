@@ -1,6 +1,6 @@
 //! Renaming a stack, and the warnings about stacks and resources that a forma leaves behind.
 
-use crate::world::{Sealed as _, Cloud, World, forma};
+use crate::world::{Cloud, Sealed as _, World, forma};
 use formwork_control::{
     ApplyForma, DestroyForma, DestroySelector, InventoryQuery, RequestOptions, RequestSource,
 };

@@ -2,7 +2,7 @@
 
 use crate::Paused;
 use crate::effects::{ttl, with};
-use crate::world::{Sealed as _, Cloud, World, forma, open_over, rule_engine};
+use crate::world::{Cloud, Sealed as _, World, forma, open_over, rule_engine};
 use formwork_control::{
     ApplyForma, ApplyPlanFile, OutsideTypes, PluginTypes, Principal, Proposal, RequestOptions, Requirement,
     RestoreDeletes, RestoreReport, RestoreStatus, Submission,

@@ -2,7 +2,7 @@
 
 use crate::Paused;
 use crate::effects::{allow, site, with};
-use crate::world::{Sealed as _, Cloud, FRAGILE_RULE_LOADS, World, forma};
+use crate::world::{Cloud, FRAGILE_RULE_LOADS, Sealed as _, World, forma};
 use formwork_control::{
     ApplyForma, ApplyPlanFile, ControlError, DestroyForma, DestroySelector, Principal, Proposal,
     RequestOptions, RuleChecks, Submission,

@@ -1,6 +1,6 @@
 //! Nothing stale runs (INV-40): plan files, saved plans and reviews, and their dry runs.
 
-use crate::world::{Sealed as _, Cloud, World, forma};
+use crate::world::{Cloud, Sealed as _, World, forma};
 use formwork_control::{
     AppliedForma, ApplyForma, ApplyPlanFile, ControlError, CreateFormation, DestroyForma, DestroySelector,
     LookUp, ObservePolicy, PlanFormation, Proposal, RequestOptions, ReviewStatus, Submission, TemplateInput,

@@ -2,7 +2,7 @@
 
 use crate::Paused;
 use crate::effects::{allow, with};
-use crate::world::{Sealed as _, Cloud, World, forma};
+use crate::world::{Cloud, Sealed as _, World, forma};
 use formwork_control::{
     ApplyForma, ApplyPlanFile, ControlError, DestroyForma, DestroySelector, EnvironmentName, RequestOptions,
 };

@@ -1,6 +1,6 @@
 //! Moving and forgetting resources in the state, and the ownership of the stacks that a request reaches.
 
-use crate::world::{Sealed as _, Cloud, World, approving, forma};
+use crate::world::{Cloud, Sealed as _, World, approving, forma};
 use formwork_control::{
     AppliedForma, ApplyForma, ApplyPlanFile, ControlError, DestroyForma, DestroySelector, ForgetResources,
     MoveResource, RequestOptions, RequestSource,

@@ -4,8 +4,8 @@
 
 use formwork_control::rule_engine::{Finding, FindingKind, LoadedRule, RuleChange, RuleEngine, RuleSettings};
 use formwork_control::{
-    ApplyForma, Clock, Control, ControlError, ControlOptions, OutsideTypes, PlannedForma, PluginTypes, Principal,
-    RequestOptions, Role, Synchronize, Synchronized,
+    ApplyForma, Clock, Control, ControlError, ControlOptions, OutsideTypes, PlannedForma, PluginTypes,
+    Principal, RequestOptions, Role, Synchronize, Synchronized,
 };
 use formwork_core_model::{
     Catalog, Discovery, InstanceKey, Json, Kind, Mode, OnFailure, OperationId, OperationStatus, PlanHash,

@@ -50,7 +50,10 @@ pub(crate) trait FrontEndChecks: Sync {
 
     /// The error for drift that the request may not overwrite. Only the front end knows the source and the flags.
     fn drift_error(&self, _: &GuardContext<'_>, _: &[&Overwrite]) -> ControlError {
-        ControlError::new(WireCode::Drifted, "The plan would overwrite drift. Run `formwork drift` to see it.")
+        ControlError::new(
+            WireCode::Drifted,
+            "The plan would overwrite drift. Run `formwork drift` to see it.",
+        )
     }
 
     /// Finds what keeps the plan from running now. The caller's permissions and the approved hash have been checked.

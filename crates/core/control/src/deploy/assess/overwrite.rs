@@ -9,8 +9,8 @@ use crate::deploy::{Assessor, PreparedPlan};
 use crate::{ControlError, DriftChange, DriftFound, ResourceDrift};
 use formwork_core_model::{
     Action, Catalog as _, Certainty, DeletionPolicy, IntentKind, Json, Label, Observation, Patch, PatchOp,
-    Path, Plan, Planned, Row, RowId, RowRef, StackId, Step, Stored, StoredLeaf, TypeName, Unabsorbed, digest_of,
-    same,
+    Path, Plan, Planned, Row, RowId, RowRef, StackId, Step, Stored, StoredLeaf, TypeName, Unabsorbed,
+    digest_of, same,
 };
 use formwork_planner::{changed_secrets, unabsorbed};
 

@@ -5,7 +5,10 @@
 
 use crate::ControlError;
 use crate::deploy::history::Notes;
-use crate::deploy::{Assessor, OverwriteConsent, Places, RefreshReport, RequestScope, ResourceKey, StackConventions, TargetConsent};
+use crate::deploy::{
+    Assessor, OverwriteConsent, Places, RefreshReport, RequestScope, ResourceKey, StackConventions,
+    TargetConsent,
+};
 use crate::state_edit::StateEdit;
 use formwork_core_model::{
     Action, Diagnostic, InputLeaf, InputPart, Json, Observation, Plan, PlanHash, Row, RowId, Secret,

@@ -84,7 +84,8 @@ fn refusal(cascaded: &[CascadedChange<'_>]) -> ControlError {
         ),
     };
     let message = format!("{} {remedy}", summary(cascaded));
-    ControlError::new(WireCode::StillReferenced, message).with_meta(serde_json::json!({ "dependents": listed }))
+    ControlError::new(WireCode::StillReferenced, message)
+        .with_meta(serde_json::json!({ "dependents": listed }))
 }
 
 /// A warning that lists the cascaded changes.

@@ -3,8 +3,8 @@
 //!
 //! A *forma* is a Pkl file that declares stacks, targets and resources. A *row* is the stored state of one resource.
 
-use super::targets::TargetReplacements;
 use super::FormaPlanInput;
+use super::targets::TargetReplacements;
 use crate::ControlError;
 use crate::deploy::target_replacement::{cannot_move, last_key, leaving};
 use crate::deploy::{Clearance, HIDDEN_RESOURCE};
@@ -12,9 +12,9 @@ use crate::forma::stacks::StackDoc;
 use crate::forma::state::from_rows::Rows;
 use crate::forma::{FormaPlanner, FormaStacks};
 use formwork_core_model::{
-    Action, Desired, Diagnostic, DiagnosticCode, Diagnostics, GainedSafeguard, Matching, Mode,
-    OnFailure, Ownership, Path, Plan, Row, RowId, RowRef, StackDesired, StackId, StackKey,
-    TARGET_STACK, is_target_stack, stricter, target_stack,
+    Action, Desired, Diagnostic, DiagnosticCode, Diagnostics, GainedSafeguard, Matching, Mode, OnFailure,
+    Ownership, Path, Plan, Row, RowId, RowRef, StackDesired, StackId, StackKey, TARGET_STACK,
+    is_target_stack, stricter, target_stack,
 };
 use formwork_forma_model::Forma;
 use formwork_planner::KnownStacks;

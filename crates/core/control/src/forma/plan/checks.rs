@@ -68,7 +68,9 @@ impl FrontEndChecks for CommandChecks<'_> {
             Command::Apply(apply) => drift_error(&apply.request.forma, context.prepared, unforced),
             Command::RollBack(_) => rollback_drift_error(context, unforced),
             Command::Rotate(request) => rotation_drift_error(request, unforced),
-            Command::Restore(_) | Command::Policy => drift_error(&Forma::default(), context.prepared, unforced),
+            Command::Restore(_) | Command::Policy => {
+                drift_error(&Forma::default(), context.prepared, unforced)
+            }
         }
     }
 
@@ -113,6 +115,7 @@ impl CommandChecks<'_> {
 /// The labels of the stacks in which a plan has anything to do.
 fn changed_stacks(plan: &Plan) -> BTreeSet<String> {
     let changes = plan.steps.iter().filter(|step| !matches!(step.action, Action::NoOp | Action::Read));
-    let stacks: BTreeSet<_> = changes.map(|step| &step.stack).filter(|stack| !is_target_stack(stack)).collect();
+    let stacks: BTreeSet<_> =
+        changes.map(|step| &step.stack).filter(|stack| !is_target_stack(stack)).collect();
     stacks.into_iter().map(|stack| stack_name(plan, stack).to_owned()).collect()
 }

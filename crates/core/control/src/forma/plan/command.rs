@@ -86,7 +86,9 @@ impl Command<'_> {
             }
             Self::RollBack(_) => PlanChoices { keeps_safeguards: true, ..of_user },
             Self::Rotate(_) => PlanChoices { dependents: Dependents::Follow, ..of_user },
-            Self::Restore(_) => PlanChoices { dependents: Dependents::Stay, keeps_safeguards: true, ..automatic },
+            Self::Restore(_) => {
+                PlanChoices { dependents: Dependents::Stay, keeps_safeguards: true, ..automatic }
+            }
             Self::Policy => PlanChoices { is_unattended: true, ..automatic },
         }
     }

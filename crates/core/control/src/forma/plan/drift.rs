@@ -17,7 +17,9 @@ const MAX_FLAGS: usize = 5;
 
 /// The error for an apply that would overwrite drift. It reports each change at its source location.
 pub(super) fn drift_error(forma: &Forma, prepared: &PreparedPlan, unforced: &[&Overwrite]) -> ControlError {
-    error_with_hints(forma, prepared, unforced, |name, edit| format!("{edit}, `--force={name}` overwrites it"))
+    error_with_hints(forma, prepared, unforced, |name, edit| {
+        format!("{edit}, `--force={name}` overwrites it")
+    })
 }
 
 /// The error for a rollback that would overwrite drift. Its hints suit a command without a source.

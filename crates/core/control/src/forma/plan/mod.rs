@@ -60,8 +60,8 @@ use exclusion::Exclusion;
 use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{
     Action, Catalog as _, Desired, Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, ErrorCode,
-    Failure, Mode, Observation, OperationKind, Plan, PlanHash, ProjectId, RefTarget, Row, RowId,
-    StackId, StackKey, TARGET_STACK, is_target_stack, target_stack,
+    Failure, Mode, Observation, OperationKind, Plan, PlanHash, ProjectId, RefTarget, Row, RowId, StackId,
+    StackKey, TARGET_STACK, is_target_stack, target_stack,
 };
 use formwork_engine::progress::{self, Phase};
 use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};

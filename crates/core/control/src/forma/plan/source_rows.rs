@@ -35,7 +35,8 @@ impl SourceRows {
     /// # Errors
     /// `PLAN_OUTDATED`.
     pub(super) fn check_unchanged(&self, loaded: &[Row]) -> Result<(), ControlError> {
-        let is_source = |row: &&Row| self.revisions.contains_key(&row.id) || self.whole_stacks.contains(&row.stack);
+        let is_source =
+            |row: &&Row| self.revisions.contains_key(&row.id) || self.whole_stacks.contains(&row.stack);
         let now: BTreeMap<RowId, u64> =
             loaded.iter().filter(is_source).map(|row| (row.id.clone(), row.revision)).collect();
         if now == self.revisions { Ok(()) } else { Err(outdated("A stack")) }

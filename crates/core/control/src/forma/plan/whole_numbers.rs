@@ -77,7 +77,8 @@ impl FormaStacks {
         let plan = &*prepared.plan;
         let mut destroying = destroying_steps(plan, changes);
         let consent = prepared.overwrite_consent.as_ref();
-        let is_asked_for = |step: &Step| consent.is_some_and(|consent| consent.replaced.contains(&key_of(step)));
+        let is_asked_for =
+            |step: &Step| consent.is_some_and(|consent| consent.replaced.contains(&key_of(step)));
         destroying.retain(|step| !is_asked_for(step));
         if destroying.is_empty() {
             return Ok(None);

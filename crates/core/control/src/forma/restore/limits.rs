@@ -3,9 +3,9 @@
 //! A *restore* is the operation that undoes a failed apply. The plan of the apply warns of each such step.
 
 use super::defaults::{Overridden, overridden};
-use crate::deploy::stack_name;
 use crate::TypeCatalog;
 use crate::deploy::PreparedPlan;
+use crate::deploy::stack_name;
 use crate::forma::state::from_rows::by_id;
 use formwork_core_model::group::{GroupChanges, InnerAction};
 use formwork_core_model::restore::LastSteps;

@@ -67,7 +67,9 @@ impl Restorer {
         let reinstates =
             survey.changes.values().any(|change| !change.is_staying() && change.reinstatement().is_some());
         // Giving a row its replaced object back needs an operation, even if no step has anything to do.
-        let Some((mut prepared, checks)) = prepared.filter(|(prepared, _)| reinstates || !prepared.plan.is_no_op()) else {
+        let Some((mut prepared, checks)) =
+            prepared.filter(|(prepared, _)| reinstates || !prepared.plan.is_no_op())
+        else {
             return close(&*self.store, &survey.apply, &report, records).await;
         };
         records.push(note_removal(&survey.apply));

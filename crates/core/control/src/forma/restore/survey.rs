@@ -384,4 +384,3 @@ pub(super) fn is_past_return(plan: &Plan, journal: &[JournalEntry]) -> bool {
         |step: &&Step| step.action != Action::NoOp && !matches!(step.action, Action::Cleanup { .. });
     plan.steps.iter().filter(is_needed).all(|step| last.contains(step) || succeeded.contains(&step.id))
 }
-

@@ -25,8 +25,8 @@ use crate::deploy::{AssessRequest, Clearance, Effect, Intent, PreparedPlan, Purp
 use crate::{AppliedForma, ControlError, Principal, RequestOptions};
 use formwork_core_model::{
     Action, Catalog as _, DeletionPolicy, Desired, Diagnostic, DiagnosticCode, ErrorCode, Matching, Mode,
-    OperationId, OperationKind, Ownership, Path, Plan, PlanOverrides, ProjectId, ResourceDesired,
-    Row, RowId, StackDesired, StackKey, stricter,
+    OperationId, OperationKind, Ownership, Path, Plan, PlanOverrides, ProjectId, ResourceDesired, Row, RowId,
+    StackDesired, StackKey, stricter,
 };
 use formwork_forma_model::Annotations;
 use formwork_planner::{PlanOutput, can_rename};

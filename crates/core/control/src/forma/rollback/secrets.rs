@@ -180,7 +180,8 @@ fn not_rolled_back(resource: &ResourceDesired, path: &Path) -> Diagnostic {
 
 fn settings_not_rolled_back(generator: &ResourceDesired) -> Diagnostic {
     let label = generator.label.as_str();
-    let message = format!("The generator `{label}` is not rolled back: it keeps its present value and settings");
+    let message =
+        format!("The generator `{label}` is not rolled back: it keeps its present value and settings");
     Diagnostic::warning(DiagnosticCode::SecretUnavailable, Path::of(["resources", label]), message)
         .hint("to draw a new value with its earlier settings, apply the source of that operation")
 }

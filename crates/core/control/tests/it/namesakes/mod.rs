@@ -6,7 +6,7 @@ mod retained;
 
 use crate::Paused;
 use crate::effects::allow;
-use crate::world::{Sealed as _, Cloud, World, open};
+use crate::world::{Cloud, Sealed as _, World, open};
 use formwork_control::{
     ApplyPlanFile, ControlError, CreateFormation, DestroySelector, PluginTypes, RequestOptions, RollBack,
     TemplateInput, UpdateFormation,
