@@ -1,6 +1,6 @@
 //! The applies that this process is going to restore if they fail.
 //!
-//! A task *attends* an apply while it is responsible for that. Only one task can attend each apply.
+//! Only one task can attend each apply.
 
 use formwork_core_model::{OperationId, OwnerId};
 use std::collections::BTreeSet;

@@ -1,7 +1,4 @@
 //! The composition root: builds the engine, the deploy pipeline and every use case, and hands the use cases out.
-//!
-//! A *forma* is a Pkl file that declares stacks, targets and resources. A *formation* is one named deployment of a YAML
-//! or JSON template.
 
 use crate::access::sign_on::{IdentityProviders, SignIn, SignOnRules};
 use crate::access::{

@@ -1,7 +1,5 @@
 //! The differences between the stacks of the two front ends, as the deploy pipeline needs to know them. Also finds
 //! formations by name.
-//!
-//! A *forma* is a Pkl file that declares stacks. A *formation* is one deployment of a YAML or JSON template.
 
 use crate::deploy::StackConventions;
 use crate::forma::stacks::policies::users_of;

@@ -1,7 +1,4 @@
 //! Updates the records of stacks, formations and targets when an operation ends, in the same transaction.
-//!
-//! A *forma* is a Pkl file that declares stacks, targets and resources. A *formation* is one named deployment of a YAML
-//! or JSON template.
 
 use crate::Notifier;
 use crate::attendance::Attendance;

@@ -1,7 +1,7 @@
 //! Ties a store to its instance key. The store records the key's id, so that a lost or wrong key is detected before
 //! anything is encrypted with another one.
 //!
-//! A *restore* is the operation that undoes a failed apply. The *instance key* encrypts all secrets in the store.
+//! The *instance key* encrypts all secrets in the store.
 
 use crate::ControlError;
 use crate::attendance::Attendance;

@@ -3,8 +3,7 @@
 //! An environment reads the stacks that it may change without `--take-over`: those that no other environment and no other
 //! project owns. Naming a stack of another project reaches it. Naming one of another environment is an error.
 //!
-//! A *formation* is one named deployment of a YAML or JSON template. A *project* here is a directory of Pkl files, and
-//! an *environment* is one of its sets of variables, such as `prod`.
+//! A *project* here is a directory of Pkl files, and an *environment* is one of its sets of variables, such as `prod`.
 
 use crate::access::operations::stacks_of;
 use crate::access::stacks::{LIST, stack_request};

@@ -1,7 +1,6 @@
 //! The IAM actions that the routes of a type require. A template that declares the type requires the same ones.
 //!
-//! An *SRN* is the name of a resource in an access policy. It holds the project, the type and the id. A *formation*
-//! is one deployment of a template.
+//! An *SRN* is the name of a resource in an access policy. It holds the project, the type and the id.
 
 use super::authorise::{AccessRequest, forbidden};
 use crate::{ControlError, Principal, TypeCatalog};

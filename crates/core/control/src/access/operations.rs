@@ -1,7 +1,6 @@
 //! Who may see an operation, and who may start or cancel it.
 //!
-//! An *operation* is one execution of a plan. It changes either the stacks of a *forma* (a Pkl file) or one *formation*
-//! (a deployment of a template), and the two require different IAM actions.
+//! An operation changes either the stacks of a forma or one formation, and the two require different IAM actions.
 
 use super::authorise::AccessRequest;
 use super::stacks::{APPLY, DESTROY, FORMATION_SRN_TYPE, PLAN, stack_request};

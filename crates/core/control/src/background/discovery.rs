@@ -1,8 +1,5 @@
 //! Discovery: lists the unmanaged objects on the targets of a project and records them, so that declaring one
 //! imports it.
-//!
-//! A *target* is a provider configuration. A *row* is the stored state of one resource. A *reaped* target stayed
-//! unreachable, so its resources are not managed. An object is *unmanaged* if no resource declares it.
 
 use super::HealthMonitor;
 use super::nested_roots::NestedRoots;

@@ -1,8 +1,7 @@
 //! Target health: whether a target is reachable, and for how long it has not been.
 //!
-//! Syncs, discoveries and the reaper's probes supply the samples. A record belongs to one generation of the
-//! target's row, so a change to the target resets it and a late sample is dropped.
-//! A target that stays unreachable is *reaped*: its resources are no longer managed.
+//! Syncs, discoveries and the reaper's probes supply the samples. A record belongs to one generation of the target's
+//! row, so a change to the target resets it and a late sample is dropped. A target that stays unreachable is reaped.
 
 use crate::ControlError;
 use crate::damaged::{reported, to_replace};

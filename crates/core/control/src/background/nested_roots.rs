@@ -1,6 +1,6 @@
 //! Keeps the objects in the directory of another target out of the records of discovery.
 //!
-//! A *root* is a directory in which a target keeps its objects. One target's root may be inside another's.
+//! One target's root may be inside another's.
 
 use crate::deploy::locate::roots::Root;
 use crate::forma::state::unmanaged::UnmanagedDoc;

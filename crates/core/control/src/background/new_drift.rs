@@ -1,6 +1,4 @@
 //! Records the drift that a sync has found in a stack, and announces what is new in the same transaction.
-//!
-//! A *row* is the stored state of one resource. *Drift* is a change to an object that was made outside Formwork.
 
 use super::watched_stacks::StackRef;
 use crate::access::notifier::{Notifier, some_names};

@@ -2,8 +2,6 @@
 //!
 //! It is an operation of one step, which marks the target. The rows on the target stay and are skipped, so
 //! declaring the target again loses nothing, and no late write can restore an abandoned resource.
-//!
-//! A *target* is a provider configuration. A *row* is the stored state of one resource.
 
 use super::health::HealthState;
 use super::{HealthMonitor, Redeclarer};

@@ -1,6 +1,4 @@
 //! Rotates the generators that are due, and finishes the rotations that have not yet updated every resource.
-//!
-//! A *generator* is a resource that holds a random password or key pair. Each new value is a *draw*.
 
 use super::PolicyAction;
 use crate::access::ProjectRecords;

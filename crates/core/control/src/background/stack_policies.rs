@@ -1,8 +1,6 @@
 //! Runs TTL and auto-reconcile policies that are due. Each run is an ordinary operation with its own actor.
 //!
-//! A *forma* is a Pkl file that declares stacks, targets and resources. A *row* is the stored state of one resource. A
-//! *reconcile* deletes the undeclared resources of its stacks; a *patch* keeps them. A TTL policy destroys its stack
-//! when it expires; an auto-reconcile policy reverts the stack's drift.
+//! A TTL policy destroys its stack when it expires; an auto-reconcile policy reverts the stack's drift.
 
 use super::policy_schedule::{PolicyTimers, interval};
 use crate::access::actors::{EXPIRER, RECONCILER, system_principal};

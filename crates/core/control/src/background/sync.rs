@@ -1,8 +1,5 @@
 //! Sync: reads the objects of all stacks in chunks and records what it sees, so that drift is known before the
 //! next plan. It starts no operation and affects no plan.
-//!
-//! A *row* is the stored state of one resource. A *target* is a provider configuration. A *reaped* target stayed
-//! unreachable, so its resources are not managed.
 
 use super::sync_report::{SkipScope, Synchronized};
 use super::sync_schedule::{Cadence, Candidate, SyncTimers};

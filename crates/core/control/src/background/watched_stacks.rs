@@ -1,7 +1,4 @@
 //! The stacks and formations that syncs and drift reports cover.
-//!
-//! A *forma* is a Pkl file that declares stacks, targets and resources. A *formation* is one named deployment of a YAML
-//! or JSON template.
 
 use crate::access::stacks::{PLAN, stack_request};
 use crate::damaged::reported;

@@ -2,8 +2,6 @@
 //!
 //! Such an apply starts no operation, and so has no history entry. It still supersedes older plans: a plan that was
 //! saved earlier must not change what the apply declared. Each stack has one record, which numbers its confirmations.
-//!
-//! A *row* is the state's record of one resource.
 
 use super::{Assessor, PlanChange, ShownAction};
 use crate::ControlError;

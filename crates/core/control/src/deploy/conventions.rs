@@ -1,7 +1,7 @@
 //! The rules about stacks that differ between front ends, as the deploy pipeline needs them.
 //!
-//! There are two front ends. The stacks of a *forma* (a Pkl file) share the targets of their project. A *formation* (a
-//! deployed template) is one stack, with targets of its own. A *row* is the state's record of one resource.
+//! There are two front ends. The stacks of a forma share the targets of their project. A formation is one stack, with
+//! targets of its own.
 
 use crate::{ControlError, EnvironmentName};
 use async_trait::async_trait;

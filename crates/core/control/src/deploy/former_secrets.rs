@@ -1,8 +1,8 @@
 //! The secrets of objects that leave the state and stay at their providers.
 //!
-//! Only a *row* (the state's record of one resource) knows that a value in an ordinary property is secret. The paths of
-//! such values are kept when the row gives up its object, so that discovery goes on masking them. Their digests are
-//! kept too, in case the object gets another id.
+//! Only a row knows that a value in an ordinary property is secret. The paths of such values are kept when the row
+//! gives up its object, so that discovery goes on masking them. Their digests are kept too, in case the object gets
+//! another id.
 
 use crate::ControlError;
 use formwork_core_model::{

@@ -3,8 +3,6 @@
 //! It applies [`HostAccess`] wherever a configuration that is not stored yet could reach a plugin: before planning
 //! connects to it, before an operation starts, and, for a value that is unknown until then, before the operation stores
 //! it.
-//!
-//! A *limited* caller is anyone but an unrestricted admin. A *row* is the state's record of one resource or target.
 
 use super::HostChecker;
 use super::import::is_stand_in;

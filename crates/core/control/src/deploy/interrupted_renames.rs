@@ -1,5 +1,4 @@
-//! Finds the *rows* (the state's records of resources) that a failed, canceled or killed operation has relabelled,
-//! renamed or moved.
+//! Finds the rows that a failed, canceled or killed operation has relabelled, renamed or moved.
 //!
 //! The user may assume that such an operation had no effect, and revert the source or edit it from the old state. The
 //! declarations are therefore also matched with the rows as they were before. Otherwise the plan would delete an object

@@ -1,5 +1,6 @@
-//! Gives earlier declarations that are applied again, as in a rollback, the *safeguards* that their resources have at
-//! present: deletion policies, ignored paths and the refusal to lose data. Only an edit of the source lifts one.
+//! Gives earlier declarations that are applied again, as in a rollback, the safeguards that their resources have at
+//! present. Here those are deletion policies, ignored paths and the refusal to lose data. Only an edit of the source
+//! lifts one.
 
 use crate::catalog::TypeCatalog;
 use formwork_core_model::{

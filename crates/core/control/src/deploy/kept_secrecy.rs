@@ -1,5 +1,5 @@
 //! Keeps earlier declarations that are applied again, as in a rollback, from revealing values that have since become
-//! secret. Only an edit of the source lifts secrecy. A *row* is the state's record of one resource.
+//! secret. Only an edit of the source lifts secrecy.
 
 use formwork_core_model::{
     Catalog, Desired, Digest, Expr, ExprLeaf, InstanceKey, Json, Part, Path, Ref, RefTarget, Row, Secret,

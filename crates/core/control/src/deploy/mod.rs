@@ -1,5 +1,4 @@
-//! The deploy pipeline. A *front end*, the code for formae or for templates, lowers its language to a `Desired`, and
-//! then uses these stages:
+//! The deploy pipeline. A front end lowers its language to a `Desired`, and then uses these stages:
 //!
 //! | stage | job | where |
 //! |---|---|---|
@@ -15,11 +14,15 @@
 //! Stages and guards share the checks in `host.rs`, `locks.rs`, `approval/`, `rehearsal/` and `rules/`. `stages.rs`
 //! builds all of them.
 //!
-//! *Formae* are Pkl sources. A *row* is the state's record of one resource or target, and a *guard* is one check of a
-//! plan.
-//!
 //! **Architecture invariant:** nothing here knows a front end or can reach a use case. Where stacks
 //! differ by front end, the pipeline asks [`StackConventions`].
+//!
+//! # Terms
+//!
+//! - An *endpoint* is a target's configuration with its secrets.
+//! - A resource's *settings*, such as its deletion policy, exist only in the state and are not sent to a provider.
+//! - A *slot* is one of an operation's named secrets.
+//! - `seen` names an observation.
 
 pub(crate) mod approval;
 mod assess;

@@ -1,6 +1,6 @@
 //! Finds the changes of a target's configuration that force its replacement, and the resources that prevent that.
 //!
-//! A *row* is the state's record of one resource. A *portable* type's objects may be created again on another target.
+//! A *portable* type's objects may be created again on another target.
 
 use super::Describer;
 use formwork_core_model::{

@@ -3,8 +3,7 @@
 //! A request that declares stacks [adopts](VersionKeeper::adopt) them, and any other [follows](VersionKeeper::follow)
 //! them. Both change the [`VersionChoice`] of the task, which the catalog and the engine consult.
 //!
-//! A *row* is the state's record of one resource, and its *writer* is the provider version that last wrote it. A
-//! *group* is one resource with several objects, such as a Terraform module.
+//! A row's *writer* is the provider version that last wrote it.
 
 use super::PreparedPlan;
 use crate::ControlError;

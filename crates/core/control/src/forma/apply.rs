@@ -1,6 +1,4 @@
 //! Applying a forma.
-//!
-//! A *forma* is a Pkl file that declares stacks, targets and resources.
 
 use super::Formae;
 use super::stacks::origin::Origin;

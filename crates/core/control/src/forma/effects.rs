@@ -1,8 +1,5 @@
 //! Authorises the effects of a forma that its desired state does not show: its outputs, and the later actions of its
-//! stack policies. An *effect* is an action that needs a permission; to *cover* it is to check that the caller has that.
-//!
-//! A *forma* is a Pkl file that declares stacks, targets and resources. A caller is *limited* if there are stacks that
-//! they may not destroy.
+//! stack policies.
 
 use super::plan::stack_labels;
 use super::stacks::StackDoc;

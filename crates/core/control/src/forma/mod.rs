@@ -1,8 +1,12 @@
-//! Plans, applies and destroys formae. A *forma* is a Pkl file that declares resources, across any number of stacks.
-//! A *stack* is a group of resources that is applied and locked together; a *row* is the state entry of one resource.
+//! Plans, applies and destroys formae. A forma may declare resources across any number of stacks.
 //!
 //! Each stack has its own record, which is created with its first resource and deleted with its last. Targets
 //! belong to the project: they are the rows of one special stack, which every other stack may refer to.
+//!
+//! # Terms
+//!
+//! - A *stack* is a set of resources that is applied and locked together.
+//! - A *sealed* value is stored encrypted.
 
 mod apply;
 pub(crate) mod destroy;

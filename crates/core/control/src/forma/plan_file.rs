@@ -4,8 +4,7 @@
 //! instance key and bound to the digest of the rest of the file, so a file that was edited, damaged or created
 //! by another instance is rejected.
 //!
-//! A *sealed* value is stored encrypted. To *confirm* a part of a stack is to record that an apply without changes has
-//! found it to match its source.
+//! To *confirm* a part of a stack is to record that an apply without changes has found it to match its source.
 
 use super::Formae;
 use super::destroy::saved_destroy::SavedDestroy;

@@ -1,6 +1,4 @@
 //! The checks of a formation's plan that need its record or its project.
-//!
-//! A *formation* is one named deployment of a YAML or JSON template.
 
 use super::Formations;
 use super::deploy::name_conflict;

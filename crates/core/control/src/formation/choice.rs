@@ -1,7 +1,4 @@
 //! Chooses the template and the parameters that a request deploys.
-//!
-//! A *formation* is one named deployment of a YAML or JSON template. A *revision* is the template of an earlier
-//! successful deploy.
 
 use super::Formations;
 use super::plan::TemplateSource;

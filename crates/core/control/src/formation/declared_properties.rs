@@ -1,8 +1,6 @@
 //! The properties that a formation's resources were declared with, apart from those in its stored template.
 //!
 //! A template is stored only when its deploy has succeeded, but the updates and renames of a failed one stay.
-//!
-//! A *formation* is one named deployment of a YAML or JSON template. A *row* is the stored state of one resource.
 
 use formwork_core_model::{Action, Json, Label, Row, RowId};
 use formwork_engine::Ending;

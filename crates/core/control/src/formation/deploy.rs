@@ -1,6 +1,4 @@
 //! Deploys: create and update.
-//!
-//! A *formation* is one named deployment of a YAML or JSON template.
 
 use super::checks::DeployChecks;
 use super::choice::{ChosenTemplate, TemplateRequest};

@@ -1,6 +1,4 @@
 //! Destroying a formation. It works from the rows and does not need the template.
-//!
-//! A *formation* is one named deployment of a YAML or JSON template. A *row* is the stored state of one resource.
 
 use super::Formations;
 use super::checks::DeleteChecks;

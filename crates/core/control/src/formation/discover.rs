@@ -1,6 +1,4 @@
 //! Discovers the objects on a formation's targets. Nothing is changed or stored.
-//!
-//! A *formation* is one named deployment of a YAML or JSON template. A *target* is a provider configuration.
 
 use super::Formations;
 use crate::deploy::{Purpose, former_secrets};

@@ -4,8 +4,7 @@
 //! deploying the stored template after a failed deploy, or an earlier revision, would delete a renamed resource's
 //! object and create another.
 //!
-//! A *formation* is one named deployment of a YAML or JSON template. A *row* is the stored state of one resource. A
-//! *logical id* is a resource's name in the template.
+//! A *logical id* is a resource's name in the template.
 
 use formwork_core_model::{Action, Desired, Label, Row, RowId, RowRef};
 use formwork_engine::Ending;

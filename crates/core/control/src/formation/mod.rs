@@ -1,5 +1,4 @@
-//! Plans, deploys and shows formations. A *formation* is one named deployment of a *template*, which is a YAML or JSON
-//! document. It is a single stack.
+//! Plans, deploys and shows formations.
 
 mod checks;
 mod choice;

@@ -1,7 +1,6 @@
 //! Keeps the deploy of a revision from deleting an object that no deploy has created.
 //!
-//! A *row* is the stored state of one resource. A *revision* is the template of an earlier deploy, so deploying it is a
-//! rollback.
+//! Deploying a revision is a rollback.
 
 use crate::ControlError;
 use crate::catalog::TypeCatalog;

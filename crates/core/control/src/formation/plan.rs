@@ -1,7 +1,6 @@
 //! Plans a deploy without changing anything.
 //!
-//! A *formation* is one named deployment of a YAML or JSON template. A *row* is the stored state of one resource. A
-//! *consultation* holds the reads and the answers of providers for one plan.
+//! A *consultation* holds the reads and the answers of providers for one plan.
 
 use super::checks::DeployChecks;
 use super::choice::{ChosenTemplate, TemplateRequest};

@@ -1,7 +1,5 @@
 //! The stored record of a formation. Its whole template is encrypted, since literal credentials may
 //! appear anywhere in it.
-//!
-//! A *formation* is one named deployment of a YAML or JSON template.
 
 use super::declared_properties::DeclaredProperties;
 use super::former_ids::FormerIds;

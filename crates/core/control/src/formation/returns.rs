@@ -5,8 +5,7 @@
 //! default. Secrets that cannot be read and ignored paths are safeguards, and stay. So is a limit on an object's rights,
 //! but a return is refused for that, since the limit may be the very thing that its user wants to take back.
 //!
-//! A *row* is the stored state of one resource. A *revision* is the template of an earlier deploy, and a *return*
-//! deploys it again.
+//! A *return* deploys a revision again.
 
 use super::Formations;
 use super::declared_properties::DeclaredProperties;

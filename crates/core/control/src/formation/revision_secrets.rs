@@ -1,5 +1,4 @@
-//! Masks the literals and parameters of a revision that have become secret since. A *revision* is the template and the
-//! parameters of one past deploy of a formation.
+//! Masks the literals and parameters of a revision that have become secret since.
 
 use crate::deploy::later_secrets::LaterSecrets;
 use formwork_core_model::{Json, Path, mask};

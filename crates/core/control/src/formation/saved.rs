@@ -1,6 +1,4 @@
 //! Saved plans, which are shown without their source and applied by their hash.
-//!
-//! A *formation* is one named deployment of a YAML or JSON template. A *row* is the stored state of one resource.
 
 use super::checks::DeployChecks;
 use super::deploy::Deploy;

@@ -1,7 +1,5 @@
 //! A template's targets: checks their configuration, finds those that it replaces, and checks that their resources can
 //! follow.
-//!
-//! A *formation* is one named deployment of a YAML or JSON template. A *target* is a provider configuration.
 
 use super::plan::{FormationPlanInput, ObservePolicy};
 use super::{Formations, Templates};

@@ -1,6 +1,4 @@
 //! Validates a template without deploying it, and reports all diagnostics at once.
-//!
-//! A *handler* is the operator's HTTP service behind a custom type.
 
 use super::Templates;
 use super::plan::{PLACEHOLDER_ID, UNNAMED};

@@ -1,6 +1,4 @@
 //! Views of formations, with credentials masked.
-//!
-//! A *formation* is one named deployment of a YAML or JSON template. A *row* is the stored state of one resource.
 
 use super::masked::MaskedTemplate;
 use super::purge::{credential_outputs, without};

@@ -1,8 +1,7 @@
 //! The resource types of generators, which are served in this process.
 //!
-//! A *generator* is a resource that holds a random password or key pair, and a *draw* gives it a new one. Its values
-//! are the private bytes of its object. The engine encrypts those, and stores them in the commit that records the draw,
-//! so no resource is sent a value that a crash could lose.
+//! A generator's values are the private bytes of its object. The engine encrypts those, and stores them in the commit
+//! that records the draw, so no resource is sent a value that a crash could lose.
 
 mod draw;
 

@@ -1,7 +1,4 @@
 //! Drift reports for a stack, a formation or a whole project. Nothing is changed or stored.
-//!
-//! A *formation* is one named deployment of a YAML or JSON template. A *reaped* target stayed unreachable, so its
-//! resources are not managed. *Drift* is a change to an object that was made outside Formwork.
 
 use crate::access::ProjectRecords;
 use crate::background::{StackRef, WatchedStacks};

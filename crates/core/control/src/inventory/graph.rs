@@ -1,7 +1,6 @@
 //! The dependency graph of a forma.
 //!
-//! A *forma* is a Pkl file that declares stacks, targets and resources. The graph is read from a plan that creates
-//! everything.
+//! The graph is read from a plan that creates everything.
 
 use crate::access::ProjectRecords;
 use crate::deploy::Purpose;

@@ -1,7 +1,4 @@
 //! Lists of the resources, stacks, targets and policies of formae, filtered by a query.
-//!
-//! A *forma* is a Pkl file that declares stacks, targets and resources. A *reaped* target stayed unreachable, so its
-//! resources are not managed.
 
 use super::Inventory;
 use crate::access::stacks::stack_request;

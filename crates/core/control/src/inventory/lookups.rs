@@ -1,5 +1,4 @@
-//! Answers the lookups of a forma (a Pkl file) that is being evaluated. A *lookup* reads a data source, or the
-//! outputs of another stack or formation.
+//! Answers the lookups of a forma that is being evaluated.
 
 use crate::access::authorise::AccessRequest;
 use crate::access::stacks::FORMATION_SRN_TYPE;

@@ -1,5 +1,4 @@
 //! Refuses the direct writes that would change an object of a stack or formation which requires approval.
-//! Such a stack and its objects are called *guarded*.
 
 use super::Resources;
 use crate::deploy::approval::RefusedChange;

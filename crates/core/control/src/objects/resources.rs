@@ -1,7 +1,6 @@
 //! CRUD for the types of the platform, through the same functions and rules as a deploy.
 //!
-//! The *platform* provides the built-in types, such as agents and files. *SOAT* is the product with whose API their
-//! routes are compatible.
+//! *SOAT* is the product with whose API the routes of these types are compatible.
 
 use super::Resources;
 use crate::access::actions::{Access, Target, Verb};

@@ -1,5 +1,5 @@
-//! Lists, shows and cancels commands. A *command* is an operation (one execution of a plan) as `formwork command`
-//! shows it. Operations on formations are included, since all operations share one table.
+//! Lists, shows and cancels commands. A *command* is an operation as `formwork command` shows it. Operations on
+//! formations are included, since all operations share one table.
 
 use super::{Operations, follows, operation_view, stacks_of};
 use crate::access::actors::source;

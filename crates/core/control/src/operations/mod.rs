@@ -1,6 +1,4 @@
 //! Reading, following and canceling operations.
-//!
-//! A *restore* is the operation that undoes a failed apply. An *operation* is one execution of a plan.
 
 mod commands;
 

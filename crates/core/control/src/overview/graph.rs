@@ -1,6 +1,4 @@
 //! The graph of the references in a stack's state.
-//!
-//! A *row* is the stored state of one resource.
 
 use super::{Overview, VisibleStack};
 use crate::forma::state::{ListedRow, find_row};

@@ -1,6 +1,4 @@
 //! Views of a project for the console. They come from the store alone: no provider is called.
-//!
-//! A *formation* is one named deployment of a YAML or JSON template. A *row* is the stored state of one resource.
 
 mod graph;
 mod resources;

@@ -1,4 +1,4 @@
-//! Masks, in the plan of a closed *review* (a plan submitted for approval), the values that have become secret since.
+//! Masks, in the plan of a closed review, the values that have become secret since.
 //!
 //! A review keeps its plan as the API sent it. An open one is shown whole, since any operation on its stacks closes it.
 

@@ -1,4 +1,4 @@
-//! Approves, rejects and applies *reviews*, which are plans that were submitted for approval.
+//! Approves, rejects and applies reviews.
 
 use super::requirements::MAX_APPROVERS;
 use super::{Review, Reviews, sees, view};

@@ -1,7 +1,7 @@
 //! The changes that can be reviewed: how each is planned, kept and run.
 //!
-//! The plan of a *forma* (a Pkl source) or a template is saved and run as it is. The other commands are run again with
-//! the approved hash, so they fail unless they come to the same plan.
+//! The plan of a forma or a template is saved and run as it is. The other commands are run again with the approved
+//! hash, so they fail unless they come to the same plan.
 
 use super::Reviews;
 use crate::deploy::Intent;

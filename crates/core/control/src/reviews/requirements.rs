@@ -1,6 +1,4 @@
 //! Makes a stack require approval, and *lifts* (removes or weakens) that requirement. Only a lift needs a review.
-//!
-//! A stack with a requirement is *guarded*.
 
 use super::Reviews;
 use super::proposal::Request;

@@ -1,11 +1,8 @@
-//! Finds the places that are guarded by stacks which require approval. A *place* is the account, cluster or directory
-//! that a target leads to.
+//! Finds the places that are guarded by stacks which require approval.
 //!
 //! A stack guards each target at which it has an object, unless that target is *shared*: a stack without a requirement
 //! has an object there too, and needed no approval to get there. Every arrival at a guarded target needs one and is
 //! recorded, so no request can make such a target shared.
-//!
-//! A *row* is the state's record of one resource or target. A *formation* is a stack that is deployed from a template.
 
 use super::{Place, Requirements};
 use crate::ControlError;

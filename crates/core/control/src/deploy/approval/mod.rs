@@ -1,8 +1,6 @@
-//! Decides which approvals a plan needs. A *guarded* stack is one that requires approval, and a *review* is a plan that
-//! was submitted for approval.
+//! Decides which approvals a plan needs.
 //!
-//! A *formation* is a stack that is deployed from a template. A *place* is the account, cluster or directory that a
-//! target leads to, and a *takeover* accepts a different place for an existing target.
+//! A *takeover* accepts a different place for an existing target.
 
 mod comparison;
 pub(super) mod emergency;

@@ -1,8 +1,7 @@
 //! Refuses the direct writes of objects that belong to a stack or formation which requires approval, and audits
 //! refusals.
 //!
-//! Such a stack is *guarded*. A *direct write* changes one of the platform's objects through the REST API, not by a
-//! plan.
+//! A *direct write* changes one of the platform's objects through the REST API, not by a plan.
 
 use super::{Requirements, ReviewRecord, ReviewStatus, approval_required};
 use crate::access::stacks::{APPLY, FORMATION_SRN_TYPE, stack_request};

@@ -1,6 +1,6 @@
-//! Decides whether two targets lead to the same *place*, such as an account, a cluster or a directory.
+//! Decides whether two targets lead to the same place.
 //!
-//! It compares their *scopes* (the ids that plugins report for places) and their configurations. No plugin is called.
+//! It compares their scopes and their configurations. No plugin is called.
 
 use crate::TypeCatalog;
 use crate::access::host_config::{Config, Opaque};

@@ -1,4 +1,4 @@
-//! The stored record of a *review*: a plan that was submitted for approval.
+//! The stored record of a review.
 //!
 //! The plan and the encrypted request are stored as separate objects, since they can be large.
 

@@ -1,4 +1,4 @@
-//! The refusals, warnings and facts that the *guards* (the checks before a plan runs) collect about a plan.
+//! The refusals, warnings and facts that the guards collect about a plan.
 //!
 //! A preview prints them, a review stores them, and a start enforces them.
 

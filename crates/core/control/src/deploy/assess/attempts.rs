@@ -1,7 +1,7 @@
 //! The values that failed operations sent to objects which did not become ready.
 //!
-//! The *row* (the state's record) of such an object still has the earlier values. Only the plans of those operations
-//! distinguish Formwork's own change from one that was made by hand afterwards.
+//! The row of such an object still has the earlier values. Only the plans of those operations distinguish Formwork's
+//! own change from one that was made by hand afterwards.
 
 use crate::ControlError;
 use crate::deploy::{Assessor, PreparedPlan};

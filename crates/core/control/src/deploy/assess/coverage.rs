@@ -2,7 +2,7 @@
 //! of some type.
 //!
 //! For example, a grant on all tables misses a table that was created after the grant was written: by another stack, by
-//! an apply in patch mode, or by a failed apply. A *row* is the state's record of one resource.
+//! an apply in patch mode, or by a failed apply.
 
 use crate::deploy::history::HistorySubject;
 use crate::deploy::{Assessor, ResourceDrift};

@@ -1,5 +1,5 @@
-//! Completes the hooks in the plan of a destroy. That plan is made without reading any object, and from only the *rows*
-//! (the state's records) of the resources that it deletes.
+//! Completes the hooks in the plan of a destroy. That plan is made without reading any object, and from only the rows
+//! of the resources that it deletes.
 
 use crate::ControlError;
 use crate::deploy::{Assessor, Clearance, PreparedPlan};

@@ -2,7 +2,7 @@
 //! loss.
 //!
 //! A user gave that consent for a plan that they saw. It does not cover what a stack policy finds later, such as a
-//! column that was added by hand. A *row* is the state's record of one resource.
+//! column that was added by hand.
 
 use crate::ControlError;
 use crate::deploy::{Assessor, Clearance};

@@ -1,7 +1,4 @@
-//! Runs the *guards* (the checks before a plan runs) once, whether the plan is then shown, saved, submitted or started.
-//!
-//! A *front end* turns a source, such as a Pkl forma or a template, into a plan. A *row* is the state's record of one
-//! resource.
+//! Runs the guards once, whether the plan is then shown, saved, submitted or started.
 //!
 //! **Architecture invariant:** only [`Assessor::assess`] creates an [`AssessedPlan`], and only an `AssessedPlan` can be
 //! previewed or started. No front end, saved plan, state edit or stack policy can therefore bypass a guard.

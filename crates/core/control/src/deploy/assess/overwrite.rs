@@ -1,8 +1,7 @@
 //! Finds the changes that were made outside Formwork and that a plan would overwrite.
 //!
-//! Users see such *drift* by planning, so it is not an error here. The guard `drift` refuses to start the plan without
-//! a flag. A *row* is the state's record of one resource, and an *observation* (`seen`) is the result of reading its
-//! object.
+//! Users see such drift by planning, so it is not an error here. The guard `drift` refuses to start the plan without a
+//! flag.
 
 use super::attempts::Attempts;
 use crate::deploy::{Assessor, PreparedPlan};

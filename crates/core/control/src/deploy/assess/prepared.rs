@@ -1,7 +1,6 @@
 //! A plan whose steps are final, with everything that checking and starting it needs.
 //!
-//! A *row* is the state's record of one resource. A plan refers to each secret by a *slot*, and has no plaintext
-//! itself.
+//! A plan refers to each secret by a slot, and has no plaintext itself.
 
 use crate::ControlError;
 use crate::deploy::history::Notes;

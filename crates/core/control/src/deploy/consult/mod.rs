@@ -2,8 +2,8 @@
 //! parallel, and the planner runs again. Each round settles at least one more resource, and a plan without changes
 //! needs only one.
 //!
-//! A provider's answer is an *opinion*. A *row* is the state's record of one resource. Reading a row's object may be
-//! *deferred* until a round shows that the plan needs it.
+//! A provider's answer is an *opinion*. Reading a row's object may be *deferred* until a round shows that the plan
+//! needs it.
 
 pub(super) mod provider_checks;
 pub(super) mod provider_validation;

@@ -1,6 +1,4 @@
 //! Asks the handlers and plugins that support `validate` to check declarations before anything is changed.
-//!
-//! A *handler* is a user's own service that implements a custom resource type.
 
 use crate::deploy::Consultant;
 use crate::deploy::handler_limits::RequestSlot;

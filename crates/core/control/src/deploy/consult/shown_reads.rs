@@ -1,5 +1,4 @@
-//! Caches the values that data sources gave to the targets and the *groups* (such as Terraform modules) of recent
-//! plans.
+//! Caches the values that data sources gave to the targets and the groups of recent plans.
 //!
 //! Such a data source often gives a new token at each read. An approved plan is made again when it is applied, and
 //! would then never match. It is therefore made with the values that it was shown with; its operation renews the

@@ -1,7 +1,4 @@
 //! The attributes of an object as users see them. No I/O.
-//!
-//! An object's `sent` has the properties that were last sent to its provider, and its `echo` has the response. A
-//! *group* is one resource that manages several objects, such as a Terraform module.
 
 use crate::TypeCatalog;
 use crate::deploy::clear_credentials;

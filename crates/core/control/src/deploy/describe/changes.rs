@@ -1,7 +1,4 @@
 //! Turns the steps of a plan into the changes that users see, one for each resource.
-//!
-//! A *row* is the state's record of one resource, and an *observation* is the result of reading its object. A
-//! resource's *settings* exist only in the state, as its deletion policy does.
 
 use super::details::checkout;
 use crate::deploy::{ChangeDetails, Describer, PreparedPlan, PropertyChange, ResourceDrift, ShownAction};

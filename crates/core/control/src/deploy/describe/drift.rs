@@ -1,8 +1,6 @@
-//! Finds drift, by comparing the live properties of an object (its *observation*) with those last applied.
+//! Finds drift, by comparing the observation of an object with the properties last applied.
 //!
-//! A *row* is the state's record of one resource. Its object's `sent` has the properties last sent to the provider, and
-//! `echo` has the response. Drift is *absorbed* once the declaration contains it. A *group* is one resource that
-//! manages several objects, such as a Terraform module.
+//! Drift is *absorbed* once the declaration contains it.
 
 use super::attributes::shown_inner_attributes;
 use crate::deploy::Describer;

@@ -1,7 +1,6 @@
 //! The stored record of the drift that *syncs* (refreshes) have found in a stack.
 //!
-//! It tells new drift from known drift. It also remembers deleted objects, which a *row* (the state's record of one
-//! resource) cannot record.
+//! It tells new drift from known drift. It also remembers deleted objects, which a row cannot record.
 
 use crate::damaged::to_replace;
 use formwork_core_model::{Generation, NativeId, ProjectId, Row, RowId, StackId, Timestamp};

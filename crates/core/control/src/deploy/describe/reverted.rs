@@ -1,7 +1,5 @@
 //! Finds drift in undeclared properties, for the types whose providers plan. Only the provider knows whether an apply
 //! would undo such a change.
-//!
-//! A *row* is the state's record of one resource, and an *observation* (`seen`) is the result of reading its object.
 
 use crate::deploy::{Clearance, Describer, Observer, ResourceDrift};
 use crate::{ControlError, DriftFound};

@@ -1,8 +1,7 @@
-//! Derives a request's *effects*, the things that it does and that need a permission. They are derived first from its
-//! desired state, before anything is read, and again from its finished plan. No I/O.
+//! Derives a request's effects. They are derived first from its desired state, before anything is read, and again from
+//! its finished plan. No I/O.
 //!
-//! A *row* is the state's record of one resource or target. The project's shared targets are the rows of an internal
-//! stack, the *target stack*.
+//! The project's shared targets are the rows of an internal stack, the *target stack*.
 
 use super::address::{TargetAddress, has_leaf};
 use super::list::{Effect, Effects, each_ref};

@@ -1,5 +1,4 @@
-//! Records which stacks are *guests* at a shared target. A stack is a guest if the caller who first applied it there
-//! had the permission to use the target, but not to change it.
+//! Records which stacks are guests at a shared target.
 //!
 //! A guest gives nobody a right to the target, and its owners keep using it. Otherwise the permission to use a target
 //! would be enough to take it over, or to shut its owners out. A new configuration reaches the guests, so it needs a

@@ -1,7 +1,4 @@
 //! The effects of a request: everything that it reads, connects to, changes or schedules.
-//!
-//! A *row* is the state's record of one resource or target, and a *formation* is a deployed template. A *guest* is a
-//! stack that was put on a shared target by a caller who may use the target, but not change it.
 
 use super::address::TargetAddress;
 use super::keeper::TargetOwner;

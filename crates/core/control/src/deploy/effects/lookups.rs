@@ -1,5 +1,5 @@
-//! Authorises a *lookup*: a read of a data source while a forma is evaluated. It belongs to no stack, and otherwise
-//! needs the same permissions as a resource with the same references.
+//! Authorises a lookup of a data source. It belongs to no stack, and otherwise needs the same permissions as a resource
+//! with the same references.
 
 use super::rules::MissingPermission;
 use super::{Clearance, Effect, Effects, Purpose};

@@ -6,8 +6,6 @@
 //! **Architecture invariant:** the functions of the pipeline that connect to a target, finish a plan or start one take
 //! a [`Clearance`], which only [`EffectAuthoriser::authorise`] creates. The first guard derives the effects again from
 //! the plan.
-//!
-//! An effect is *covered* once it is authorised and added to the clearance. A *formation* is a deployed template.
 
 mod address;
 mod derive;

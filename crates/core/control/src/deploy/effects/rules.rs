@@ -2,8 +2,6 @@
 //!
 //! A caller who may act on all stacks that use a target or a policy is implicitly permitted on that target or policy.
 //! Anyone else needs its specific action, such as `targets:UseTarget`. An explicit denial of that action always wins.
-//!
-//! A *guest* is a stack that was put on a target by a caller who may use the target, but not change it.
 
 use super::address::TargetAddress;
 use super::keeper::TargetOwner;

@@ -1,5 +1,5 @@
 //! Finds out who a shared target belongs to: the stacks that have resources there or, if there are none, the credential
-//! that last configured it. *Guests*, stacks that were only allowed to use the target, do not count.
+//! that last configured it. Guests do not count.
 
 use super::address::TargetAddress;
 use super::guests::guests;

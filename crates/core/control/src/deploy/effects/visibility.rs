@@ -1,7 +1,4 @@
 //! The stacks and targets that a caller may learn about from messages and lists.
-//!
-//! A stack comes from a *forma* (a Pkl file), or is a *formation* (a deployed template). A *row* is the state's record
-//! of one resource or target.
 
 use super::rules::may_all;
 use super::{Clearance, Effect, Effects, Purpose};

@@ -1,5 +1,5 @@
-//! Refuses a plan that changes a *guarded* stack (one that requires approval) or the place that its targets lead to,
-//! unless the plan is that of an approved review. Such a plan runs at most once.
+//! Refuses a plan that changes a guarded stack or the place that its targets lead to, unless the plan is that of an
+//! approved review. Such a plan runs at most once.
 //!
 //! The review is marked as applied in the transaction that begins its operation.
 

@@ -1,5 +1,5 @@
-//! Lets the *front end* (the code for formae or for templates) refuse a plan because of its own records, such as a
-//! formation that already has the new one's name.
+//! Lets the front end refuse a plan because of its own records, such as a formation that already has the new one's
+//! name.
 
 use crate::ControlError;
 use crate::deploy::{Assessment, GuardContext};

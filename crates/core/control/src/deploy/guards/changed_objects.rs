@@ -1,8 +1,7 @@
 //! Checks that the objects which a saved plan changes are still as the plan saw them, as the engine will before each
 //! step.
 //!
-//! It applies to dry runs, and to the run of a *review* (a plan submitted for approval), which would otherwise use up
-//! its approval on a part of its plan. A *row* is the state's record of one resource.
+//! It applies to dry runs, and to the run of a review, which would otherwise use up its approval on a part of its plan.
 
 use crate::ControlError;
 use crate::deploy::{Assessment, GuardContext, RefusalKind};

@@ -3,8 +3,9 @@
 //! Plugins say which objects those are (`ask.rs`). Where they say nothing, the parents in their schemas do
 //! (`parents.rs`). A plan without deletes costs one pass over its steps.
 //!
-//! A *scope* is the id of the place that a target leads to, such as a cluster. A *row* is the state's record of a
-//! resource.
+//! # Terms
+//!
+//! - A *resident* is a managed object that could be deleted along with a container.
 
 mod ask;
 mod inventory;

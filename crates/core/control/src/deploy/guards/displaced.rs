@@ -4,8 +4,6 @@
 //! Suppose that dev points a target at its own directory with `--take-over`. Prod's destroy would then forget the files
 //! that it does not find there, and delete those that have the same names. So the change records prod's resources, and
 //! they stay out of reach until the target leads back, or an apply of prod accepts the new place.
-//!
-//! A *row* is the state's record of a resource or target. A *scope* is the id that a plugin reports for a place.
 
 use crate::ControlError;
 use crate::deploy::locate::displacement::{Displacement, Displacements, FormerPlace};

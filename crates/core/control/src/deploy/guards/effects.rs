@@ -1,4 +1,4 @@
-//! Checks that the caller is permitted everything that the plan does to stacks, targets and secrets: its *effects*.
+//! Checks that the caller is permitted all effects of the plan on stacks, targets and secrets.
 //!
 //! The effects are derived from the plan itself, so a front end that forgets one still cannot show or start that plan.
 

@@ -1,5 +1,5 @@
-//! Checks the steps of *generators*, the resources that produce random secrets. Only a forma may declare one, and a
-//! plan that generates a new value must include every resource that uses it.
+//! Checks the steps of generators. Only a forma may declare one, and a plan that generates a new value must include
+//! every resource that uses it.
 //!
 //! Planning adds those resources. A saved plan or a review lacks the ones that have been bound since.
 

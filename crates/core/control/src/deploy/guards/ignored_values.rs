@@ -2,7 +2,7 @@
 //! resource has ignored so far (INV-37).
 //!
 //! The new declaration may lack an ignored path by accident: nobody copied the path, or the declaration was written for
-//! another object. A *row* is the state's record of one resource.
+//! another object.
 
 use crate::ControlError;
 use crate::deploy::{Assessment, GuardContext};

@@ -1,7 +1,7 @@
 //! Refuses a saved plan if a later operation, or a later apply without changes, covered the resources that it changes.
 //!
-//! The revisions of the *rows* (the state's records of resources) do not show that. An apply that declares a resource
-//! again as it is leaves its row alone, and an older plan would still delete it.
+//! The revisions of the rows do not show that. An apply that declares a resource again as it is leaves its row alone,
+//! and an older plan would still delete it.
 
 use crate::ControlError;
 use crate::deploy::approval::changes_state;

@@ -1,5 +1,5 @@
-//! Blocks a plan while a failed apply of its stacks waits for its *restore*, the operation that undoes it. The locks of
-//! the apply have ended by then, so they cannot do this.
+//! Blocks a plan while a failed apply of its stacks waits for its restore. The locks of the apply have ended by then,
+//! so they cannot do this.
 
 use crate::ControlError;
 use crate::access::operations::may_know;

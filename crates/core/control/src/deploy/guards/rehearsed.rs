@@ -1,5 +1,4 @@
-//! Foresees the steps that the built-in platform would refuse, such as one with a taken name, by *rehearsing* them
-//! against the store without keeping the changes.
+//! Foresees the steps that the built-in platform would refuse, such as one with a taken name, by rehearsing them.
 //!
 //! A deploy with such a step still starts and then fails, as the API specifies. Only a return to an earlier revision is
 //! refused beforehand, since a partial return would match no revision.

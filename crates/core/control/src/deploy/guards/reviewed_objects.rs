@@ -1,11 +1,11 @@
-//! Refuses to start a *review* (a plan submitted for approval) if its objects have changed since its submission.
+//! Refuses to start a review if its objects have changed since its submission.
 //!
 //! `changed_objects` checks what the steps themselves compare. That leaves out the objects of a destroy, which is
 //! planned without reads, the objects inside a module, and those that have no row yet. The submission reads these and
 //! keeps a mark of each, and the start compares the marks. So what was already true at the submission never outdates a
 //! review.
 //!
-//! A *row* is the state's record of one resource. A *mark* says whether an object exists, with a digest of its drift.
+//! A *mark* says whether an object exists, with a digest of its drift.
 
 use super::changed_objects::{changed_targets, redirected_rows};
 use crate::ControlError;

@@ -1,7 +1,4 @@
 //! The rows of a stack as they were before an operation. Undoing later operations gives the stack at any time.
-//!
-//! A *row* is the state's record of one resource. A *group* is a resource with several objects, such as a Terraform
-//! module.
 
 use super::ChangedRow;
 use formwork_core_model::group::GroupChanges;

@@ -2,8 +2,6 @@
 //!
 //! An entry says what an operation set out to do, and what the state was before. A reader learns the outcome by
 //! comparing that with a later state, so nothing is written when a step or an operation ends.
-//!
-//! A *row* is the state's record of one resource.
 
 mod about;
 mod earlier;

@@ -1,5 +1,5 @@
 //! The digests of the secrets that an operation brings into a stack. They show whether an older error message quotes a
-//! value that has since become secret, without reading any *row* (the state's record of a resource).
+//! value that has since become secret, without reading any row.
 
 use super::ChangedRow;
 use formwork_core_model::{Digest, PlannedLeaf, StackId};

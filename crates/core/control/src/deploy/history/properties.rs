@@ -1,7 +1,4 @@
 //! The history entries that record which operation set each property, so that it is found without reading any plan.
-//!
-//! A *row* is the state's record of one resource. `sent` has the properties last sent to its provider, and `echo` has
-//! the response.
 
 use super::{ChangedRow, HistorySubject, Line, Notes};
 use formwork_core_model::{Action, Json, Leaf, Patch, Path, Step, StepId, Stored, StoredLeaf, Tree, same};

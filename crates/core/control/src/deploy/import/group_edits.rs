@@ -1,8 +1,5 @@
-//! The plugin calls of a state edit, such as `state mv`, on the objects of a *group*: a resource with several objects,
-//! such as a Terraform module. None of the calls changes or stores anything.
-//!
-//! A *row* is the state's record of one resource, and a *stand-in* is a temporary row. *Private* bytes are a provider's
-//! own opaque data about an object.
+//! The plugin calls of a state edit, such as `state mv`, on the objects of a group. None of the calls changes or stores
+//! anything.
 
 use super::stand_in;
 use crate::ControlError;

@@ -1,7 +1,7 @@
 //! Imports that a plugin performs itself: it turns the provider's id, or an instance of a Terraform state, into an
-//! object with a native id and *private bytes* (the provider's own opaque data about it).
+//! object with a native id and private bytes.
 //!
-//! A *row* is the state's record of one resource. An object without one is imported through a temporary row.
+//! An object without a row is imported through a stand-in.
 
 use crate::deploy::Importer;
 use crate::deploy::import::stand_in;

@@ -1,6 +1,8 @@
 //! Imports: reads the objects that declarations import, and checks that the caller may import them.
 //!
-//! A *row* is the state's record of one resource or target. A *stand-in* is a temporary row for one that has none yet.
+//! # Terms
+//!
+//! - A *stand-in* is a temporary row for an object or a target that has none yet.
 
 pub(crate) mod group_edits;
 pub(crate) mod import_calls;

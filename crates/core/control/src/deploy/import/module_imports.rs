@@ -1,6 +1,5 @@
-//! Imports of *calls*, the resources that run Terraform modules. A Terraform state does not have a module's outputs, so
-//! its plugin computes them from the call's inputs. Those may refer to other imported objects, so the calls are
-//! imported after them.
+//! Imports of module calls. A Terraform state does not have a module's outputs, so its plugin computes them from the
+//! call's inputs. Those may refer to other imported objects, so the calls are imported after them.
 
 use super::import_calls::is_secret;
 use crate::deploy::Importer;

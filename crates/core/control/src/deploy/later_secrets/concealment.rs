@@ -1,9 +1,7 @@
 //! Decides which values of an old record are secret: by their paths, by their digests, and by the values that they
 //! contain.
 //!
-//! To *conceal* a value is to replace it with a mask or a digest. A *row* is the state's record of one resource. In
-//! this file, `places` are the property paths at which a resource has had secrets, and `at` is the path of the value at
-//! hand.
+//! To *conceal* a value is to replace it with a mask or a digest. `at` is the path of the value at hand.
 
 use crate::TypeCatalog;
 use crate::deploy::clear_credentials;

@@ -1,8 +1,11 @@
 //! Keeps the records of the past from showing values that have become secret since.
 //!
-//! Those records are never rewritten, so each reader masks what it shows. Every state that a *row* (the record of one
-//! resource) has had since is either its present one or in the history entry of the operation that changed it, so a
-//! deleted resource still counts.
+//! Those records are never rewritten, so each reader masks what it shows. Every state that a row has had since is
+//! either its present one or in the history entry of the operation that changed it, so a deleted resource still counts.
+//!
+//! # Terms
+//!
+//! - `places` are the property paths at which a resource has had secrets.
 
 mod concealment;
 mod plans;

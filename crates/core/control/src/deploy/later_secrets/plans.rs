@@ -1,6 +1,4 @@
 //! Masks, in the plan of a past operation, the values that have become secret since.
-//!
-//! A *row* is the state's record of one resource. `places` are the property paths at which a resource has had secrets.
 
 use super::{LaterSecrets, Moment, Scan, SecretHistory};
 use crate::ControlError;

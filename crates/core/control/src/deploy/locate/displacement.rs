@@ -1,7 +1,7 @@
 //! The record of the resources that a target has left behind: a request for other stacks has pointed it elsewhere.
 //!
-//! A target has one configuration and one *scope* (the id of the place that it leads to) for all its stacks, so nothing
-//! else shows that some of its resources were created in another place.
+//! A target has one configuration and one scope for all its stacks, so nothing else shows that some of its resources
+//! were created in another place.
 //!
 //! `guards/displaced.rs` keeps and enforces the record.
 

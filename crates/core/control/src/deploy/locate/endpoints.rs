@@ -1,5 +1,4 @@
-//! Builds *endpoints*, which are target configurations with their secrets, for connecting to a target as it is
-//! declared, before that declaration is stored. A *row* is the state's record of one resource or target.
+//! Builds endpoints for connecting to a target as it is declared, before that declaration is stored.
 
 use super::scopes::is_target_named;
 use crate::deploy::StackConventions;

@@ -1,6 +1,4 @@
 //! Finds the rows of an object or a target, and the cluster, server or account that a target leads to.
-//!
-//! A *row* is the state's record of one resource or target.
 
 pub(super) mod displacement;
 pub(super) mod endpoints;

@@ -1,7 +1,6 @@
 //! Changes the scope records of targets: in the commit that begins an operation, and in the one that ends it.
 //!
-//! A *scope* is the id of the place, such as a cluster or an account, that a target leads to. Nothing else replaces the
-//! recorded scope of a target that has resources. The engine only fills in a missing one.
+//! Nothing else replaces the recorded scope of a target that has resources. The engine only fills in a missing one.
 //!
 //! An *arrival* is a change of a target's scope. A *released* target may lead to any place once it is reconfigured.
 

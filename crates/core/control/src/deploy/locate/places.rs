@@ -1,10 +1,8 @@
-//! Finds out which *place* (cluster, server or account) each target of a request leads to, and compares the *scope*,
-//! the id that its plugin reports for that place, with the recorded one. `guards/place.rs` enforces the result.
+//! Finds out which place each target of a request leads to, and compares the scope that its plugin reports with the
+//! recorded one. `guards/place.rs` enforces the result.
 //!
 //! A request that reads does so before its first read, and hands the result to the safety check. The check covers the
 //! remaining targets. Each target costs one call, however many resources it has.
-//!
-//! A *row* is the state's record of one resource or target. An *endpoint* is a target's configuration with its secrets.
 
 use super::endpoints::{Endpoints, NewEndpoint};
 use super::scopes::{ACTOR, is_target_named};

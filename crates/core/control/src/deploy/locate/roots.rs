@@ -1,5 +1,5 @@
-//! *Roots*: the directories of targets whose objects have relative paths as their ids. If one root is inside another,
-//! the same object has a different id under each.
+//! Roots: the directories of targets whose objects have relative paths as their ids. If one root is inside another, the
+//! same object has a different id under each.
 
 use crate::access::host_config::{Config, keys_of};
 use formwork_core_model::{PluginHints, Row, TypeName};

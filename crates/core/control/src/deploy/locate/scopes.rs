@@ -1,9 +1,7 @@
-//! Compares the *scopes* of targets: the ids of the clusters, servers or accounts that they lead to. An object's
-//! identity is its scope, its type and its native id.
+//! Compares the scopes of targets. An object's identity is its scope, its type and its native id.
 //!
-//! A *row* (the state's record of a resource) names its target, and the target has the scope. The scope is recorded
-//! beside the target's own row, so it is known even when the address stops responding. Objects count as different only
-//! if both scopes are known and distinct.
+//! A row names its target, and the target has the scope. The scope is recorded beside the target's own row, so it is
+//! known even when the address stops responding. Objects count as different only if both scopes are known and distinct.
 
 use super::roots::Root;
 use crate::ControlError;

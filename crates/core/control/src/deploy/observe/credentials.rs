@@ -1,9 +1,7 @@
-//! Lets a destroy use the credentials that its *forma* (its Pkl source) declares, where the stored ones have stopped
-//! working.
+//! Lets a destroy use the credentials that its forma declares, where the stored ones have stopped working.
 //!
 //! The stored ones come first, because others may belong to another account, where the objects would seem to be gone.
-//! The new ones go into the operation's *slots* (its named secrets) under the names of the stored ones, so the target
-//! is not changed.
+//! The new ones go into the operation's slots under the names of the stored ones, so the target is not changed.
 
 use crate::ControlError;
 use crate::access::host_config::Config;

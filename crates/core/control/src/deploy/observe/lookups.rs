@@ -1,4 +1,4 @@
-//! The checks of a target before a *lookup*: the read of a data source there, outside a plan.
+//! The checks of a target before a lookup reads a data source there, outside a plan.
 //!
 //! The *host rules* limit a target's access to the server's machine. The *place check* verifies that the target still
 //! leads to the account or cluster that has its resources.

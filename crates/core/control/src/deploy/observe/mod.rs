@@ -1,7 +1,4 @@
-//! Reads the live state of managed objects from their providers. The result for one object is an *observation*.
-//!
-//! A *row* is the state's record of one resource or target. *Private bytes* are a provider's opaque data about an
-//! object.
+//! Reads the live state of managed objects from their providers.
 
 pub(super) mod credentials;
 pub(super) mod lookups;

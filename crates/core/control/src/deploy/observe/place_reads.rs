@@ -1,7 +1,7 @@
-//! Restricts reads, discovery and imports to the *place* (account, cluster or server) that has a target's resources.
+//! Restricts reads, discovery and imports to the place that has a target's resources.
 //!
 //! An object anywhere else is another object, so the result there is "could not be read", and never "deleted" or
-//! "unchanged". A *scope* is the id of a place, and a *row* is the state's record of one resource or target.
+//! "unchanged".
 
 use crate::ControlError;
 use crate::deploy::guards::place::check_none_redirected;

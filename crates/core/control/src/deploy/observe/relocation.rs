@@ -1,9 +1,6 @@
 //! Determines whether objects stay the same when their address changes: a resource names another target, or a
 //! target gets another configuration. If both addresses have the same scope, only the state changes.
 //!
-//! A *scope* is the id of the cluster, server or account that a target leads to. A *row* is the state's record of one
-//! resource or target.
-//!
 //! Where that cannot be determined and the objects may be at the new address, planning fails. A guess could replace
 //! objects that are still declared.
 

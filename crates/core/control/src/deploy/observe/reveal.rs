@@ -1,7 +1,6 @@
 //! Reads a resource's secret for a caller who asked to see it.
 //!
-//! A *row* is the state's record of one resource. A [`Clearance`] is a caller with the effects that it is authorised
-//! for.
+//! A [`Clearance`] is a caller with the effects that it is authorised for.
 
 use crate::ControlError;
 use crate::deploy::{Clearance, Observer};

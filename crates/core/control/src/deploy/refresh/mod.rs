@@ -1,7 +1,7 @@
 //! Decides which objects a plan reads, if not all of them.
 //!
-//! Planning starts from the stored state, and *trusts* each row (the record of one resource) that gives no reason for
-//! doubt. It then reads what the plan would change, and plans again until it needs nothing more (`needs.rs`).
+//! Planning starts from the stored state, and *trusts* each row that gives no reason for doubt. It then reads what the
+//! plan would change, and plans again until it needs nothing more (`needs.rs`).
 //!
 //! **Architecture invariant:** an object that is not read has no observation. Its stored state therefore cannot
 //! be mistaken for a fresh read.

@@ -1,7 +1,7 @@
 //! After a round of planning, finds the *trusted* rows (those whose reads were skipped) that must be read after all. No
 //! I/O.
 //!
-//! A *row* is the state's record of one resource or target. A *question* is one that the planner has for a provider.
+//! A *question* is one that the planner has for a provider.
 
 use super::Refresh;
 use crate::deploy::guards::unread::is_pending_target;

@@ -1,8 +1,7 @@
 //! The record of what the applies of a stack have read, and with which providers they have planned.
 //!
-//! A *row* (the state's record of one resource) is not written while it is unchanged, so it cannot hold these facts.
-//! The record is only an optimisation: without it, a provider is asked about each of its objects, and the time of the
-//! last read is unknown.
+//! A row is not written while it is unchanged, so it cannot hold these facts. The record is only an optimisation:
+//! without it, a provider is asked about each of its objects, and the time of the last read is unknown.
 
 use super::target_of;
 use crate::ControlError;

@@ -1,6 +1,6 @@
-//! The record of a stack's *stranded* rows. A *row* is the state's record of one resource. It is stranded if a request
-//! that did not plan it has recorded a new account or cluster (a *place*) for its target, so that its object may not be
-//! there. Stranded rows are always read, until an apply has planned them.
+//! The record of a stack's *stranded* rows. A row is stranded if a request that did not plan it has recorded a new
+//! place for its target, so that its object may not be there. Stranded rows are always read, until an apply has planned
+//! them.
 //!
 //! Requests for other stacks write it too, and losing an entry would hide a missing object. So it is apart from the
 //! record of reads, and each write checks its version.

@@ -1,6 +1,4 @@
-//! Words the hint for a step that the platform refused in a *rehearsal*, a trial run whose changes are not kept.
-//!
-//! The *platform* serves the built-in resource types. A *row* is the state's record of one resource.
+//! Words the hint for a step that the platform refused in a rehearsal.
 
 use super::{Obstacle, RefusedStep};
 use crate::deploy::omitted::{cleared_value, has_value};

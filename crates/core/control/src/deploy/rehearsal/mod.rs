@@ -1,8 +1,8 @@
-//! *Rehearses* a plan: runs its steps for the built-in platform types, in their real order, in a transaction that is
-//! then rolled back. That finds the steps which the platform would refuse.
+//! Rehearses a plan: runs its steps for the built-in platform types, in their real order, in a transaction that is then
+//! rolled back. That finds the steps which the platform would refuse.
 //!
 //! A value that only a plugin or a handler will know is left out, and makes its object *inexact*. A refusal that may
-//! come from that is not reported. A *row* is the state's record of one resource.
+//! come from that is not reported.
 
 pub(super) mod advice;
 mod properties;

@@ -1,4 +1,4 @@
-//! Resolves the properties that a step sends in a *rehearsal*, a trial run of a plan whose changes are not kept.
+//! Resolves the properties that a step sends in a rehearsal.
 
 use super::Script;
 use crate::deploy::omitted::{ignores_all_of, ignores_part_of};

@@ -1,5 +1,5 @@
-//! The records of `--on-failure restore`, which undoes a failed apply with a second operation, the *restore*. A note
-//! says that a restore may still be needed, and a report then takes its place.
+//! The records of `--on-failure restore`. A note says that a restore may still be needed, and a report then takes its
+//! place.
 //!
 //! **Architecture invariant:** an apply's note is stored in the transaction that begins the apply. It is deleted in the
 //! one that ends the apply successfully, or in the one that stores the report. That begins the restore, if there is

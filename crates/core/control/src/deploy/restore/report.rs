@@ -1,5 +1,5 @@
-//! The report of a *restore*, the operation that undoes a failed apply. It is stored with the intended outcomes when
-//! the restore begins, and corrected from the restore's journal when it is read.
+//! The report of a restore. It is stored with the intended outcomes when the restore begins, and corrected from the
+//! restore's journal when it is read.
 
 use super::RestoreNote;
 use crate::ControlError;

@@ -1,5 +1,5 @@
 //! The types that a plan rule can name, with their properties: those of the catalog, and those of the objects inside
-//! *groups*, which are resources such as Terraform modules.
+//! groups.
 
 use crate::TypeCatalog;
 use crate::rule_engine::BuiltInType;

@@ -1,8 +1,7 @@
 //! The properties of a change as one rule gets them.
 //!
 //! The provider's own values, and the forma's spellings of keys, are added only under names that the rule mentions. So
-//! a rule that goes through all keys sees each declared property once. A *forma* is a Pkl source, which spells keys in
-//! camel case.
+//! a rule that goes through all keys sees each declared property once. A forma spells keys in camel case.
 
 use super::known_types::{Nesting, TypeShape};
 use crate::deploy::describe::details::provider::is_set;

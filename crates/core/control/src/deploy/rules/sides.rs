@@ -1,7 +1,4 @@
 //! The properties of a resource before and after its step, as far as a plan rule may read them.
-//!
-//! A *row* is the state's record of one resource. Its object's `sent` has the properties last sent to the provider, and
-//! `echo` has the response. A *patch* is a list of changes at property paths.
 
 use super::properties::{Properties, secret};
 use crate::TypeCatalog;

@@ -1,7 +1,6 @@
 //! The changes of a plan as rules see them: its resources, the objects in its groups, and the objects of its hooks.
 //!
-//! A *group* is one resource with several objects, such as a Terraform module. A *hook* is an object, such as a
-//! Kubernetes job, that a step runs besides its own change.
+//! A *hook* is an object, such as a Kubernetes job, that a step runs besides its own change.
 
 use super::known_types::KnownTypes;
 use super::properties::{Properties, secret};

@@ -2,9 +2,6 @@
 //!
 //! That means one of three things. The stack's last resource was removed, and is deleted like any other. Or the file
 //! holds only the stack's policies. Or it declares a stack for each environment, and fills one of them at a time.
-//!
-//! A *forma* is a Pkl file that declares stacks, targets and resources. A *reconcile* deletes the undeclared resources
-//! of its stacks; a *patch* keeps them.
 
 use crate::forma::FormaStacks;
 use crate::forma::plan::left_behind::destroy_command;

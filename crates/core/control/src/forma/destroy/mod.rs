@@ -1,9 +1,6 @@
 //! Destroying the resources of a forma, a query or a stack.
 //!
 //! The submodules hold saved destroys, and the stacks that a forma declares without resources.
-//!
-//! A *forma* is a Pkl file that declares stacks, targets and resources. A *row* is the stored state of one resource. A
-//! *target* is a provider configuration.
 
 pub(super) mod emptying;
 pub(crate) mod saved_destroy;

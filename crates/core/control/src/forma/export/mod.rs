@@ -2,9 +2,6 @@
 //!
 //! The caller needs the right to read the secrets of the stack, and of every other stack whose secrets it was sent. The
 //! secrets of a target need the right to send them elsewhere; without that they are left out.
-//!
-//! A *row* is the stored state of one resource. An *effect* is an action that needs a permission; to *authorise*
-//! it is to check that permission. An object's *private bytes* are the encrypted state that its plugin keeps with it.
 
 mod declarations;
 

@@ -1,6 +1,4 @@
 //! Rejects a rotating value in a create-only property, because a rotation must never replace an object.
-//!
-//! A *generator* is a resource that produces a random secret; it *draws* when it produces a new value.
 
 use super::rotating::scheduled;
 use super::{key_of_resource, locate, referent};

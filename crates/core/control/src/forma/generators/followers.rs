@@ -1,8 +1,6 @@
 //! Finds the resources that use a generated value, directly or through the secrets of others, in any stack.
 //!
-//! A *row* is the stored state of one resource. A *generator* is a resource that produces a random secret; it *draws*
-//! when it produces a new value. These resources are the generator's *followers*. One is *behind* if it has an older
-//! value.
+//! They are the generator's *followers*. One is *behind* if it has an older value.
 
 use super::{key_of_resource, key_of_row, referent};
 use crate::ControlError;

@@ -1,6 +1,4 @@
 //! Finds the properties that are bound to a generator but keep their first value, by `setOnce` or `ignoreChanges`.
-//!
-//! A *generator* is a resource that produces a random secret; it *draws* when it produces a new value.
 
 use super::{locate, references, referent};
 use crate::deploy::key_of;

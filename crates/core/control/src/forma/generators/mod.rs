@@ -1,7 +1,6 @@
 //! Decides which generators draw in a plan, and adds the resources that use their values to that plan.
 //!
-//! A *generator* is a resource that produces a random secret, such as a password. It *draws* when it produces a new
-//! value; a *rotation* is a draw together with the updates of all resources that use the value.
+//! A *rotation* is a draw together with the updates of all resources that use the value.
 
 mod create_only;
 mod followers;

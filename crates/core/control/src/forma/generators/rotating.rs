@@ -1,6 +1,4 @@
 //! Follows the values of generators through the declarations.
-//!
-//! A *generator* is a resource that produces a random secret; it *draws* when it produces a new value.
 
 use super::keepers::kept_paths;
 use super::{key_of_resource, key_of_row, references, referent};

@@ -3,8 +3,7 @@
 //! No forma asks for it, so its failure stops no command: the target may not exist yet. The source then guesses, and a plan
 //! that would lose one of its objects by that is rejected.
 //!
-//! A *forma* is a Pkl file that declares stacks, targets and resources. A *source* is a part of a forma that the client
-//! expands into resources.
+//! A *source* is a part of a forma that the client expands into resources.
 
 use super::LookUp;
 use crate::ControlError;

@@ -1,8 +1,5 @@
 //! Looks up a data source. It is planned as the only resource of a stack that is never stored, so its target, references
 //! and secrets are resolved exactly as those of a declared one.
-//!
-//! A *lookup* reads a data source or another stack's outputs while a forma is evaluated. A *target* is a provider
-//! configuration.
 
 use super::{LookUp, failed, too_early, values};
 use crate::ControlError;

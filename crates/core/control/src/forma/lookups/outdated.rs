@@ -1,6 +1,4 @@
 //! Rejects a saved plan that would change an existing object if outputs that it looked up have changed since.
-//!
-//! A *lookup* reads a data source or another stack's outputs while a forma is evaluated.
 
 use super::WantedOutputs;
 use crate::ControlError;

@@ -1,9 +1,8 @@
 //! Answers a lookup of the outputs of a stack or a formation. A secret output is *withheld*: the answer has a
 //! placeholder instead of its value.
 //!
-//! A *lookup* is a read that a forma (a Pkl file) makes while it is evaluated. A *formation* is a deployed template. A
-//! stack stores its outputs as declarations, whose references are resolved here against *rows*, the stored state of
-//! resources. An output that is declared as a secret is stored *sealed*, which means encrypted.
+//! A stack stores its outputs as declarations, whose references are resolved here against rows. An output that is
+//! declared as a secret is stored sealed.
 
 use super::{LookUp, failed, too_early, values};
 use crate::ControlError;

@@ -1,7 +1,4 @@
 //! The lookups that a forma was evaluated with: their checks in a plan, and their record in a stack.
-//!
-//! A *forma* is a Pkl file that declares stacks, targets and resources. A *lookup* reads a data source or another
-//! stack's outputs while a forma is evaluated.
 
 use super::too_early;
 use crate::access::stacks::{DESTROY, PLAN, stack_request};

@@ -2,9 +2,6 @@
 //!
 //! They are its forma's lookups, and the declared data sources whose values can reach a replacement. Which attributes of a
 //! lookup the forma has used is not known, so nearly all count.
-//!
-//! A *forma* is a Pkl file that declares stacks, targets and resources. A *lookup* reads a data source or another
-//! stack's outputs while a forma is evaluated.
 
 use super::LookUp;
 use super::answers::has_changed;

@@ -1,6 +1,4 @@
 //! Reads the destination of a move whose source or destination may be in a group. No I/O.
-//!
-//! A *group* is one resource that stands for many objects, such as a *call* of a Terraform module.
 
 use crate::ControlError;
 use crate::forma::state::address::{Address, destination, find, is_named};

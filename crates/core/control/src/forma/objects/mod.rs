@@ -1,5 +1,4 @@
-//! Shows, moves and removes single objects of a group, which users name as `CALL/ADDRESS`. A *group* is one resource
-//! that stands for many objects, such as a call of a Terraform module.
+//! Shows, moves and removes single objects of a group, which users name as `CALL/ADDRESS`.
 //!
 //! The core reads the syntax of an address, and nothing of a group's state. Its plugin edits that, and the results of both
 //! ends of a move are committed together.

@@ -1,5 +1,4 @@
-//! `state rm CALL/ADDRESS`: stops managing single objects of a *group*, which is one resource that stands for many
-//! objects, such as a call of a Terraform module.
+//! `state rm CALL/ADDRESS`: stops managing single objects of a group.
 
 use super::steps::{EditedRow, edited_group, without_target};
 use super::{NamedObjects, check_answer, settled_object};

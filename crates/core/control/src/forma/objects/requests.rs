@@ -1,7 +1,4 @@
 //! `--replace CALL/ADDRESS` and `--adopt CALL/ADDRESS=ID` in an apply. The group's plugin plans both.
-//!
-//! A *forma* is a Pkl file that declares stacks, targets and resources. A *group* is one resource that stands for many
-//! objects, such as a *call* of a Terraform module.
 
 use super::split;
 use crate::ControlError;

@@ -1,5 +1,4 @@
-//! `state show CALL/ADDRESS`: shows one object of a *group*, which is one resource that stands for many objects,
-//! such as a call of a Terraform module.
+//! `state show CALL/ADDRESS`: shows one object of a group.
 
 use super::steps::without_target;
 use super::{NamedObjects, find_objects};

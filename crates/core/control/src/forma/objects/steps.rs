@@ -1,7 +1,4 @@
 //! Turns the answers of a group's plugin into the steps of a plan. No I/O.
-//!
-//! A *row* is the stored state of one resource. A *group* is one resource that stands for many objects. Its *private
-//! bytes* are the state that its plugin keeps, and its `echo` is the plugin's last response.
 
 use crate::deploy::PreparedPlan;
 use crate::deploy::import::stand_in;

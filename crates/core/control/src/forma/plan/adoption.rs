@@ -1,7 +1,5 @@
 //! Imports in a forma: an apply that only adopts the objects of a Terraform state, and each `importId` whose object has
 //! already been imported.
-//!
-//! A *forma* is a Pkl file that declares stacks, targets and resources. A *row* is the stored state of one resource.
 
 use super::FormaPlanInput;
 use crate::ControlError;

@@ -1,7 +1,5 @@
 //! Cascades: changes to resources that the forma does not declare, because their target or a resource that they
 //! refer to is replaced or deleted. They are re-applied from their rows, or deleted.
-//!
-//! A *forma* is a Pkl file that declares stacks, targets and resources. A *row* is the stored state of one resource.
 
 use super::FormaPlanInput;
 use super::targets::TargetReplacements;

@@ -1,7 +1,4 @@
 //! The error for drift that a request does not allow its plan to overwrite.
-//!
-//! A *forma* is a Pkl file that declares stacks, targets and resources. *Drift* is a change to an object that was made
-//! outside Formwork.
 
 use super::forced::names_in_flags;
 use crate::ControlError;

@@ -2,8 +2,6 @@
 //!
 //! The excluded declarations are dropped and their rows are set aside, so the planner sees neither and plans the rest as
 //! usual, with its moves and deletions. The safety check sees the rows again.
-//!
-//! A *row* is the stored state of one resource.
 
 use super::FormaPlanInput;
 use super::selection::{as_references, partial_plan, referred_by};

@@ -1,6 +1,4 @@
 //! `--force`, `--force=LABEL` and `--update-adopted`: which objects a request may overwrite.
-//!
-//! A *reconcile* deletes the undeclared resources of its stacks; a *patch* keeps them.
 
 use super::command::Command;
 use crate::ControlError;

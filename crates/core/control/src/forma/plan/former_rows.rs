@@ -1,7 +1,5 @@
 //! Pairs declarations with the rows that have changed their labels or names in a way that the source may not reflect: by
 //! a rollback, or by an [interrupted operation](crate::deploy::interrupted_renames).
-//!
-//! A *row* is the stored state of one resource. A *forma* is a Pkl file that declares stacks, targets and resources.
 
 use super::FormaPlanInput;
 use crate::ControlError;

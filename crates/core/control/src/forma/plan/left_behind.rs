@@ -1,7 +1,4 @@
 //! Warnings about resources that a request leaves in the state although its forma does not declare them.
-//!
-//! A *forma* is a Pkl file that declares stacks, targets and resources. A *reconcile* deletes the undeclared resources
-//! of its stacks; a *patch* keeps them.
 
 use super::stack_labels;
 use crate::access::stacks::stack_request;

@@ -2,9 +2,6 @@
 //!
 //! The submodules hold the stages of planning, the options that narrow or force a plan, and the checks and warnings
 //! for its result.
-//!
-//! A *forma* is a Pkl file that declares stacks, targets and resources. A *row* is the stored state of one resource. A
-//! *reconcile* deletes the undeclared resources of its stacks; a *patch* keeps them.
 
 mod adoption;
 pub(crate) mod api_versions;

@@ -2,8 +2,6 @@
 //!
 //! The source is most likely reverted, and the create would put an empty object in the place of the real one. That one
 //! cannot be taken back on a guess, since another forma may declare it.
-//!
-//! A *row* is the stored state of one resource. A *forma* is a Pkl file that declares stacks, targets and resources.
 
 use super::FormaPlanInput;
 use super::former_rows::declares;

@@ -1,6 +1,4 @@
 //! The stacks that a forma's resources may move out of, and warnings for moves that lack an alias.
-//!
-//! A *forma* is a Pkl file that declares stacks, targets and resources. A *row* is the stored state of one resource.
 
 use super::FormaPlanInput;
 use crate::deploy::{Clearance, Effect};

@@ -1,8 +1,6 @@
 //! Protection, retention and imports of a forma's resources. The planner enforces them, as it does for templates.
 //!
-//! A *forma* is a Pkl file that declares stacks, targets and resources. A *reconcile* deletes the undeclared resources
-//! of its stacks; a *patch* keeps them. A *safeguard* or *flag* is `protect` or `retain`. A stack's flags are
-//! *unconfirmed* until an apply has given them to all of its resources.
+//! A stack's flags are *unconfirmed* until an apply has given them to all of its resources.
 
 use super::FormaPlanInput;
 use crate::deploy::Clearance;

@@ -1,6 +1,4 @@
 //! Finds the shared targets that a forma replaces.
-//!
-//! A *forma* is a Pkl file that declares stacks, targets and resources. A *target* is a provider configuration.
 
 use crate::ControlError;
 use crate::deploy::target_replacement::changed_keys;

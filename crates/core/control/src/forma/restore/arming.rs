@@ -1,6 +1,4 @@
 //! Prepares an apply for its restore: warns of the steps that cannot be undone, and keeps the facts that it will overwrite.
-//!
-//! A *restore* is the operation that undoes a failed apply. A *row* is the stored state of one resource.
 
 use super::records::EarlierRecords;
 use super::{Restorer, limits};

@@ -1,7 +1,4 @@
 //! One resource that a failed apply has changed, and the action that the restore intends for it.
-//!
-//! A *restore* is the operation that undoes a failed apply. A *row* is the stored state of one resource. A *deposed*
-//! object was replaced, and is not deleted yet.
 
 use formwork_core_model::restore::Reinstatement;
 use formwork_core_model::{Object, Row, StepId, TARGET_TYPE, TargetName};

@@ -1,7 +1,5 @@
 //! The checks that are specific to a restore. No user reviews its plan, so it refuses changes of which an apply would
 //! only warn.
-//!
-//! A *restore* is the operation that undoes a failed apply.
 
 use super::change::RestoreAction;
 use super::refusals::{refuse, refuse_as, refuse_with};

@@ -1,7 +1,5 @@
 //! Finds the provider defaults that an apply overrides. The earlier declaration omits those properties, and omitting one
 //! does not reset it, so a restore must declare its earlier value.
-//!
-//! A *restore* is the operation that undoes a failed apply.
 
 use crate::deploy::kept_secrecy::rewritten;
 use formwork_core_model::{

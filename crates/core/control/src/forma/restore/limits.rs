@@ -1,6 +1,6 @@
 //! The steps of an apply that a restore cannot undo.
 //!
-//! A *restore* is the operation that undoes a failed apply. The plan of the apply warns of each such step.
+//! The plan of the apply warns of each such step.
 
 use super::defaults::{Overridden, overridden};
 use crate::TypeCatalog;

@@ -4,8 +4,7 @@
 //! undone. After its failure, `survey.rs` picks an action for each resource that it has changed, and `planning.rs` plans those and
 //! passes them through the guards. A resource that a guard refuses stays, and the rest is planned again (`refusals.rs`).
 //!
-//! To *attend* an apply is to be the task that restores it if it fails. Its *note* is the stored record that it wants a
-//! restore.
+//! An apply's *note* is the stored record that it wants a restore.
 
 mod arming;
 mod change;

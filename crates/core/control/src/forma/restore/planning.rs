@@ -1,8 +1,6 @@
 //! Plans a restore as a patch of the resources that the apply has changed, and starts it.
 //!
-//! A *restore* is the operation that undoes a failed apply. A *row* is the stored state of one resource. A *reconcile*
-//! deletes the undeclared resources of its stacks; a *patch* keeps them. A *survey* lists the changed resources, each
-//! with its intended action.
+//! A *survey* lists the changed resources, each with its intended action.
 
 use super::arming::RestoreInputs;
 use super::change::{ChangedResource, RestoreAction};

@@ -1,6 +1,4 @@
 //! Restores the records of stacks and named policies, which an apply writes when it begins.
-//!
-//! A *restore* is the operation that undoes a failed apply.
 
 use crate::ControlError;
 use crate::deploy::PreparedPlan;

@@ -1,6 +1,4 @@
 //! Narrows a restore until nothing refuses it, and keeps the objects that the remaining ones may use.
-//!
-//! A *restore* is the operation that undoes a failed apply. A *row* is the stored state of one resource.
 
 use super::change::{ChangedResource, RestoreAction};
 use super::survey::Survey;

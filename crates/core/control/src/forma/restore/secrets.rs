@@ -1,6 +1,4 @@
 //! The secrets in a restore. The history has only their digests, so their plaintexts are collected before the apply.
-//!
-//! A *restore* is the operation that undoes a failed apply.
 
 use super::Restorer;
 use crate::ControlError;

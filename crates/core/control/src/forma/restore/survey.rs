@@ -1,6 +1,4 @@
 //! Finds the resources that a failed apply has changed, from its plan, its journal and its history entries.
-//!
-//! A *restore* is the operation that undoes a failed apply. A *row* is the stored state of one resource.
 
 use super::arming::RestoreInputs;
 use super::change::{ChangedResource, RestoreAction};

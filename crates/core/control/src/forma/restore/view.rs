@@ -1,7 +1,4 @@
 //! The rows as the planner of a restore sees them.
-//!
-//! A *restore* is the operation that undoes a failed apply. A *row* is the stored state of one resource. A *deposed*
-//! object was replaced, and is not deleted yet.
 
 use formwork_core_model::restore::Reinstatement;
 use formwork_core_model::{Action, DeletionPolicy, Label, Plan, Row, RowId, StackId};

@@ -2,8 +2,6 @@
 //!
 //! The source still has the later label. If the rollback restored the object's name too, or the provider chose its id,
 //! nothing else pairs the two, and the next apply would delete the object.
-//!
-//! A *row* is the stored state of one resource.
 
 use crate::ControlError;
 use crate::deploy::history::{HistorySubject, Provenance, read_entry};

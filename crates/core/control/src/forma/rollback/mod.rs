@@ -1,8 +1,6 @@
 //! Plans a stack's resources as they were declared after an earlier operation.
 //!
 //! The declarations are rebuilt from rows, so a rollback also undoes patches, partial applies and destroys.
-//!
-//! A *row* is the stored state of one resource.
 
 mod former_labels;
 mod past;

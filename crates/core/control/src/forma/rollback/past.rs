@@ -1,6 +1,4 @@
 //! Finds the resources of a stack that have changed since an operation, with their rows as they were then.
-//!
-//! A *row* is the stored state of one resource.
 
 use super::secrets::lost_secret;
 use crate::ControlError;

@@ -1,7 +1,4 @@
 //! Plans a generator's new value, and the updates of the resources that use it, from the state alone.
-//!
-//! A *generator* is a resource that produces a random secret; it *draws* when it produces a new value. A *row* is the
-//! stored state of one resource.
 
 use crate::access::stacks::APPLY;
 use crate::deploy::{AssessRequest, Clearance, Effect, Intent, PreparedPlan, Purpose, retry_if_outdated};

@@ -1,7 +1,5 @@
 //! Outputs that hold a secret. A stack's record keeps the whole declaration encrypted, and only
 //! [`State::secret_output`] opens it for a caller.
-//!
-//! A *sealed* value is stored encrypted.
 
 use crate::deploy::{Effect, Effects, Purpose};
 use crate::forma::stacks::outputs::{

@@ -1,8 +1,5 @@
 //! Finds the rows and settings that an apply [confirms](crate::deploy::confirmations). An apply that has nothing to
 //! change confirms that the parts which it declares match its source.
-//!
-//! A *row* is the stored state of one resource. A *reconcile* deletes the undeclared resources of its stacks; a *patch*
-//! keeps them.
 
 use crate::ApplyForma;
 use crate::deploy::confirmations::PartsByStack;

@@ -1,5 +1,4 @@
-//! Tracks which version of a named policy applies to each of its guests. A stack is a *guest* of a policy if the caller
-//! who attached the policy had no permission to change it.
+//! Tracks which version of a named policy applies to each of its guests.
 //!
 //! Any stack may refer to a policy, so a guest must not block the policy's owners from changing it. Nor may those owners
 //! gain control of the guest. If the author of a change may not apply all guests, they keep their present version.

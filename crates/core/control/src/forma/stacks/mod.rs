@@ -2,9 +2,6 @@
 //!
 //! The submodules hold the parts of that record, and the changes to them: policies, outputs, origin, aliases and
 //! what an apply has yet to confirm.
-//!
-//! A *forma* is a Pkl file that declares stacks, targets and resources. A *row* is the stored state of one resource. A
-//! *reconcile* deletes the undeclared resources of its stacks; a *patch* keeps them.
 
 pub(super) mod confirmed_parts;
 pub(crate) mod expiry;

@@ -1,9 +1,6 @@
 //! Which project of formae, and which file, a stack was applied from.
 //!
 //! "Project" here is a directory of formae with an id, not the tenant that [`ProjectId`] names.
-//!
-//! A *reconcile* deletes the undeclared resources of its stacks; a *patch* keeps them. A *forma* is a Pkl file that
-//! declares stacks; the plural is *formae*.
 
 use super::StackDoc;
 use super::policies::rewrite;

@@ -1,7 +1,6 @@
 //! The records of named policies, which the stacks of a project share.
 //!
-//! A *forma* is a Pkl file that declares stacks, targets and resources. A *policy* is a TTL or an auto-reconcile
-//! schedule.
+//! A *policy* is a TTL or an auto-reconcile schedule.
 
 use super::guests::GuestVersion;
 use super::settings::SettingChange;

@@ -2,8 +2,6 @@
 //!
 //! The old stack joins the plan as a stack without resources, and each declared resource gets an alias for its row
 //! there. The planner then moves those rows and removes the others, as a reconcile under the old label would.
-//!
-//! A *row* is the stored state of one resource. A *forma* is a Pkl file that declares stacks, targets and resources.
 
 use super::{FormerStack, NamedStack, RecordChanges, StackDoc, StackRecord, all_stacks};
 use crate::deploy::{Clearance, Effect};

@@ -3,8 +3,6 @@
 //! A stack's flags are stored when its operation begins, and each resource gets them in its own step. After a partial
 //! or failed apply, a row without them therefore proves nothing. Until a reconcile of the whole stack has succeeded, they count
 //! for every row that is removed.
-//!
-//! A *row* is the stored state of one resource. The *flags* are `protect` and `retain`.
 
 use super::StackDoc;
 use crate::ApplyForma;

@@ -3,8 +3,7 @@
 //! A stored reference keeps the label and stack that it was sent with. After a rename or a move, only the row
 //! knows which resource it means.
 //!
-//! A *row* is the stored state of one resource. A rebuilt declaration *follows* its row. `known` is a cache of the rows
-//! that were read for it.
+//! A rebuilt declaration *follows* its row. `known` is a cache of the rows that were read for it.
 
 use crate::ControlError;
 use crate::deploy::kept_secrecy::rewritten;

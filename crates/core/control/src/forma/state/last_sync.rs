@@ -1,6 +1,4 @@
 //! Compares a forma with the stored state and with what the last sync found. No provider is called, and no plan comes of it.
-//!
-//! A *forma* is a Pkl file that declares stacks, targets and resources. A *row* is the stored state of one resource.
 
 use crate::deploy::Purpose;
 use crate::deploy::describe::known_drift::KnownDrift;

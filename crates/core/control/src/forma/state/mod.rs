@@ -1,7 +1,7 @@
 //! Listing the state of formae, and removing resources from it without calling a provider.
 //!
-//! The submodules address, move and compare rows (state entries), rebuild declarations from them, and keep the
-//! records of unmanaged objects and reaped targets.
+//! The submodules address, move and compare rows, rebuild declarations from them, and keep the records of unmanaged
+//! objects and reaped targets.
 
 pub(crate) mod address;
 pub(crate) mod from_rows;

@@ -2,8 +2,6 @@
 //!
 //! Rows refer to each other by id, and a row holds its own secrets and deletion policy, so all of these follow it.
 //! Outputs refer to resources by name and are rewritten.
-//!
-//! A *row* is the stored state of one resource.
 
 use super::address::{Address, destination};
 use super::{ListedRow, address};

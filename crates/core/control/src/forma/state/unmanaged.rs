@@ -1,7 +1,4 @@
 //! The records of unmanaged objects that discovery found, and importing them when a forma declares one.
-//!
-//! A *forma* is a Pkl file that declares stacks, targets and resources. A *row* is the stored state of one resource. An
-//! object is *unmanaged* if no resource declares it.
 
 use crate::ControlError;
 use crate::deploy::Clearance;

@@ -1,6 +1,4 @@
 //! Extracts a formation as a template that needs no parameter values and whose plan has no changes.
-//!
-//! A *formation* is one named deployment of a YAML or JSON template.
 
 use super::output::one_file;
 use super::template::{Names, secret_parameter};

@@ -1,4 +1,4 @@
-//! Extracts existing resources: generates the code that declares them, as a forma (a Pkl file) or as a template.
+//! Extracts existing resources: generates the code that declares them, as a forma or as a template.
 
 mod declared;
 mod files;

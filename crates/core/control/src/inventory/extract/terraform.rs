@@ -1,6 +1,4 @@
 //! The forma that declares the objects of a Terraform state. Providers only read and plan, and nothing is stored.
-//!
-//! A *forma* is a Pkl file that declares stacks, targets and resources.
 
 use super::{ExtractForma, ExtractFormat, ExtractInput, ExtractedForma, Extractor};
 use crate::access::stacks::APPLY;

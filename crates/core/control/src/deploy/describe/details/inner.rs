@@ -1,4 +1,4 @@
-//! The changes of the objects in a *group*: one resource that manages several objects, such as a Terraform module.
+//! The changes of the objects in a group.
 
 use super::PropertyChange;
 use super::provider::{is_computed, put};

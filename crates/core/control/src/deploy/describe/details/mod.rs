@@ -1,7 +1,4 @@
 //! The details of a change: the properties and settings that differ, the target, and plugin warnings.
-//!
-//! A *row* is the state's record of one resource. *Settings* exist only in the state, and are not sent to a provider.
-//! A *group* is one resource that manages several objects, such as a Terraform module.
 
 pub(super) mod checkout;
 mod effect;

@@ -1,7 +1,4 @@
 //! The properties that a step changes, each with its old and its new value.
-//!
-//! A *patch* is a list of changes at property paths. An object's `sent` has the properties that were last sent to its
-//! provider, and its `echo` has the response.
 
 use formwork_core_model::{
     Action, Json, Object, Observation, Patch, PatchOp, Path, Place, Plan, Planned, Segment, Step, Stored,

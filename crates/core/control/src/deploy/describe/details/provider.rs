@@ -1,4 +1,4 @@
-//! The properties that a step changes, for a *patch* (a list of changes at paths) that the provider computed.
+//! The properties that a step changes, for a patch that the provider computed.
 
 use super::PropertyChange;
 use formwork_core_model::group::is_inner_change;

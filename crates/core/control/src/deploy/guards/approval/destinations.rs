@@ -1,8 +1,6 @@
 //! Finds the places that the targets of a plan lead to, those that it creates or changes included.
 //!
-//! A *place* is an account, cluster or directory, and its *scope* is the id that a plugin reports for it. The places
-//! are compared with those of *guarded* stacks, which require approval. A *row* is the state's record of a resource or
-//! target.
+//! The places are compared with those of guarded stacks.
 
 use super::touched::UsedTarget;
 use crate::ControlError;

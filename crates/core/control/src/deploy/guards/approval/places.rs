@@ -1,6 +1,4 @@
-//! Finds the *guarded* stacks (those that require approval) whose places a plan changes, from any stack and through any
-//! target. A *place* is the account, cluster or directory that a target leads to, and its *scope* is the id that a
-//! plugin reports for it. A *root* is a local directory in which a target keeps its objects.
+//! Finds the guarded stacks whose places a plan changes, from any stack and through any target.
 
 use super::destinations::{Destination, Destinations};
 use super::touched::{TouchedObject, TouchedObjects, UsedTarget};

@@ -1,6 +1,4 @@
 //! The objects that a plan changes, by the target through which it reaches them. No I/O.
-//!
-//! A *row* is the state's record of one resource. A *root* is a local directory in which a target keeps its objects.
 
 use crate::deploy::approval::changes_state;
 use crate::deploy::locate::roots::Root;

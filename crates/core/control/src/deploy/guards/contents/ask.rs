@@ -1,6 +1,6 @@
 //! Asks a plugin for the contents of the objects that a plan deletes at one target.
 //!
-//! A *site* has those deletes, and the *residents*: the managed objects that could be deleted along with them.
+//! A *site* has those deletes, and the residents.
 
 use super::inventory::{Deletion, Lifetime, ObjectState};
 use super::judge::{self, Containment};

@@ -1,6 +1,4 @@
 //! The objects that a plan deletes, and the fate of every other managed object.
-//!
-//! A *row* is the state's record of one resource. Its *deposed* objects have been replaced, and are not cleaned up yet.
 
 use crate::deploy::PreparedPlan;
 use crate::deploy::locate::scopes::Location;

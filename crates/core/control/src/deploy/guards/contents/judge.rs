@@ -1,5 +1,5 @@
-//! Decides which managed objects (*residents*) a plan would lose with the containers that it deletes, and words the
-//! errors and warnings. No I/O.
+//! Decides which residents a plan would lose with the containers that it deletes, and words the errors and warnings. No
+//! I/O.
 
 use super::inventory::{Deletion, Lifetime, ObjectState};
 use super::{DeletionSite, SameScope};

@@ -1,4 +1,4 @@
-//! Uses the schemas to find the managed objects (*residents*) inside deleted objects, where the plugin does not say.
+//! Uses the schemas to find the residents inside deleted objects, where the plugin does not say.
 //!
 //! It is determined by value, from a type's parent and its mappings. So this also finds resources that name their
 //! parent without a reference, and those whose direct parent is unmanaged.

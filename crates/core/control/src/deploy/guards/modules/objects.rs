@@ -1,7 +1,5 @@
-//! Represents the objects of plain resources and of *groups* (such as Terraform modules) in one form, and tests whether
-//! two records describe the same object. No I/O.
-//!
-//! A *row* is the state's record of one resource, and its `echo` is the provider's last response.
+//! Represents the objects of plain resources and of groups in one form, and tests whether two records describe the same
+//! object. No I/O.
 
 use formwork_core_model::group::{GroupChanges, InnerAction, RESOURCES};
 use formwork_core_model::{

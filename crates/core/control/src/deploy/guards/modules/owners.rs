@@ -1,10 +1,7 @@
-//! Refuses a plan in which one resource would delete or overwrite the object of another, where either is a *group*: a
-//! resource with several objects, such as a Terraform module.
+//! Refuses a plan in which one resource would delete or overwrite the object of another, where either is a group.
 //!
 //! A delete may hit the same object or its container. A create overwrites an object whose name identifies it. All
 //! stacks of the project are compared. The groups' plugin identifies the objects, and this file compares them.
-//!
-//! A *row* is the state's record of one resource. A *scope* is the id of the place that a target leads to.
 
 use super::objects::{ProviderObject, created, existing};
 use crate::ControlError;

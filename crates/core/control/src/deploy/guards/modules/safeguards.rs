@@ -1,5 +1,4 @@
-//! Enforces `protect` and `retain` on a *call* (a resource that runs a Terraform module), and `prevent_destroy` inside
-//! its module. No I/O.
+//! Enforces `protect` and `retain` on a module call, and `prevent_destroy` inside its module. No I/O.
 
 use crate::ControlError;
 use crate::deploy::PreparedPlan;

@@ -1,8 +1,7 @@
 //! The objects that a killed run of a module may have created without saving them. The outcome of their creates is
 //! unknown, so the module does not run again until the user has passed `--adopt` or `--discard`.
 //!
-//! The plugin enforces that too, for the runs that no plan foresees, such as a rollback. A *call* is a resource that
-//! runs a Terraform module.
+//! The plugin enforces that too, for the runs that no plan foresees, such as a rollback.
 
 use crate::ControlError;
 use crate::deploy::{Decisions, PreparedPlan};

@@ -1,7 +1,6 @@
 //! The steps of a move whose destination is in a group.
 //!
-//! A *row* is the stored state of one resource. A *group* is one resource that stands for many objects, such as a call
-//! of a Terraform module. `taken` is the plugin's answer that holds the moving objects.
+//! `taken` is the plugin's answer that holds the moving objects.
 
 use super::ObjectMove;
 use crate::ControlError;

@@ -1,7 +1,6 @@
 //! The step of a move whose destination is a plain resource.
 //!
-//! Its source is in a *group*: one resource that stands for many objects, such as a call of a Terraform module. `taken`
-//! is the plugin's answer that holds the moving object.
+//! Its source is in a group. `taken` is the plugin's answer that holds the moving object.
 
 use super::ObjectMove;
 use crate::ControlError;

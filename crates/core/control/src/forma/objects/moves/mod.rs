@@ -2,9 +2,6 @@
 //!
 //! The source's objects are taken into a *parcel*, which only the group's plugin reads. It accepts them at another target
 //! only if that is known to lead to the same place.
-//!
-//! A *row* is the stored state of one resource. A *group* is one resource that stands for many objects, such as a
-//! *call* of a Terraform module.
 
 mod into_group;
 mod into_resource;
