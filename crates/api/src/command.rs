@@ -1,5 +1,4 @@
-//! The wire types of commands. A *command* is an operation (one execution of a plan) that applies or destroys a
-//! *forma*, which is a Pkl file that declares stacks and resources.
+//! The wire types of commands. A *command* is an operation that applies or destroys a forma.
 
 use crate::{ErrorDetail, Time};
 use serde::{Deserialize, Serialize};

@@ -1,8 +1,7 @@
 //! The wire types of drift checks and syncs. *Drift* is a change that was made to an object outside Formwork, and a
 //! *sync* reads the managed objects and records their live values.
 //!
-//! A *stack* is a group of resources that is applied together. A *formation* is a stack that is deployed from a
-//! template.
+//! A *stack* is a group of resources that is applied together.
 
 use crate::{SourcePlace, Time};
 use formwork_model::{Json, Path, Unabsorbed};

@@ -1,8 +1,7 @@
 //! The wire types for formae: the requests to apply, destroy, discover and extract, their responses, and the stored
 //! stacks, targets and resources.
 //!
-//! A *forma* (plural *formae*) is a Pkl file that declares stacks, targets and resources. The client evaluates it, and
-//! sends the result as JSON. A *target* is a provider configuration.
+//! The client evaluates a forma, and sends the result as JSON. A *target* is a provider configuration.
 
 #![allow(unused_qualifications, reason = "the schema derive names types by their full paths")]
 

@@ -1,5 +1,4 @@
-//! The wire types of formations and their resources. A *formation* is one named deployment of a *template*, which is a
-//! YAML or JSON document that declares resources.
+//! The wire types of formations and their resources.
 
 use crate::{ErrorDetail, Time};
 use formwork_model::{Json, RowStatus};

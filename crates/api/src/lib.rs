@@ -4,6 +4,12 @@
 //!
 //! **Architecture invariant:** this crate does not know `control`: the server turns its views into
 //! these types. A client therefore compiles without the engine.
+//!
+//! # Terms
+//!
+//! - A *forma* (plural *formae*) is a Pkl file that declares stacks, targets and resources.
+//! - A *formation* is one named deployment of a *template*, which is a YAML or JSON document that declares resources.
+//! - An *operation* is one execution of a plan.
 
 mod audit;
 mod client;

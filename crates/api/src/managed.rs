@@ -1,5 +1,4 @@
-//! The headers and warnings with which a resource's own routes say that a formation (a deployment of a template)
-//! manages it.
+//! The headers and warnings with which a resource's own routes say that a formation manages it.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

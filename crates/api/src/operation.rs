@@ -1,5 +1,4 @@
-//! The wire types of operations and their plans. An *operation* is one execution of a plan: a deploy or a delete of a
-//! *formation*, which is a named deployment of a template.
+//! The wire types of operations and their plans. Each is a deploy or a delete of a formation.
 
 use crate::{CauseLink, ErrorDetail, SourcePlace, Time};
 use formwork_model::{EventAction, EventStatus, OperationKind, OperationStatus};

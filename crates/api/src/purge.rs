@@ -1,4 +1,4 @@
-//! The response to a purge, which removes credentials from the stored outputs of formations (deployments of templates).
+//! The response to a purge, which removes credentials from the stored outputs of formations.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

@@ -2,6 +2,20 @@
 //!
 //! **Architecture invariant:** no rule lives here. A command is one or more requests to the server's
 //! API, in this process or another; the same code path either way.
+//!
+//! # Terms
+//!
+//! - A *forma* (plural *formae*) is a Pkl file that declares stacks, targets and resources.
+//! - A *formation* is one named deployment of a *template*, which is a YAML or JSON document that declares resources.
+//! - A *target* is a provider configuration: an address and credentials.
+//! - An *operation* is one execution of a plan. `formwork command` and its output call it a *command*.
+//! - *Drift* is a change to an object that was made outside Formwork. To *absorb* it is to write it into the source.
+//! - A *lookup* reads a data source or another stack's outputs while a forma is evaluated.
+//! - An operation's *provenance* is the person, commit and message that it was started with.
+//! - A *review* is a plan that was submitted for approval.
+//! - A *restore* is the operation that undoes a failed apply, with `--on-failure restore`. In `admin`, to restore is to
+//!   load a backup.
+//! - The *ledger* is the SQLite or PostgreSQL database that holds the state, the history and the users.
 
 mod args;
 mod built_in;

@@ -3,8 +3,8 @@
 //! `--yes` confirms only a command's own plan, which never includes those deletes. The objects may hold data by now,
 //! and the command may be meant to save them. So only a person at a terminal, or `cancel --yes`, agrees to the deletes.
 //!
-//! A *restore* undoes a failed apply. `apply --yes --on-failure restore` also agrees to the deletes of an interrupted
-//! restore, since it asks for the same treatment of its own failure.
+//! `apply --yes --on-failure restore` also agrees to the deletes of an interrupted restore, since it asks for the same
+//! treatment of its own failure.
 
 use crate::args::{Command, Import, Review, State, Static};
 use crate::ui::prompt::{answers_yes, is_attended};

@@ -1,6 +1,4 @@
 //! Describes the name under the cursor, and finds its declaration: an editor's "hover" and "go to definition".
-//!
-//! A *chain* is a declaration followed by the declarations that it overrides, the most specific first.
 
 use crate::module::{Occurrence, Role};
 use crate::resolve::{Declaration, DeclarationKind, Resolver, Type};

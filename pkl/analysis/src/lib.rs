@@ -10,6 +10,10 @@
 //! cannot tell, the answer is "unknown", and nothing is reported.
 //!
 //! **Architecture invariant:** nothing is evaluated or indexed in advance, and nothing here reads a file.
+//!
+//! # Terms
+//!
+//! - A *chain* is a declaration followed by the declarations that it overrides, the most specific first.
 
 mod complete;
 mod describe;

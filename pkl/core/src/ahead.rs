@@ -2,7 +2,7 @@
 //!
 //! A program that starts to iterate over the matched modules will most likely need them all. The program loads them
 //! from the front while the thread parses them from the back, until the two meet. The thread then starts again at the
-//! front, and lowers (translates to IR) each module's classes and annotations.
+//! front, and lowers each module's classes and annotations.
 //!
 //! Prefetching is not observable. It uses only readers without side effects ([`ModuleReader::is_local`]), ignores read
 //! and parse errors, which the program finds by itself, and evaluates nothing.

@@ -1,6 +1,5 @@
-//! Describes and runs modules that extend `pkl:Command`, Pkl's template for command-line tools. The host (the program
-//! that embeds the evaluator) splits the command line into options. A `Referent` is a declared type with its aliases
-//! expanded and its constraints left out.
+//! Describes and runs modules that extend `pkl:Command`, Pkl's template for command-line tools. The host splits the
+//! command line into options.
 
 mod values;
 

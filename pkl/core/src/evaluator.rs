@@ -1,4 +1,4 @@
-//! The entry point for a host (a program that embeds Pkl): an evaluator is built once and evaluates many modules.
+//! The entry point for a host: an evaluator is built once and evaluates many modules.
 
 use pkl_data::tree::Tree;
 use std::path::Path;

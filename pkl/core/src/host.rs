@@ -1,4 +1,4 @@
-//! The extension points for a host (a program that embeds Pkl): readers of modules and resources, and limits.
+//! The extension points for a host: readers of modules and resources, and limits.
 
 use std::cell::Cell;
 use std::sync::Arc;

@@ -1,6 +1,13 @@
 //! The evaluator of the Pkl language.
 //!
 //! [`Evaluator`] is the way in. How it works inside is described in `ARCHITECTURE.md`.
+//!
+//! # Terms
+//!
+//! - A *host* is a program that embeds the evaluator.
+//! - To *lower* is to translate from syntax to IR.
+//! - A *native* is the Rust implementation of an `external` library member.
+//! - A `Referent` is a declared type with its aliases expanded and its constraints left out.
 
 #![expect(
     clippy::inline_always,

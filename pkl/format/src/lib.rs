@@ -3,6 +3,10 @@
 //! ```
 //! assert_eq!(pkl_format::format("bird{name=\"dodo\"}\n").unwrap(), "bird { name = \"dodo\" }\n");
 //! ```
+//!
+//! # Terms
+//!
+//! - A *group* is printed on one line if it fits; otherwise each of its optional line breaks is taken.
 
 mod builder;
 mod layout;

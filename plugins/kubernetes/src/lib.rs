@@ -2,6 +2,16 @@
 //!
 //! A *target* (a provider configuration) is a cluster. Objects are written by server-side apply. The plugin returns
 //! only the fields that were declared, so defaults and the fields of other managers never show as drift.
+//!
+//! # Terms
+//!
+//! - A *forma* (plural *formae*) is a Pkl file that declares stacks, targets and resources.
+//! - A *source* is YAML files, a kustomization or a chart that a forma includes.
+//! - A *phase* is a resource that runs a Helm release's hooks. One is applied before the release's objects, and one
+//!   after them.
+//! - A *mark* is an annotation or a label that tells Helm, Argo CD or Flux how to treat an object, such as not to
+//!   delete it.
+//! - A *user* of a namespace is a resource with `createNamespace` that found it already there.
 
 mod calls;
 mod capabilities;

@@ -1,5 +1,4 @@
-//! *Marks*: the annotations and labels that tell Helm, Argo CD and Flux how to treat an object, such as not to delete
-//! it. Formwork follows some of them and warns about the others. No I/O.
+//! Reads the marks of Helm, Argo CD and Flux. Formwork follows some of them and warns about the others. No I/O.
 
 use crate::helm::annotations::{RESOURCE_POLICY, is_kept};
 use crate::kinds;

@@ -1,7 +1,7 @@
 //! Implements [`ResourcePlugin`]: each request from Formwork becomes calls to a cluster, whose outcome is the response.
 //!
-//! Two kinds of resource take their own paths: a Helm *phase*, which runs a release's hooks and is not an object of the
-//! cluster, and the use of a namespace that several resources share.
+//! Two kinds of resource take their own paths: a Helm phase, which is not an object of the cluster, and the use of a
+//! namespace that several resources share.
 
 use crate::calls::namespaces::{self, Created};
 use crate::calls::{self, Waits};

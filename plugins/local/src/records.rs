@@ -1,5 +1,4 @@
-//! Stores the plugin's *records*: one JSON file each, in a directory below the target's root that only the plugin's
-//! user can read.
+//! Stores the plugin's records, one JSON file each.
 //!
 //! Random values and keys have no provider that would keep them, so these files are the objects: they are
 //! read, listed and deleted like any other.

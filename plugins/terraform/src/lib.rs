@@ -5,6 +5,15 @@
 //!
 //! **Architecture invariant:** the bridge has no code for a single provider or type, only short tables of them. The
 //! provider decides the changes, and its state is stored verbatim.
+//!
+//! # Terms
+//!
+//! - A *target* is a provider configuration: an address and credentials.
+//! - *Private bytes* are the provider's state of an object, or a module's Terraform state. Formwork stores them unread,
+//!   and passes them back with each call.
+//! - A *receipt* is a local file that records the start and the outcome of a change under its client token, so that the
+//!   outcome can be recovered after a crash.
+//! - A *doubt* is an object that a killed run of a module may have created without saving it in the state.
 
 mod bridge;
 mod calls;

@@ -1,5 +1,5 @@
-//! An object as the provider knows it, and two things that are made from it: its *private bytes*, which Formwork
-//! stores and passes back with each call, and its *native id*, which is public.
+//! An object as the provider knows it, and two things that are made from it: its private bytes, and its *native id*,
+//! which is public.
 
 use crate::directory::Directory;
 use crate::failure::Failure;

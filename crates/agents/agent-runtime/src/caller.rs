@@ -1,8 +1,7 @@
 //! The caller on whose behalf work runs, and the checks of that caller's current permissions. A caller's lineage
 //! records the trigger, run or generation that caused the work, and the policies that restrict it.
 //!
-//! A generation is one run of an agent, a trace is the record of its steps, and a run is one execution of an
-//! orchestration. An SRN is the name by which access policies refer to a resource.
+//! An SRN is the name by which access policies refer to a resource.
 
 use crate::{Error, Record, Result, Runtime};
 use formwork_control::Principal;

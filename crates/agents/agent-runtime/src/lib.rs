@@ -5,6 +5,19 @@
 //!
 //! **Architecture invariant:** every outbound request goes through [`egress`], and a secret is filled in only there or
 //! in the function that builds that request. Nothing that came from a model or a user is searched for secret tokens.
+//!
+//! # Terms
+//!
+//! - An *agent process* is a long-running Formwork server. An *agent* alone is an AI agent.
+//! - A *generation* is one run of an agent: a loop of model calls and tool calls that produces one reply. A *follow-up*
+//!   is the generation that starts after a person decides on an approval.
+//! - A *trace* is the record of a generation's steps.
+//! - A *run* is one execution of an orchestration, which is a graph of nodes.
+//! - An *eval* is a test on a dataset.
+//! - A *firing* is one activation of a trigger, or the queued record of it.
+//! - A *converter* is a tool or an agent that extracts the text of an uploaded file.
+//! - A *lease* is one process's exclusive claim on a record. It expires unless it is renewed.
+//! - The *system part* of a stored object holds the fields that only the server writes.
 
 pub mod approvals;
 mod caller;

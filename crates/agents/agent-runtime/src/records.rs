@@ -1,5 +1,5 @@
 //! Reading objects, and writing them in transactions. A stored object has properties, which users set, and a system
-//! part, which only the server writes.
+//! part.
 
 use crate::{Error, Permit, Result, Runtime};
 use formwork_model::{ActorId, InstanceKey, Json, ProjectId, Sealed, Secret, Timestamp, WireCode};

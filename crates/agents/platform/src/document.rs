@@ -1,5 +1,5 @@
-//! The stored form of an object: its properties with each secret sealed (encrypted), the paths of those secrets, and
-//! the system part, which only the server writes.
+//! The stored form of an object: its properties with each secret sealed, the paths of those secrets, and the system
+//! part.
 
 use crate::findings::Refusal;
 use formwork_core_model::{

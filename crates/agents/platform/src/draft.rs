@@ -1,7 +1,7 @@
 //! An object as it would be after a write: merged, checked, and written.
 //!
-//! Create and update, from a formation and over REST, all pass through here, so that what one
-//! refuses the other refuses. A formation is a deployed template, and a refusal is an error that changed nothing.
+//! Create and update, from a formation and over REST, all pass through here, so that what one refuses the other
+//! refuses.
 
 use crate::bag::{Completeness, check_bag};
 use crate::definition::{LABEL, PlatformCatalog, RevealedSecrets, TypeEntry, WriteContext};

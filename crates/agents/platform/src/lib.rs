@@ -18,6 +18,14 @@
 //! 6. `deletion`, and the entry points: `plugin`, `rest`, `records`, `work` and `ingested`.
 //!
 //! Layers 3 and 4 look up other types in a catalogue that their caller passes in.
+//!
+//! # Terms
+//!
+//! - A *forma* (plural *formae*) is a Pkl file that declares stacks, targets and resources.
+//! - A *formation* is one named deployment of a *template*, which is a YAML or JSON document that declares resources.
+//! - A *refusal* is an error that changed nothing.
+//! - A *sealed* value is an encrypted one.
+//! - The *system part* of a stored object is its map `system`, which only the server writes.
 
 mod automation;
 mod bag;

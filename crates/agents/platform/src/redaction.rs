@@ -1,4 +1,4 @@
-//! Removes secrets from a refusal (an error that changed nothing), whose messages may quote values.
+//! Removes secrets from a refusal, whose messages may quote values.
 
 use crate::findings::Refusal;
 use formwork_core_model::{Json, Path};

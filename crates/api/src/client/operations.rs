@@ -1,6 +1,4 @@
 //! The API's operations, one method each, named after their operation ids.
-//!
-//! A *template* is a YAML or JSON document that declares resources, and a *formation* is one named deployment of it.
 
 use super::{Client, ClientError, HttpMethod, encode};
 use crate::{

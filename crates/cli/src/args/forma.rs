@@ -1,4 +1,4 @@
-//! Arguments of the commands on formae. A *forma* is a Pkl file that declares stacks, targets and resources.
+//! Arguments of the commands on formae.
 
 use super::pkl::assignment;
 use super::{Assignment, PlanFormat, TemplateFlags, VarFiles, Watch};

@@ -1,4 +1,4 @@
-//! Arguments of the formation commands. A *formation* is one named deployment of a YAML or JSON template.
+//! Arguments of the formation commands.
 
 use super::{Page, secret};
 use clap::{Args, ValueEnum};

@@ -1,5 +1,5 @@
-//! Makes the *properties* (input variables) of a *forma* (a Pkl file) available as flags of `validate`, `plan`,
-//! `apply`, `destroy` and `eval`.
+//! Makes the *properties* (input variables) of a forma available as flags of `validate`, `plan`, `apply`, `destroy` and
+//! `eval`.
 //!
 //! A property wins over every flag that is not [`RESERVED`], so adding a flag to these commands never changes what an
 //! existing command line means. The displaced flag stays available as `--formwork-NAME`.

@@ -1,6 +1,4 @@
 //! `command status`, `command list`, `status command` and `cancel`.
-//!
-//! A *command* here is an operation: one execution of a plan.
 
 use super::answer::{exit_code, print_output, query_source, send_request};
 use super::deploy::follow;

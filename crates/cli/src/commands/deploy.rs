@@ -1,6 +1,4 @@
 //! Deploys and deletes formations: starts the operation, follows it and prints the result.
-//!
-//! A *formation* is one named deployment of a template.
 
 use super::formation::{path, take_over_query, warn_of_kept_secrets};
 use super::request::{Body, json_flag, required_template, template};

@@ -1,6 +1,4 @@
 //! The commands that validate, plan and read formations, and deploy nothing.
-//!
-//! A *formation* is one named deployment of a template.
 
 use super::basics::{borrowed, page_query, print_validation, show};
 use super::request::{Body, required_template, template};

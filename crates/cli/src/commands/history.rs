@@ -1,7 +1,6 @@
 //! `history` lists past operations, and `blame` shows which ones set a resource's properties.
 //!
-//! Both show an operation's *provenance*, such as the commit that it came from. The command that starts it reports
-//! that.
+//! Both show an operation's provenance, which the command that starts the operation reports.
 
 use super::answer::{print_decoded, print_output, send_request};
 use super::command::{decode_for_display, fetch, fetch_details, search, single_command};

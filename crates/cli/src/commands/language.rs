@@ -1,4 +1,4 @@
-//! Detects which of Formwork's two source languages a file is in: a *forma* (Pkl) or a *template* (YAML or JSON).
+//! Detects which of Formwork's two source languages a file is in: a forma (Pkl) or a template (YAML or JSON).
 
 use crate::error::CommandError;
 use formwork_client::files::{self, extension};

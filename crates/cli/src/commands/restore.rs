@@ -1,6 +1,4 @@
 //! Follows the restore of an apply that has failed, and shows its report.
-//!
-//! A *restore* is the operation that `--on-failure restore` starts to return to the state from before the apply.
 
 use super::deploy;
 use crate::error::CommandError;

@@ -1,6 +1,6 @@
 //! `review`, and the last step of a command with `--submit`.
 //!
-//! A *review* is a plan that was submitted for approval. A *requirement* makes a stack's changes need one.
+//! A *requirement* makes a stack's changes need a review.
 
 use super::answer::{exit_code, print_decoded, print_output, send_request};
 use super::applied_outputs;

@@ -1,6 +1,6 @@
 //! Resolves `--stack`, which may name a stack or a formation, and suggests the nearest name for a misspelt one.
 //!
-//! A *stack* is a group of resources that a forma declares. A *formation* is one named deployment of a template.
+//! A *stack* is a group of resources that a forma declares.
 
 use super::formation_name::{self, StoredFormation};
 use crate::args::{Commands, Drift, FormaDestroy, Inventory, Static};

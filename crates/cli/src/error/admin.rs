@@ -1,4 +1,4 @@
-//! Errors of the `admin` commands that work directly on the ledger (Formwork's database).
+//! Errors of the `admin` commands that work directly on the ledger.
 
 use formwork_client::error::SessionError;
 use formwork_config::name;

@@ -1,6 +1,4 @@
 //! The report of `drift --absorb`: the edits to the source, and the changes that the user must make by hand.
-//!
-//! To *absorb* drift is to write a change that was made outside Formwork into the source.
 
 use super::diff::hunks;
 use super::style::Styles;

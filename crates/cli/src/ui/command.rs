@@ -1,4 +1,4 @@
-//! Prints the status of commands on stdout. A *command* here is an operation: one execution of a plan.
+//! Prints the status of commands on stdout.
 
 use super::{json, table, text};
 use crate::args::Layout;

@@ -1,4 +1,4 @@
-//! Prints a drift report on stderr. *Drift* is a change to an object that was made outside Formwork.
+//! Prints a drift report on stderr.
 
 use super::diff::hunks;
 use super::excerpt::{self, Extent};

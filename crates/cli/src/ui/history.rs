@@ -1,6 +1,4 @@
 //! Formats the output of `history` and `blame`: past operations, and the one that set each property.
-//!
-//! An operation's *provenance* is the person, commit and message that it was started with.
 
 use super::{literal, table, text};
 use formwork_api::{Blame, BlamedProperty, CommandStatus, CommandStatuses, DriftStatus, Provenance};

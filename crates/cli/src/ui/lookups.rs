@@ -1,4 +1,4 @@
-//! Formats a plan's *lookups*: the data sources and other stacks' outputs that were read while the forma was evaluated.
+//! Formats a plan's lookups.
 
 use super::literal;
 use super::text::fitted;

@@ -1,4 +1,4 @@
-//! Formats the report of a *restore*: the operation that undoes a failed apply with `--on-failure restore`.
+//! Formats the report of a restore.
 
 use formwork_api::{RestoreReport, RestoredResource};
 use formwork_diagnostics::clean;

@@ -1,4 +1,4 @@
-//! Formats *reviews*: plans that were submitted for approval.
+//! Formats reviews.
 
 use super::history::{commit, counts, fields, full_commit};
 use super::{table, text};

@@ -1,7 +1,4 @@
 //! The link between the library and the program that uses it: the program's choices, and the events that it receives.
-//!
-//! A *forma* (plural *formae*) is a Pkl file that declares stacks, targets and resources. Its *sources*, such as Helm
-//! charts, are turned into resources by an *expander*, and its *lookups* read values from the server during evaluation.
 
 use crate::error::{Overrun, ProjectError, SessionError};
 use crate::locked_providers::versions_near;

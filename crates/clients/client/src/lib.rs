@@ -5,6 +5,18 @@
 //!
 //! **Architecture invariant:** this crate never prints, prompts, handles a signal or ends the process, and it parses no
 //! command line. Its caller may use standard input and output for a protocol.
+//!
+//! # Terms
+//!
+//! - A *forma* (plural *formae*) declares stacks, targets and resources, in a Pkl file or as evaluated JSON. Its
+//!   *properties* are its input variables.
+//! - `@formae` is Formwork's built-in Pkl package.
+//! - A *source* is a part of a forma, such as a Helm chart, that an *expander* turns into resources.
+//! - A *lookup* reads a data source or another stack's outputs from the server while a forma is evaluated.
+//! - A *tree* is the directory of a schema package's modules for one version of the provider's API. It is named after
+//!   the version.
+//! - A *confinement* limits the files, environment variables and programs that an evaluation may use.
+//! - The *agent* is the long-running server of a data directory. It is unrelated to the deployed AI agents.
 
 #![deny(clippy::print_stdout, clippy::print_stderr, clippy::exit)]
 

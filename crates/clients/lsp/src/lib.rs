@@ -9,6 +9,11 @@
 //!
 //! **Architecture invariant:** opening a file is harmless. Every evaluation is [confined](formwork_client::pkl::Confinement),
 //! and the state is read only if the user has enabled [`Settings::live_state`].
+//!
+//! # Terms
+//!
+//! - An *entry* is a forma that a check evaluates, as opposed to a module that it imports.
+//! - The *live state* is the stored state, with which formae are compared if the user enables that.
 
 #![deny(clippy::print_stdout, clippy::exit)]
 

@@ -1,5 +1,5 @@
 //! The diagnostics that the editor shows: each document's own syntax errors, and the findings of the last check of each
-//! *entry*, which is a forma (a Pkl file that declares resources) that is evaluated.
+//! entry.
 
 use crate::check::{Finding, text_of};
 use crate::documents::{Document, Documents, range};

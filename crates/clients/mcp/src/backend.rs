@@ -1,7 +1,4 @@
 //! The jobs that the MCP tools leave to the program which embeds the server, and their replies.
-//!
-//! A *source* declares resources. It is a *forma*, which is written in Pkl, or a *template* in YAML or JSON, whose
-//! deployments are called *formations*. The *person* is the user of the assistant.
 
 use crate::Failure;
 use formwork_api::Detail;

@@ -1,8 +1,7 @@
 //! Asks the person who uses the assistant for consent to apply a plan, in both revisions of the MCP protocol.
 //!
-//! The question is written from the plan. Names are the only text in it that come from the forma (the Pkl source, which
-//! the assistant may have written). Each is reduced to one short word, so that it cannot pass for a sentence of
-//! Formwork's.
+//! The question is written from the plan. Names are the only text in it that come from the forma, which the assistant
+//! may have written. Each is reduced to one short word, so that it cannot pass for a sentence of Formwork's.
 
 use crate::Failure;
 use crate::limit::cut;

@@ -1,5 +1,4 @@
-//! The error of an MCP tool, and its conversion to the JSON that the assistant reads. The *person* is the assistant's
-//! user.
+//! The error of an MCP tool, and its conversion to the JSON that the assistant reads.
 
 use crate::limit;
 use formwork_api::{Detail, KnownRefusal};

@@ -5,6 +5,14 @@
 //!
 //! **Architecture invariant:** [`Job::Start`] is made only in `tools/apply.rs`, after the person has answered a question
 //! about that very plan.
+//!
+//! # Terms
+//!
+//! - The *person* is the user of the assistant.
+//! - A *source* declares resources. It is a *forma*, which is a Pkl file, or a *template*, which is a YAML or JSON
+//!   document.
+//! - A *formation* is one named deployment of a template.
+//! - A *target* is a provider configuration: an address and credentials.
 
 #![deny(clippy::print_stdout, clippy::print_stderr, clippy::exit)]
 

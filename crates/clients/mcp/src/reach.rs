@@ -3,7 +3,6 @@
 //! Confinement covers only the evaluation. Planning also configures plugins and reads data sources, with the user's
 //! rights. A provider cannot be confined, so this knows only the usual ways.
 //!
-//! A *forma* (Pkl) or a *template* (YAML or JSON) declares resources and *targets*, which are provider configurations.
 //! A *namespace* is the first part of a type's name, and stands for its plugin.
 
 use formwork_api::FormaTarget;

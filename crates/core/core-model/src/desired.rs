@@ -1,9 +1,6 @@
 //! The desired state: the output of both front ends (Pkl formas and templates), and the planner's input.
 //!
-//! A *stack* is a group of resources that are applied together. A *row* is the state's record of one resource.
-//!
-//! A *group* is a resource that stands for many objects, such as a module call. A *generator* is a resource whose
-//! secret value Formwork generates at random (*draws*).
+//! A *stack* is a group of resources that are applied together.
 
 use crate::{
     DeletionPolicy, EdgeKind, Expr, GainedSafeguard, Label, Matching, Metadata, Mode, NativeId, OnFailure,

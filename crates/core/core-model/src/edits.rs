@@ -2,9 +2,6 @@
 //!
 //! Each row that such an edit concerns has one step with [`Action::Edit`]. The row's new object is prepared with the plan,
 //! and travels among the operation's secrets. All steps of one edit end in one commit.
-//!
-//! A *row* is the state's record of one resource. A *group* is a resource that stands for many objects, such as a
-//! module call.
 
 use crate::{Action, Row, Step};
 use serde::{Deserialize, Serialize};

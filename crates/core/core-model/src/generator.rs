@@ -1,8 +1,6 @@
-//! Generators: resources without a target, whose secret values Formwork generates at random (*draws*) and stores.
+//! Generators: resources without a target, whose secret values Formwork draws and stores.
 //!
 //! A generator draws exactly when its [`GENERATION`] changes. Users do not declare that property: the front end does.
-//!
-//! A *row* is the state's record of one resource, and a *slot* is a named place in the store of secrets.
 
 use crate::{
     Action, Digest, Json, Metadata, Object, Path, Row, RowId, SlotId, Step, StoredLeaf, TargetRev, Tree,

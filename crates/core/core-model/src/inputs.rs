@@ -1,6 +1,4 @@
 //! The values that a step will send.
-//!
-//! A *row* is the state's record of one resource. A *slot* is a named place among the operation's secrets.
 
 use crate::{Digest, Formula, Leaf, Ref, RowRef, SlotId, Tree};
 use serde::ser::SerializeSeq as _;

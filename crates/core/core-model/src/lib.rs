@@ -5,6 +5,15 @@
 //!
 //! **Architecture invariant:** no I/O, no clock and no randomness. Each type is stored as the same JSON as its released
 //! counterpart.
+//!
+//! # Terms
+//!
+//! - A *row* is the state's record of one resource.
+//! - A *deposed* object has been replaced, but not yet deleted.
+//! - A *group* is one resource that stands for many objects, such as a call of a Terraform module.
+//! - A *generator* is a resource whose secret value Formwork generates at random, or *draws*.
+//! - A *patch* is a step's list of property changes.
+//! - A *slot* is a named place for one secret of an operation or a row.
 
 mod co_owned;
 mod desired;

@@ -4,8 +4,7 @@
 //! template's author can write such a member too. One that the core would have written differently stays among the
 //! annotations, so that the value keeps its bytes.
 //!
-//! A *row* is the state's record of one resource. *Annotations* are free-form JSON, and the *options* are `dependsOn`
-//! and `ignoreChanges`.
+//! *Annotations* are free-form JSON, and the *options* are `dependsOn` and `ignoreChanges`.
 
 use crate::{Json, Lifecycle, PathPattern, RefTarget, TargetName};
 use serde::ser::SerializeMap as _;

@@ -1,7 +1,5 @@
 //! The facts about `--on-failure restore` that the planner, the engine and plugins share. A restore is an operation of its
 //! own, which is planned after an apply has failed.
-//!
-//! A *row* is the state's record of one resource. A *deposed* object has been replaced, but not yet deleted.
 
 use crate::{NativeId, Object, OperationId, Plan, Row, RowId, StackId, Step, TargetName, TypeName};
 use serde::{Deserialize, Serialize};

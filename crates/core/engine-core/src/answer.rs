@@ -1,10 +1,4 @@
 //! Handles a provider's answer to a call or a poll: finishes the step, polls, retries or starts a lookup.
-//!
-//! A step is *in doubt* while one of its attempts may or may not have had an effect. To *settle* it is to record its
-//! final outcome.
-//!
-//! An *intent* is the journal's record of a call, written before the call is made. A *row* is the state's record of one
-//! resource. A `TrackKey` identifies a step's forward run or its undo.
 
 use crate::classify::is_without_effect;
 use crate::durable_state::{OutcomeKind, Phase, TrackKey};

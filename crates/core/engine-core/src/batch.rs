@@ -1,8 +1,4 @@
 //! The output of an operation: records to commit, and actions to start afterwards.
-//!
-//! The *driver* is the caller that performs the I/O. A *row* is the state's record of one resource, and a *slot* holds
-//! one of its encrypted secrets. A *permit* is the driver's permission to make a call, within its concurrency and rate
-//! limits.
 
 use crate::CallId;
 use formwork_core_model::{

@@ -1,9 +1,7 @@
 //! Builds and starts a step's call to its provider.
 //!
-//! The driver first grants a *permit*, which limits concurrency. The call's *intent* is then journaled before the call
-//! is emitted, so that its outcome can be recovered after a crash.
-//!
-//! A *row* is the state's record of one resource. A `TrackKey` identifies a step's forward run or its undo.
+//! The driver first grants a permit. The call's intent is then journaled before the call is emitted, so that its
+//! outcome can be recovered after a crash.
 
 use crate::durable_state::TrackKey;
 use crate::live::{Activity, PendingCall};

@@ -2,8 +2,7 @@
 //!
 //! The delete sends nothing, so its condition is that of the create which follows it.
 //!
-//! A replacement is *conditional* if it runs only when a value that the resource refers to has changed, and *idle* if
-//! none has.
+//! A replacement is *conditional* if it runs only when a value that the resource refers to has changed.
 
 use crate::operation::Operation;
 use formwork_core_model::{Action, Condition, Step, StepId};

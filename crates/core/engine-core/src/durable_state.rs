@@ -1,8 +1,4 @@
 //! The durable state of an operation, rebuilt from its journal. Applying a record is the only way to change it.
-//!
-//! A *track* is the progress of one step, or of its undo. To *settle* a track is to record its final outcome. A *row*
-//! is the state's record of one resource; its *generation* counts the effects on its object. A *leak* is a failed
-//! delete that does not fail the operation.
 
 use formwork_core_model::{
     Action, Entry, Failure, Guard, IntentKind, JournalEntry, NativeId, OperationStatus, Outcome, Plan, RowId,

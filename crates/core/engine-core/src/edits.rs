@@ -1,7 +1,6 @@
 //! The steps of a state edit. They need no call and no read, so all of them are settled in one batch.
 //!
-//! A *state edit* changes Formwork's records of resources (*rows*) without touching their objects. To *settle* a step
-//! is to record its outcome.
+//! A *state edit* changes rows without touching their objects.
 
 use crate::durable_state::TrackKey;
 use crate::operation::Operation;

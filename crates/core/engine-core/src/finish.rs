@@ -1,5 +1,4 @@
-//! Ends an operation and builds its result. A *leak* is an object that could not be deleted, but whose survival does
-//! not fail the operation.
+//! Ends an operation and builds its result.
 
 use crate::Act;
 use crate::durable_state::{FirstFailure, TrackKey};

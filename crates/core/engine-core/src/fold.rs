@@ -1,11 +1,5 @@
 //! Applies journal entries to rows. Nothing else changes a row. It is used while running, on replay for rows
 //! that the operation does not store, and to test that a store's rows are the fold of its journal.
-//!
-//! A *row* is the state's record of one resource. To *depose* an object is to set it aside for deletion after it has
-//! been replaced.
-//!
-//! An *intent* is the record of a call whose outcome is not known yet. A row's *generation* is part of its idempotency
-//! tokens, and rises with each effect on its object.
 
 use crate::row_objects::{deposed_position, is_same_object};
 use formwork_core_model::{

@@ -1,6 +1,6 @@
 //! The inputs of an operation.
 //!
-//! The *driver* is the caller that performs the operation's I/O, and reports each result as an [`Input`].
+//! The driver reports the result of each I/O as an [`Input`].
 
 use formwork_core_model::{Failure, IntentKind, NativeId, OperationErrorCode, StepId, Stored};
 

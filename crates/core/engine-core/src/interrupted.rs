@@ -1,7 +1,6 @@
 //! Interrupted calls: the time after which they can have no effect, and the outcome of an interrupted update.
 //!
-//! An *intent* is the journal's record of a call. Its `not_after` is the time after which the call may not begin to
-//! take effect.
+//! An intent's `not_after` is the time after which its call may not begin to take effect.
 
 use crate::durable_state::{Phase, TrackKey};
 use crate::live::{Activity, PendingCall};

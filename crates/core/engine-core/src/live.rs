@@ -1,6 +1,4 @@
 //! The work that is outstanding in this process. This state is volatile, and empty after a replay.
-//!
-//! A *slot* is one unit of the operation's concurrency limit. A `TrackKey` identifies a step's forward run or its undo.
 
 use crate::durable_state::{Phase, TrackKey};
 use crate::operation::Operation;

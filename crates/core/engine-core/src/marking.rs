@@ -2,8 +2,7 @@
 //!
 //! A secret's *mark* is the digest by which the resources that refer to it notice a change.
 //!
-//! An object's `sent` holds the properties of its last write, and `echo` the provider's response. A *record* is a step
-//! that changes only the state. To *conceal* a value is to replace it with its digest.
+//! A *record* is a step that changes only the state. To *conceal* a value is to replace it with its digest.
 
 use crate::ignoring::ignored_by;
 use crate::operation::Operation;

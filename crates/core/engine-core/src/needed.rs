@@ -3,8 +3,8 @@
 //! The result depends only on the plan, on the ends of its steps, and on objects that the rollback leaves alone. So a replay
 //! finds the same, however many undos have run.
 //!
-//! A *row* is the state's record of one resource. A type with *tiers*, such as a Kubernetes kind, is ordered by rank,
-//! because its objects name each other without references.
+//! A type with *tiers*, such as a Kubernetes kind, is ordered by rank, because its objects name each other without
+//! references.
 
 use crate::durable_state::OutcomeKind;
 use crate::mentions::{Mention, MentionScope, mentions, ways_to_name};

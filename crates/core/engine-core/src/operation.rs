@@ -1,8 +1,4 @@
 //! The operation: its durable state, its outstanding work, and the loop that advances it.
-//!
-//! A *row* is the state's record of one resource. An *intent* is the journal's record of a call, written before the
-//! call is made. A *track* is the progress of a step or of its undo, and to *settle* it is to record its outcome. A
-//! *slot* is one unit of the concurrency limit.
 
 use crate::bystanders::BystanderCheck;
 use crate::draft::Draft;

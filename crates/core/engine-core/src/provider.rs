@@ -1,8 +1,8 @@
 //! Steps of types whose provider takes part in planning: the check before an update, data sources, and token
 //! scopes.
 //!
-//! A *token* is a call's idempotency token. Its last bytes can name a *scope*, outside which the *receipt* (the local
-//! record of the call) cannot be found. A *row* is the state's record of one resource.
+//! A *token* is a call's idempotency token. A token's last bytes can name a *scope*, outside which the call's receipt
+//! cannot be found.
 
 use crate::durable_state::TrackKey;
 use crate::live::{Activity, PendingCall};

@@ -1,8 +1,6 @@
 //! Handles the result of a read that precedes or replaces a call.
 //!
-//! A step's *guard* is the state that the plan expects its object to be in; the guard's *baseline* is the fingerprint
-//! of the object as the plan read it. To *settle* a step is to record its outcome. A step is *idle* if it runs only
-//! when a reference changes, and none has.
+//! A guard's *baseline* is the fingerprint of the object as the plan read it.
 
 use crate::durable_state::{OutcomeKind, TrackKey};
 use crate::live::Activity;

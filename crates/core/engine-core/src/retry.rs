@@ -1,7 +1,4 @@
 //! Retries after `SERVICE_UNAVAILABLE` and `NOT_STABILIZED`, and the limits on retries and polls.
-//!
-//! A call is *in doubt* while one of its attempts may or may not have had an effect. Its *intent* is its record in the
-//! journal.
 
 use crate::durable_state::TrackKey;
 use crate::live::Activity;

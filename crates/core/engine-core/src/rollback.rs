@@ -1,7 +1,6 @@
 //! Rollback: deletes the objects that a failed operation created, dependents first and newest first.
 //!
-//! An *undo* reverts one step. An object is *held* if it must stay because a dependent step, its *holder*, was not
-//! undone. A *row* is the state's record of one resource.
+//! An object is *held* if it must stay because a dependent step, its *holder*, was not undone.
 
 use crate::durable_state::{CancelMode, Ending, OutcomeKind, TrackKey};
 use crate::live::PendingCall;

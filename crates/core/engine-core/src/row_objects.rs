@@ -1,8 +1,7 @@
 //! Tells the objects of one row apart. A replacement of another type, or at another target, may have the native id of
 //! the object that it replaces.
 //!
-//! A *row* is the state's record of one resource. Besides its current object it may have *deposed* ones, which have
-//! been replaced and wait for a *cleanup* step to delete them.
+//! Besides its current object, a row may have deposed ones.
 
 use formwork_core_model::{Action, NativeId, Object, Row, Step};
 

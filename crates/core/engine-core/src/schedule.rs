@@ -4,8 +4,7 @@
 //! A *wave* is a group of a stack's steps that must all end before the next wave starts. A *serial lane* holds the
 //! steps of a wave whose types run one at a time.
 //!
-//! A *follower* waits only until the provider has accepted another step's call, and not for that step to succeed. A
-//! *slot* is one unit of the operation's concurrency limit.
+//! A *follower* waits only until the provider has accepted another step's call, and not for that step to succeed.
 
 use crate::delete_guard::DeleteGuard;
 use crate::last_steps::{GateChange, LastGate};

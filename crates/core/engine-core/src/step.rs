@@ -1,9 +1,6 @@
 //! Starts a step: checks its condition, resolves its inputs and checks its guard.
 //!
-//! A *guard* is the state that the plan expects the object to be in. If it no longer holds, the step fails as drifted.
-//!
-//! A *row* is the state's record of one resource, and an *intent* the journal's record of a call whose outcome is not
-//! known yet. To *settle* a step is to record its outcome. A *cleanup* deletes the old object after a replacement.
+//! If the guard no longer holds, the step fails as drifted.
 
 use crate::durable_state::{OutcomeKind, TrackKey};
 use crate::ignoring::ignored_by;

@@ -1,10 +1,8 @@
 //! The properties that a step sends: its inputs with references resolved against the rows, in the form that the
 //! ledger stores, and the slots where the driver fills in secrets.
 //!
-//! The *ledger* is Formwork's state, and a *row* its record of one resource. It stores a secret as a digest, or
-//! *sealed* (encrypted) in a *slot*. A *fill* tells the driver how to build one secret's plaintext just before the
-//! call. An object's `echo` is the provider's response to its last write. An *opaque* reference is one that is declared
-//! secret.
+//! The *ledger* is Formwork's state. It stores a secret as a digest, or *sealed* (encrypted) in a slot. An *opaque*
+//! reference is one that is declared secret.
 
 mod computed;
 mod marked;

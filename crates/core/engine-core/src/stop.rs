@@ -1,6 +1,4 @@
 //! Stops an operation, after a failure under `OnFailure::RollBack` or a cancel.
-//!
-//! A *leak* is a failed delete that does not fail the operation. To *settle* a step is to record its outcome.
 
 use crate::durable_state::{CancelMode, Phase, TrackKey};
 use crate::live::Activity;

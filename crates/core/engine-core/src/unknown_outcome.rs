@@ -1,8 +1,7 @@
 //! Resolves a call whose outcome is unknown: it may or may not have had an effect.
 //!
-//! An *intent* is the journal's record of a call. A call *lands* when it takes effect, which it can do until its
-//! `not_after` plus the type's settle time. A `Resolve` step deals with an intent that an earlier operation left open.
-//! To *settle* a step is to record its outcome.
+//! A call *lands* when it takes effect, which it can do until its `not_after` plus the type's settle time. A `Resolve`
+//! step deals with an intent that an earlier operation left open.
 
 use crate::answer::object_of;
 use crate::durable_state::TrackKey;

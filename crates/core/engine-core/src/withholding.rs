@@ -6,8 +6,7 @@
 //!
 //! Parking is not journaled, so a server that takes over after a second crash runs the whole plan.
 //!
-//! A call is *withheld* if it must not be sent for this reason. An *undo* is a rollback's delete of the object that a
-//! step created.
+//! A call is *withheld* if it must not be sent for this reason.
 
 use crate::durable_state::{CancelMode, Track, TrackKey};
 use crate::live::Activity;

@@ -1,10 +1,6 @@
 //! The engine: begins, recovers and stops operations.
 //!
 //! It is also the entry point for calls to plugins that change nothing, such as reads, imports and discovery.
-//!
-//! An *operation* is one execution of a plan, and its *lease* says which process runs it. A *row* is the state's record
-//! of one resource. *Private bytes* are a plugin's own state for an object. A target's *scope* is the id of the
-//! cluster, server or account behind it. A *group* is one resource that stands for many objects.
 
 use crate::calls::rate::Rates;
 use crate::concurrency::Requester;

@@ -1,7 +1,4 @@
 //! Decrypts all that a row stores, for an export.
-//!
-//! A *row* is the state's record of one resource. *Private bytes* are a plugin's own state for an object. A *deposed*
-//! object has been replaced, but not deleted yet.
 
 use crate::private;
 use crate::slots::{RowSlotsError, open_row_slots};

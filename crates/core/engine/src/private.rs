@@ -1,12 +1,11 @@
-//! Stores and loads *private bytes*: a plugin's own record of an object, such as a Terraform provider's state.
-//! A *slot* is a named, encrypted value that belongs to a row or to an operation.
+//! Stores and loads private bytes.
 //!
 //! A row stores them in a slot that is named after the object, encrypted like its other slots. They are written in
 //! the commit that writes the row, and wiped in the commit that removes the object from it. They never enter the
 //! journal.
 //!
 //! An operation's slots also carry other data that must survive a crash and stay out of the plan. To *hand over* a
-//! value is to put it there. A *group* is one resource that stands for many objects, such as a Terraform module.
+//! value is to put it there.
 
 use crate::Registry;
 use crate::calls::answer::RawResponse;

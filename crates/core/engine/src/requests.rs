@@ -1,6 +1,4 @@
 //! The engine's request, result and error types.
-//!
-//! A *row* is the record of one resource in the *ledger*, which is Formwork's state. A *slot* holds one secret.
 
 use crate::calls::rate::Share;
 use formwork_core_model::{

@@ -1,8 +1,7 @@
-//! Stores a target's *scope*, the id of the cluster or account that has its resources, and compares it with the scope
-//! that the plugin reports.
+//! Stores a target's scope, and compares it with the scope that the plugin reports.
 //!
-//! A *target* is a configured connection to a provider. Its *row* is its entry in the state, in which `sent` has the
-//! properties that were last applied.
+//! A *target* is a configured connection to a provider. In a target's row, `sent` has the properties that were last
+//! applied.
 
 use formwork_core_model::{Failure, Path, ProjectId, Row, RowId, Stored, canonical_bytes, sha256_hex};
 use formwork_plugin::Scope;

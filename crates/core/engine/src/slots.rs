@@ -3,8 +3,7 @@
 //! An operation's slot is encrypted under `operation:<id>:<slot>` and wiped when the operation ends. A row that will
 //! need the plaintext again stores it under `row:<row>:<slot>`.
 //!
-//! A *slot* is a named secret value, and a *row* is the state's record of one resource. To *seal* is to encrypt, and to
-//! *open* is to decrypt.
+//! To *seal* is to encrypt, and to *open* is to decrypt.
 
 use formwork_core_model::{
     Failure, InstanceKey, Json, OperationId, Row, RowId, Sealed, Secret, SecretSlots, SlotId, Stored,

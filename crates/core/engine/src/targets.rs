@@ -1,8 +1,7 @@
 //! Resolves the target configuration that a plugin receives: it comes from the target's row, with its secrets
 //! decrypted.
 //!
-//! A *row* is the state's record of one resource or target, and a *slot* holds one of its secrets. A credential is
-//! *renewed* by reading the data source that supplied it again.
+//! A credential is *renewed* by reading the data source that supplied it again.
 
 use crate::concurrency::{CALLS_OF_GROUP, Requester};
 use crate::secrets::fetch::SecretFetcher;

@@ -1,7 +1,6 @@
 //! Checks a plan's invariants, using only the plan itself.
 //!
-//! A *row* is the state's record of one resource, and a *base* is the revision of a row that the plan was made from. A
-//! *guard* is a step's precondition. The steps of a stack run in *waves*: deletes wait for all creates and updates.
+//! The steps of a stack run in waves: deletes wait for all creates and updates.
 
 use formwork_core_model::{
     Action, BaseRow, BoundRef, Condition, DeletionPolicy, Guard, InputLeaf, InputPart, Inputs, OnFailure,

@@ -1,7 +1,6 @@
 //! Moves: declared resources whose rows have another stack, label or target.
 //!
-//! A *row* is the state's record of one resource. This file also resolves references from rows alone, without calling a
-//! provider.
+//! This file also resolves references from rows alone, without calling a provider.
 
 use crate::PlanRequest;
 use formwork_core_model::{

@@ -1,9 +1,5 @@
 //! Questions to providers and their answers. The planner never calls a provider: it returns its questions,
 //! and is run again with the answers.
-//!
-//! An *opinion* is a provider's answer: its own plan or dry run for one resource. A *row* is the state's record of a
-//! resource, and a *slot* is a named place in the store of secrets. A *group* is a resource that stands for many
-//! objects, such as a module call.
 
 use crate::change::{View, hint, is_private};
 use formwork_core_model::{

@@ -1,9 +1,4 @@
 //! The writing side of a store.
-//!
-//! A *row* is the record of one resource in the *ledger*, which is Formwork's state. An operation holds its locks as
-//! *leases*, which expire unless they are renewed. A lease's *fence* is a number that rises with each new holder, so
-//! that the writes of an earlier one are rejected. A *slot* holds one encrypted (*sealed*) secret. An *object* in the
-//! store is a JSON document, such as the record of a stack.
 
 use crate::{DomainFailure, DomainJob, HistoryEntry, Locks, ObjectWrite, Reader, StoreError};
 use async_trait::async_trait;

@@ -1,6 +1,4 @@
 //! The interface through which the owner of some object types says what may be deleted.
-//!
-//! An *in-process type* is a resource type whose objects Formwork keeps in its own store, such as an agent.
 
 use crate::{DomainError, DomainFailure, DomainTx, Store, StoredObject};
 use async_trait::async_trait;

@@ -1,7 +1,6 @@
 //! Objects of in-process types and of `control`: generic, versioned, with unique keys and links.
 //!
-//! An *object* is a JSON document in the store. An *in-process type* is a resource type whose objects Formwork keeps
-//! itself, such as an agent. `control` is the crate that keeps the records of stacks, reviews and the like.
+//! `control` is the crate that keeps the records of stacks, reviews and the like.
 
 use crate::{AuditRecord, DomainError, ListQuery, Page};
 use formwork_core_model::{Json, ProjectId, Timestamp};

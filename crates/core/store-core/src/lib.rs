@@ -6,6 +6,17 @@
 //!
 //! **Architecture invariant:** this crate has no database driver and no rule of planning or execution. It stores
 //! what it is given, checks fences, revisions and unique keys, and never interprets a journal entry.
+//!
+//! # Terms
+//!
+//! - The *ledger* is Formwork's state, and a *row* is its record of one resource. A *tombstone* is the row of a deleted
+//!   one.
+//! - A *lease* is an operation's lock, which expires unless it is renewed. Its *fence* is a number that rises with each
+//!   new holder, so that the writes of an earlier one are rejected.
+//! - A *slot* holds one encrypted (*sealed*) secret.
+//! - An *object* is a JSON document in the store, such as the record of a stack. It has unique keys, and links to other
+//!   objects.
+//! - An *in-process type* is a resource type whose objects Formwork keeps in its own store, such as an agent.
 
 mod api;
 pub mod backend;

@@ -1,8 +1,5 @@
 //! The reading side of a store: planning, validating, status and diff hold this and nothing else,
 //! so they can't write.
-//!
-//! A *row* is the state's record of one resource, and a *tombstone* is the row of a deleted one. A *sealed slot* is an
-//! encrypted secret. An *object* in the store is a JSON document, such as the record of a stack.
 
 use crate::{
     AuditRecord, FoundEntry, HistoryKey, LeaseHolder, Link, Lock, OwnedObject, SavedPlan, StoreError,

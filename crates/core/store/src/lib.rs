@@ -2,6 +2,10 @@
 //!
 //! Both get their rules from `formwork-store-core`, which this crate re-exports, and pass its contract suite. Code
 //! that only uses a [`Store`] depends on that crate instead, and so does not build the database drivers.
+//!
+//! # Terms
+//!
+//! - A *format* is a version of the store's schema.
 
 mod generation;
 mod postgres;

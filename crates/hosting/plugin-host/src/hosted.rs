@@ -5,8 +5,7 @@
 //! *nonsense* if its response is invalid. The engine decides how to handle each.
 //!
 //! Before a request with secrets is sent, the log redactor learns them, so that they are masked in the process's
-//! output. *Private bytes* are opaque data that a plugin stores with an object. A *receipt* is a plugin's local record
-//! of a call, from which it recovers the outcome after a crash.
+//! output. *Private bytes* are opaque data that a plugin stores with an object.
 
 mod checks;
 mod contents;

@@ -14,6 +14,14 @@
 //! **Architecture invariant:** a process is never trusted. If it dies, hangs, or sends invalid or oversized
 //! responses, the affected call fails with one error within its deadline, and nothing else is affected. This
 //! crate does not decide which calls are made or retried, and reads no environment variable.
+//!
+//! # Terms
+//!
+//! - An *indexed* plugin is generated for a Terraform provider. Its types are read on demand.
+//! - A *descriptor* is the evaluated Pkl schema of one type.
+//! - A *host setting* is a setting of a target that names a part of the server's machine.
+//! - A *receipt* is a plugin's local record of a call, from which it recovers the outcome after a crash.
+//! - An *extract* is source code that Formwork generates from existing resources.
 
 mod address;
 mod announce;

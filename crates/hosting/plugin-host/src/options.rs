@@ -1,5 +1,5 @@
 //! The configuration of the plugin host: where plugins are, their environment and timeouts, and the operator's settings
-//! for each. An *indexed* plugin is one that is generated for a Terraform provider.
+//! for each.
 
 use crate::{BuiltInPlugins, PackageSource};
 use formwork_plugin::wire::Announcement;

@@ -1,8 +1,7 @@
 //! Loads all plugins of a host, and serves as the catalogue of their resource types.
 //!
-//! A plugin is installed as a program, built into Formwork, or *indexed*: generated for a Terraform provider, with
-//! types that are read on demand. Its *announcement* is the description of itself that its process sends in the
-//! handshake.
+//! A plugin is installed as a program, built into Formwork, or indexed. Its *announcement* is the description of itself
+//! that its process sends in the handshake.
 
 mod indexed;
 mod modules;

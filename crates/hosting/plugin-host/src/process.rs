@@ -1,6 +1,6 @@
 //! A running plugin process, and its shutdown.
 //!
-//! A process with *receipts* records the outcomes of its calls on disk, so it is left to finish them instead of being
+//! A process with receipts records the outcomes of its calls on disk, so it is left to finish them instead of being
 //! killed.
 
 use crate::launch::Client;

@@ -1,7 +1,7 @@
 //! The plugins' schemas as Pkl packages, which a user's Pkl files import.
 //!
-//! Finds their files and API versions, and evaluates their types and the *shapes* of their classes, from which source
-//! code is generated for existing resources (an *extract*). A `Narrowing` selects a part of a schema.
+//! Finds their files and API versions, and evaluates their types and the *shapes* of their classes, from which an
+//! extract is generated. A `Narrowing` selects a part of a schema.
 
 use crate::built_in::Generated;
 use crate::indexed::{IndexedTypes, PluginIndex};

@@ -1,8 +1,8 @@
 //! Converts the descriptors of a plugin's types to the [`Schema`]s that the rest of the program uses.
 //!
-//! A descriptor is the evaluated Pkl schema of one type, with a *hint* for each field that says how to treat it. It has
-//! more information than a [`Schema`], such as the identifier and whether the type can be extracted, so it is kept
-//! beside the schema ([`PluginTypeRules::descriptor`]).
+//! A descriptor has a *hint* for each field that says how to treat it. It has more information than a [`Schema`], such
+//! as the identifier and whether the type can be extracted, so it is kept beside the schema
+//! ([`PluginTypeRules::descriptor`]).
 
 use crate::built_in::TypeHooks;
 use crate::error::Fault;

@@ -1,6 +1,6 @@
 //! A test bench that deploys a plugin's scenarios through Formwork's real control layer, with an in-memory store.
 //!
-//! A scenario is a YAML or JSON template, and a *formation* is one deployment of it.
+//! A *formation* is one deployment of a scenario.
 
 use crate::calls;
 use crate::served::Served;

@@ -1,7 +1,5 @@
 //! Builds conformance cases from the resources of scenarios. Each type that a scenario declares is tested by itself,
 //! after the resources that it refers to have been created.
-//!
-//! A scenario is a template that the plugin's author supplies. A *contract* is one rule that every plugin must obey.
 
 use crate::calls;
 use crate::scenarios::ScenarioError;

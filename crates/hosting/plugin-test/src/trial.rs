@@ -1,5 +1,5 @@
-//! A complete test run of a plugin. It checks the *contracts* (the rules that every plugin must obey) for each type
-//! that the author's *scenarios* (templates) declare, and then deploys the scenarios themselves.
+//! A complete test run of a plugin. It checks the contracts for each type that the author's scenarios declare, and then
+//! deploys the scenarios themselves.
 
 use crate::bench::{Bench, BenchError};
 use crate::contracts::{Attempt, TrialTools, attempts};

@@ -1,5 +1,5 @@
-//! Marks as secret the values of a forma (an evaluated Pkl file) that depend on secret variables. They are found by
-//! comparing it with a second evaluation, in which those variables have other values.
+//! Marks as secret the values of a forma that depend on secret variables. They are found by comparing it with a second
+//! evaluation, in which those variables have other values.
 
 use crate::desire::properties_path;
 use crate::{Forma, literals, secret, wire};

@@ -1,4 +1,4 @@
-//! Converts an evaluated forma (a Pkl file of stacks, targets and resources) into the planner's desired state.
+//! Converts an evaluated forma into the planner's desired state.
 
 use crate::Annotations;
 use crate::forma::{Forma, Resource, Target};

@@ -1,5 +1,5 @@
-//! Sources: entries of a forma (a Pkl file of declarations) that stand for many resources, such as a folder of
-//! Kubernetes manifests. This file has the interfaces through which they are expanded into resources.
+//! Sources: entries of a forma that stand for many resources, such as a folder of Kubernetes manifests. This file has
+//! the interfaces through which they are expanded into resources.
 //!
 //! **Architecture invariant:** a source is expanded while its forma is evaluated, on the client. A [`Forma`](crate::Forma)
 //! has only the resulting resources, so a server reads no file and runs no program for a caller.

@@ -1,4 +1,4 @@
-//! An evaluated forma (a Pkl file of stacks, targets and resources), with the source location of each value.
+//! An evaluated forma, with the source location of each value.
 //!
 //! This form lies between Pkl and [`Desired`](formwork_core_model::Desired). References use the labels that the author
 //! wrote, and nothing has been compared with the state yet.

@@ -1,8 +1,7 @@
 //! Writes and parses strings that embed references, in the wire format: text with frames in it.
 //!
 //! A frame is base64-encoded JSON between two separators. It holds a reference, or one token of a formula: a literal, a
-//! secret, the start of a call or the end of one. A formula is a computation on references, which is evaluated once
-//! their values are known. The releases without formulas reject those tokens.
+//! secret, the start of a call or the end of one. The releases without formulas reject those tokens.
 
 use crate::references::{Envelope, envelope, secret_part};
 use base64::Engine as _;

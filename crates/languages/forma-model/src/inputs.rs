@@ -1,5 +1,5 @@
-//! A summary of the variables that a forma (a Pkl file of declarations) was evaluated with. It tells whether a new
-//! stack label comes from a rename, or from evaluating the same file for another environment.
+//! A summary of the variables that a forma was evaluated with. It tells whether a new stack label comes from a rename,
+//! or from evaluating the same file for another environment.
 
 use crate::{Forma, Stack};
 use formwork_core_model::{Json, as_text, canonical_bytes, sha256_hex};

@@ -9,6 +9,11 @@
 //!
 //! **Architecture invariant:** this crate depends on no `pkl-*` crate. Work that needs Pkl is behind two traits,
 //! [`Schemas`] and [`ExtractWriter`](extract::ExtractWriter), so that `control` and `server` build without it.
+//!
+//! # Terms
+//!
+//! - A *forma* (plural *formae*) is a Pkl file that declares stacks, targets and resources.
+//! - A *formula* is a computation on references, which is evaluated once their values are known.
 
 mod annotations;
 pub mod conceal;

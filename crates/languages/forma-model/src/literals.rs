@@ -1,4 +1,4 @@
-//! Seals the literals of a formula (a computation on references) whose result is secret: turns them into secrets.
+//! Seals the literals of a formula whose result is secret: turns them into secrets.
 //!
 //! A formula's program is stored in the clear, so each literal becomes a secret operand. But a secret is redacted
 //! wherever it occurs, and most literals are words like `postgres`. So the operand has a prefix, which no other text

@@ -1,5 +1,5 @@
 //! Converts between the declared and the stored names of the agent platform's resource types, and of custom ones.
-//! Templates (JSON or YAML) and formae (Pkl files) can both declare these types.
+//! Templates (JSON or YAML) and formae can both declare these types.
 //!
 //! A schema must name a type in three segments, so `agent` is written `Formwork::Platform::agent`. The prefix is
 //! removed when a forma is read, which gives the same type name that templates use.

@@ -10,6 +10,11 @@
 //! - [`absorb()`]: writes drift into the modules of a forma.
 //!
 //! The data types that need no Pkl are defined in `formwork-forma-model` and re-exported here.
+//!
+//! # Terms
+//!
+//! - A *source* is one entry of a forma that expands to many resources, such as a Helm chart.
+//! - An *extract* is Pkl that is generated from existing resources.
 
 mod absorb;
 pub mod extract;

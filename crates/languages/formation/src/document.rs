@@ -1,4 +1,4 @@
-//! Reads a template (a YAML or JSON document that declares resources) into a value, with the location of each part.
+//! Reads a template into a value, with the location of each part.
 
 use crate::report::Report;
 use crate::{Limits, json, yaml};

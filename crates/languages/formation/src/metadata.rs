@@ -1,5 +1,4 @@
-//! Checks the static metadata of a formation, which is one deployment of a template. Unlike the template's `metadata`
-//! block, it is never substituted.
+//! Checks the static metadata of a formation. Unlike the template's `metadata` block, it is never substituted.
 
 use crate::expression::expression_kind;
 use formwork_core_model::{Diagnostic, DiagnosticCode, Json, Path, Segment};

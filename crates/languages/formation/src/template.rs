@@ -1,5 +1,4 @@
-//! A template whose shape has been checked. A template is a YAML or JSON document that declares resources, and a
-//! formation is one deployment of it.
+//! A template whose shape has been checked.
 
 use crate::Document;
 use crate::constraint::Constraints;

@@ -1,8 +1,6 @@
 //! Access decisions: an explicit deny wins, and anything that no statement allows is denied.
 //!
-//! An SRN is a resource's name, and a [`Context`] holds its tags. An explicit action is one, such as
-//! `stacks:EmergencyApply`, that only a statement with its exact name allows; neither a wildcard nor the admin role
-//! does.
+//! An SRN is a resource's name, and a [`Context`] holds its tags.
 
 use crate::document::Statement;
 use crate::fit::Fit;

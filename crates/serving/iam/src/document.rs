@@ -1,7 +1,6 @@
 //! Policy documents, in the form in which they are evaluated.
 //!
-//! An explicit action is one that only a statement with its exact name can allow. A [`Fit`] is a match that may be
-//! undecided, because a resource's id or tags are not known yet.
+//! A [`Fit`] is a match that may be undecided, because a resource's id or tags are not known yet.
 
 use crate::context::{ConditionValue, asks_for_tag};
 use crate::fit::{Fit, all, any};

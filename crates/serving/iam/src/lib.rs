@@ -5,6 +5,11 @@
 //!
 //! **Architecture invariant:** nothing here looks anything up, reads a clock or knows of projects, users or routes
 //! beyond their names.
+//!
+//! # Terms
+//!
+//! - An *explicit action* is one, such as `stacks:EmergencyApply`, that only a statement with its exact name allows;
+//!   neither a wildcard nor the admin role does.
 
 mod confine;
 mod context;

@@ -10,6 +10,12 @@
 //!
 //! Imports point downwards: `router`, `routes`, `openapi`, the middleware and `endpoint`, `app`, `options`,
 //! `failure`.
+//!
+//! # Terms
+//!
+//! - A *forma* (plural *formae*) is a Pkl file that declares stacks, targets and resources. The server gets it
+//!   evaluated, as JSON.
+//! - A *formation* is one named deployment of a *template*, which is a YAML or JSON document that declares resources.
 
 mod app;
 mod approval;

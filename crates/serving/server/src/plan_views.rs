@@ -1,5 +1,4 @@
-//! Converts plans to JSON responses. Members that the published `wire` types do not have are merged into their
-//! JSON. A forma is a Pkl file that declares stacks, and a formation is a deployed template.
+//! Converts plans to JSON responses. Members that the published `wire` types do not have are merged into their JSON.
 
 use crate::views;
 use formwork_api as wire;

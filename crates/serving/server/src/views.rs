@@ -1,6 +1,5 @@
 //! Converts between the types of `formwork-control` and the API's request and response types (`wire`). Each function
-//! only renames and omits fields. A formation is a deployed template, a forma is a Pkl file that declares stacks, and a
-//! row is a resource's record in the state.
+//! only renames and omits fields. A row is a resource's record in the state.
 
 use crate::failure::{ApiFailure, detail};
 use formwork_api as wire;

@@ -7,6 +7,10 @@
 //! span holds names, ids and error codes, and never a property, a native id, a message or a URL.
 //!
 //! **Architecture invariant:** recording never waits. Spans go into a bounded queue that another thread exports.
+//!
+//! # Terms
+//!
+//! - An *operation* is one execution of a plan. A *step* is its work on one resource.
 
 mod collector;
 mod grpc;

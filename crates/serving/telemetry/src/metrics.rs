@@ -1,6 +1,6 @@
 //! Defines every Prometheus metric, and renders them as text.
 //!
-//! An operation is one execution of a plan, and consists of steps. The ledger is the state database.
+//! The ledger is the state database.
 
 use formwork_control::{DriftChecks, Vitals};
 use formwork_engine::WaitsFor;

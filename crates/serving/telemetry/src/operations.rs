@@ -1,6 +1,4 @@
 //! Metrics and spans of operations and their steps.
-//!
-//! An operation is one execution of a plan. A step is its work on one resource.
 
 use crate::metrics::label;
 use crate::plugin::Monitored;

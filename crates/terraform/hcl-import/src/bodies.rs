@@ -1,6 +1,6 @@
 //! Translates the arguments and nested blocks of a resource, a data source or a provider.
 //!
-//! A [`Gap`] is the reason why something has no translation. Such an argument of a resource gets the state's value.
+//! A resource's argument that has no translation gets the state's value.
 
 use crate::Cause;
 use crate::comments::Comments;

@@ -1,8 +1,7 @@
 //! Translates module calls and providers. A state has none of their arguments, so Terraform gives the missing values.
 //!
 //! A *question* is an HCL expression that the caller evaluates with `terraform console`, before it asks for the next
-//! draft. A [`Gap`] is the reason why something has no translation, and a *site* marks the origin of the generated
-//! lines after it.
+//! draft.
 
 use crate::bodies::{BodyLocation, members};
 use crate::comments::Comments;

@@ -1,8 +1,8 @@
 //! Decides which data sources are looked up, and translates the attributes of those.
 //!
-//! A *lookup* reads a data source while the forma is evaluated; a *reference* is resolved only during the apply.
-//! A reference is better where it is enough, since it needs no provider during evaluation. So a data source becomes a
-//! lookup only if that saves an expression from being replaced by its value.
+//! A *reference* is resolved only during the apply. A reference is better than a lookup where it is enough, since it
+//! needs no provider during evaluation. So a data source becomes a lookup only if that saves an expression from being
+//! replaced by its value.
 
 use crate::declarations::{Declaration, Repeat};
 use crate::mentions::Mentions;

@@ -1,7 +1,6 @@
 //! Writes the declarations and the outputs, and assembles them into a draft.
 //!
-//! A *site* is the argument, loop, local or output that a line was translated from. The draft records the site of each
-//! line, so that an evaluation error can be traced to it.
+//! The draft records the site of each line, so that an evaluation error can be traced to it.
 
 use crate::bodies::{BodyLocation, TranslatedBody};
 use crate::comments::Comments;

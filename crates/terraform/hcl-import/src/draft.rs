@@ -1,7 +1,5 @@
 //! The result of one translation ([`Draft`]), and the failures of its evaluation that the next one avoids
 //! ([`Lessons`]).
-//!
-//! A *site* is the argument, loop, local or output that a line was translated from.
 
 use crate::data_sources::LOOKUP_SITE;
 use crate::term::Gap;

@@ -1,6 +1,6 @@
 //! Translates expressions: literals, operators and `for`.
 //!
-//! The result is a [`Term`], which is Pkl code with its type, or a [`Gap`], which is the reason why there is none.
+//! The result is a [`Term`] or a [`Gap`].
 
 use crate::Cause;
 use crate::term::{Form, Gap, Term, Translated, Ty, WORD, frame_of};

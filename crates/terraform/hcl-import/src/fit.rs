@@ -1,7 +1,6 @@
 //! Writes a term as the value of a property. Terraform converts values to the type that it needs, and Pkl does not.
 //!
-//! A [`Term`] is translated Pkl code with its type. To *fit* it is to convert it to the [`Shape`] that the property
-//! has.
+//! To *fit* a [`Term`] is to convert it to the [`Shape`] that the property has.
 
 use crate::expressions::needs_value;
 use crate::names::string;

@@ -6,6 +6,12 @@
 //! answers.
 //!
 //! **Architecture invariant:** this crate evaluates no HCL, and writes no value that a schema or the state marks as secret.
+//!
+//! # Terms
+//!
+//! - A *site* is the argument, loop, local or output that generated lines were translated from.
+//! - A *lookup* reads a data source or another stack's outputs while a forma is evaluated.
+//! - A *term* is translated Pkl code with its type, and a *gap* is the reason why something has no translation.
 
 mod arguments;
 mod bodies;

@@ -1,7 +1,7 @@
 //! Translates the outputs of other states into lookups of the stack that has them, or else into variables.
 //!
-//! A *lookup* reads another stack's outputs while the forma is evaluated. *Steps* are the attributes and indices that
-//! follow a name, and a *holder* is the attribute of the data source that holds the outputs.
+//! *Steps* are the attributes and indices that follow a name, and a *holder* is the attribute of the data source that
+//! holds the outputs.
 
 use crate::data_sources::LOOKUP_SITE;
 use crate::declarations::key_of;

@@ -1,6 +1,6 @@
 //! Translates names, and the attributes, elements and splats that follow them.
 //!
-//! The result is a [`Term`], which is Pkl code with its type, or a [`Gap`], which is the reason why there is none.
+//! The result is a [`Term`] or a [`Gap`].
 
 use crate::data_sources::looked_up;
 use crate::declarations::DeclarationKind;

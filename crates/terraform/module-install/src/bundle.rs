@@ -1,6 +1,4 @@
 //! Gathers a Terraform module and every module that it calls into a [`Bundle`], which can be run without downloads.
-//!
-//! A *pin* is the exact version or commit that a source resolved to.
 
 use crate::fetch::Fetched;
 use crate::source::{is_relative, join};

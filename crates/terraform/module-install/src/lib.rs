@@ -6,6 +6,10 @@
 //!
 //! **Architecture invariant:** this crate runs nothing that it fetches. The same files from the same source have the same
 //! checksum on every machine.
+//!
+//! # Terms
+//!
+//! - A *pin* is the exact version or commit that a source resolved to.
 
 mod bundle;
 mod error;

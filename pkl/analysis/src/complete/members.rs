@@ -1,6 +1,4 @@
 //! Completes properties, members and the names in scope.
-//!
-//! A *chain* is a declaration followed by the declarations that it overrides, the most specific first.
 
 use super::{CompletionContext, Item, ItemKind, TAB_STOP};
 use crate::Description;

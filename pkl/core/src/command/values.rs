@@ -1,5 +1,4 @@
-//! Converts the texts of a command line to the values of a `pkl:Command` module's options. A `Referent` is a declared
-//! type with its aliases expanded and its constraints left out.
+//! Converts the texts of a command line to the values of a `pkl:Command` module's options.
 
 use super::{CommandOption, OptionKind};
 use crate::error::{ErrorCode, Failure, Raised, Result};

@@ -1,5 +1,5 @@
-//! Lowers (translates from syntax to IR) an object body `{ … }` into its members and the operations that add them to an
-//! object. A generator is a `for` or a `when`.
+//! Lowers an object body `{ … }` into its members and the operations that add them to an object. A generator is a `for`
+//! or a `when`.
 
 use pkl_parser::Symbol;
 use pkl_parser::ast::{self, MemberValue, ModifierKind, ObjectMemberKind};

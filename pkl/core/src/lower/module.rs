@@ -1,5 +1,5 @@
-//! Lowers (translates to IR) the declarations of modules and classes. A module is lowered from its outline, the list of
-//! its declarations; the code inside them is lowered on first use.
+//! Lowers the declarations of modules and classes. A module is lowered from its outline, the list of its declarations;
+//! the code inside them is lowered on first use.
 
 use pkl_parser::ast::{self, ModifierKind};
 use pkl_parser::{Interner, Symbol};

@@ -1,5 +1,5 @@
-//! Helpers for natives (library members written in Rust). The accessors unwrap arguments, and panic on any other kind
-//! of value, because the call has already checked the declared types.
+//! Helpers for natives. The accessors unwrap arguments, and panic on any other kind of value, because the call has
+//! already checked the declared types.
 
 use crate::error::{ErrorCode, Raised, Result};
 use crate::heap::IntSeq;

@@ -1,5 +1,5 @@
 //! Calls methods and applies function values. Arguments lie on the value stack from an index `base` on, and become the
-//! first variables of the callee's frame. A native is the Rust implementation of an `external` library member.
+//! first variables of the callee's frame.
 
 use pkl_parser::Symbol;
 use smallvec::SmallVec;

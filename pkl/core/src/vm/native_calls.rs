@@ -1,5 +1,4 @@
-//! A cache of natives (library methods written in Rust), by class and name. A call that hits it needs neither the
-//! class's method table nor a frame.
+//! A cache of natives, by class and name. A call that hits it needs neither the class's method table nor a frame.
 
 use pkl_parser::Symbol;
 

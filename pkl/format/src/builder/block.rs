@@ -1,6 +1,4 @@
 //! Lays out the gaps between the members of a block (a module, class or object): line ends, blank lines and comments.
-//!
-//! A *gap* is the white space and the comments between two tokens of the source.
 
 use pkl_parser::TokenKind;
 

@@ -1,8 +1,6 @@
 //! Lays out expressions for the formatter.
 //!
-//! The methods emit the source's tokens in order, and choose the separators. A *gap* is the white space and comments
-//! between two tokens. A *group* is printed on one line if it fits; otherwise each of its optional line
-//! breaks is taken.
+//! The methods emit the source's tokens in order, and choose the separators.
 
 use pkl_parser::TokenKind;
 use pkl_parser::ast::{

@@ -1,8 +1,11 @@
 //! Builds a layout, which is a list of [`Piece`]s, from a module's syntax tree and tokens.
 //!
 //! The builder walks the tree and the tokens together. Each token is emitted once, in order, so none can be lost. The
-//! tree only decides the separators. A *gap* is the white space and comments between two tokens: [`Builder::gap`]
-//! emits its comments together with the separator.
+//! tree only decides the separators. [`Builder::gap`] emits a gap's comments together with the separator.
+//!
+//! # Terms
+//!
+//! - A *gap* is the white space and comments between two tokens of the source.
 
 mod block;
 mod chain;

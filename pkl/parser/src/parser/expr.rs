@@ -1,6 +1,4 @@
 //! Parses infix, prefix and postfix operations, by precedence climbing.
-//!
-//! After an error the parser is `panicking`: it consumes and reports nothing until it has recovered.
 
 use super::Parser;
 use super::operator::{Infix, infix};

@@ -1,6 +1,4 @@
 //! Parses the properties and methods of modules and classes, with their doc comments, annotations and modifiers.
-//!
-//! After an error the parser is `panicking`: it consumes and reports nothing until it has recovered.
 
 use super::Parser;
 use crate::ast::{

@@ -1,7 +1,6 @@
 //! Parses modules, imports, classes and type aliases.
 //!
-//! A *preamble* is the doc comment, annotations and modifiers before a declaration. After an error the parser is
-//! `panicking`: it consumes and reports nothing until it has recovered.
+//! A *preamble* is the doc comment, annotations and modifiers before a declaration.
 
 use super::Parser;
 use super::member::{DANGLING_DOC_COMMENT, Preamble};

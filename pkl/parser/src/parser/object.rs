@@ -1,6 +1,4 @@
 //! Parses object bodies, `{ … }`, and their members.
-//!
-//! After an error the parser is `panicking`: it consumes and reports nothing until it has recovered.
 
 use super::Parser;
 use super::member::{Preamble, modifier_kind};

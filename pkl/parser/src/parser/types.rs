@@ -1,6 +1,4 @@
 //! Parses type annotations.
-//!
-//! After an error the parser is `panicking`: it consumes and reports nothing until it has recovered.
 
 use super::Parser;
 use crate::ast::{List, Name, TypeId, TypeKind};

@@ -1,8 +1,7 @@
 //! Creates a namespace if it is missing, and deletes it when its creator and its last user are gone.
 //!
-//! A *user* is a resource with `createNamespace` that found the namespace already there. Users may be in other
-//! projects, with other states, so the namespace lists them in annotations. A namespace that Formwork did not create
-//! lists no users, and is never written.
+//! Its users may be in other projects, with other states, so the namespace lists them in annotations. A namespace that
+//! Formwork did not create lists no users, and is never written.
 
 use super::contents::{Leaving, Remaining, check_unmarked, remaining};
 use super::write::{Mode, try_create};

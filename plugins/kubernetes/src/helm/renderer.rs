@@ -1,4 +1,4 @@
-//! Renders a `Chart` that a forma (a Pkl file of declarations) names into the Kubernetes objects to declare.
+//! Renders a `Chart` that a forma names into the Kubernetes objects to declare.
 
 use super::metadata;
 use super::overlay::Overlay;

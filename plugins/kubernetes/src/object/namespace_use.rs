@@ -1,7 +1,7 @@
 //! The namespaces of `createNamespace`, which sources share. No I/O.
 //!
-//! The resource that creates such a namespace is an ordinary one. A resource that finds it there only *uses* it, and
-//! has an id of its own.
+//! The resource that creates such a namespace is an ordinary one. A resource that finds it there only uses it, and has
+//! an id of its own.
 
 use super::{Identity, text};
 use crate::kinds;

@@ -1,5 +1,4 @@
-//! Writes the Pkl modules of one minor version of Kubernetes. *Formae* are the Pkl files in which users declare
-//! resources, and some classes and aliases exist because such files use them.
+//! Writes the Pkl modules of one minor version of Kubernetes. Some classes and aliases exist because formae use them.
 
 use super::layout::{self, Layout};
 use super::properties::{self, METADATA, Property, Resource};

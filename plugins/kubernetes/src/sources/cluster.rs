@@ -1,5 +1,5 @@
-//! Renders a *source* (YAML files, a kustomization or a chart) for its cluster: with the cluster's version and APIs,
-//! and with the CRDs that the same apply installs.
+//! Renders a source for its cluster: with the cluster's version and APIs, and with the CRDs that the same apply
+//! installs.
 
 use super::definitions::{self, CRD_TYPE, SeenApis};
 use super::{Rendered, Request};

@@ -1,5 +1,5 @@
-//! Applies the *marks* (annotations and labels) of Argo CD and Flux to a source's objects. This happens after the
-//! user's rules, which can remove or override the marks.
+//! Applies the marks of Argo CD and Flux to a source's objects. This happens after the user's rules, which can remove
+//! or override the marks.
 
 use super::objects::Object;
 use super::warning;

@@ -1,5 +1,5 @@
-//! Sources: YAML, kustomizations and charts that a forma (a Pkl file of declarations) includes. This code runs in the
-//! client, not in the plugin's process.
+//! Sources: YAML, kustomizations and charts that a forma includes. This code runs in the client, not in the plugin's
+//! process.
 //!
 //! A [`Renderer`] produces documents. They get their namespaces, pass through the forma's rules, are checked, and
 //! become resources with the labels that `import manifests` would give them.

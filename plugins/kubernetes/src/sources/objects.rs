@@ -1,5 +1,5 @@
-//! Turns the documents of a *source* (YAML files, a kustomization or a chart) into resources: gives them namespaces,
-//! applies the user's rules, and checks their fields.
+//! Turns the documents of a source into resources: gives them namespaces, applies the user's rules, and checks their
+//! fields.
 
 use super::leaves::{Leaves, is_marker};
 use super::{

@@ -1,4 +1,4 @@
-//! File access that is confined to one directory, the target's *root*.
+//! File access that is confined to one directory, the target's root.
 //!
 //! **Architecture invariant:** the system is never given a path of more than one name. A path is walked
 //! from the root's descriptor name by name, each opened without following a symbolic link, so that

@@ -1,5 +1,5 @@
-//! The shared implementation of the types whose objects are *records*: values that are generated once and stored in a
-//! file, such as passwords and keys. Each type supplies only a [`Generator`].
+//! The shared implementation of the types whose objects are records: their values are generated once, as passwords and
+//! keys are. Each type supplies only a [`Generator`].
 
 use crate::fault::Fault;
 use crate::fields::Extent;

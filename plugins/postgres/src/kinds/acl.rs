@@ -1,6 +1,4 @@
 //! The privileges of one role on one object, and the statements that change them. All types of grant share this.
-//!
-//! A *model* is the caller's version of a grant's properties: the declared ones, or those of an earlier read.
 
 use crate::failure::Failure;
 use crate::session::{Param, Session};

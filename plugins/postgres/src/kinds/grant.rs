@@ -1,6 +1,6 @@
 //! `POSTGRES::Database::Grant`: a role's privileges on one object.
 //!
-//! A *model* is the caller's version of a grant's properties. The grantee with the oid 0 is PUBLIC.
+//! The grantee with the oid 0 is PUBLIC.
 
 use super::acl::{
     GrantTarget, Privilege, PrivilegeSet, expects_nothing, grantee_oid, owner_keeps_privileges,

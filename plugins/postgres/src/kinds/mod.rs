@@ -1,4 +1,8 @@
 //! The [`Kind`] trait, which each resource type of the plugin implements, and the list of those types.
+//!
+//! # Terms
+//!
+//! - A *model* is the caller's version of a grant's properties: the declared ones, or those of an earlier read.
 
 mod acl;
 mod common;

@@ -1,7 +1,6 @@
 //! Runs each create, update or delete in a task of its own, so that it outlives the call and even the host.
 //!
-//! A *receipt* is a local file that records the start and the outcome of a change under its client token. A repeated
-//! call finds the receipt, and so does not send the change again.
+//! A repeated call finds the change's receipt, and so does not send the change again.
 
 use super::Bridge;
 use super::change::{Change, claim_leftover, failed};

@@ -1,6 +1,6 @@
 //! The *bridge*: a Formwork plugin that answers each of Formwork's calls with a few calls to a Terraform provider.
 //!
-//! A *target* is a provider configuration. Each distinct one has a provider process of its own.
+//! Each distinct target has a provider process of its own.
 
 mod change;
 mod contents;

@@ -1,7 +1,4 @@
 //! Implements [`ResourcePlugin`] for the [`Bridge`], by passing each call to the module that handles it.
-//!
-//! *Private* bytes are the provider's state of an object, which the host stores unread. A *receipt* is a local record
-//! of a change, from which its outcome is recovered after a crash.
 
 use super::change::Change;
 use super::{Bridge, process_records};

@@ -1,6 +1,4 @@
 //! Reads objects and data sources through the provider.
-//!
-//! An object's *private bytes* are the provider's state of it, which Formwork stores without looking inside.
 
 use super::Bridge;
 use super::existing::with_takeover;

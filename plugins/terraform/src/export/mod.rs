@@ -2,6 +2,10 @@
 //!
 //! **Architecture invariant:** no value of a state and no secret is written into the configuration. Code is made of a
 //! declaration's public parts, of references and of variables.
+//!
+//! # Terms
+//!
+//! - A *mark* is a path that Terraform treats as sensitive.
 
 mod bodies;
 mod calls;

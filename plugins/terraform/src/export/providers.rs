@@ -1,5 +1,4 @@
-//! Exports targets (Formwork's provider configurations) as `provider` blocks, and gives each provider its address in
-//! the configuration and in the state.
+//! Exports targets as `provider` blocks, and gives each provider its address in the configuration and in the state.
 
 use super::bodies::Object;
 use super::installed::{Catalog, text_at};

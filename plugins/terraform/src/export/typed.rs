@@ -1,7 +1,6 @@
 //! Code together with the value, the type and the sensitive parts that Terraform will find for it.
 //!
 //! A plan is empty only if the state has the same sensitive paths as the configuration, and the same types of outputs.
-//! A *mark* is such a sensitive path.
 
 use super::syntax::{Expression, attribute_step, quoted};
 use crate::schema::{Block, Nesting, Type};

@@ -1,5 +1,5 @@
-//! Converts the plan that `tofu` or `terraform` (the *program*) makes for a module call into changes of the call's
-//! properties, and checks a later plan against the approved changes. Nothing here does I/O.
+//! Converts the plan that the program makes for a module call into changes of the call's properties, and checks a later
+//! plan against the approved changes. Nothing here does I/O.
 
 use super::call::{Call, INPUTS};
 use super::inner_address;

@@ -1,5 +1,5 @@
-//! Runs `tofu` or `terraform` (the *program*) to apply or destroy a module call. Each run has a task of its own, so
-//! that it outlives the request and even the host.
+//! Runs the program to apply or destroy a module call. Each run has a task of its own, so that it outlives the request
+//! and even the host.
 //!
 //! Whenever the program saves its state, the run's record is rewritten, and the next poll takes that state to the store.
 //!

@@ -1,11 +1,15 @@
 //! Runs Terraform modules with the user's `tofu` or `terraform`. See `plugins/terraform/ARCHITECTURE.md`.
 //!
-//! A call is one resource, whose private bytes hold the module's state. Each read, plan or change gets a `workspace`
-//! with a `root` module that calls the installed one, in which the `program` runs. It reaches its providers through a
-//! `proxy`.
+//! A call's private bytes hold the module's state. Each read, plan or change gets a `workspace` with a `root` module
+//! that calls the installed one, in which the `program` runs. It reaches its providers through a `proxy`.
 //!
 //! **Architecture invariant:** a create or update applies a saved plan, and only one whose every change Formwork's own
 //! plan showed.
+//!
+//! # Terms
+//!
+//! - The *program* is `tofu` or `terraform`.
+//! - A *call* is one use of a module, which Formwork manages as one resource.
 
 mod adoption;
 mod call;

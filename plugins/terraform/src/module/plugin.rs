@@ -1,7 +1,6 @@
 //! Implements [`ResourcePlugin`] for the [`Runner`] of Terraform modules. Each module call is one resource.
 //!
-//! Its *private* bytes hold the module's Terraform state. A *run* is one apply or destroy by `tofu` or `terraform`, and
-//! a *doubt* is an object that a killed run may have created without saving it.
+//! Its private bytes hold the module's Terraform state. A *run* is one apply or destroy by the program.
 
 use super::call::Call;
 use super::changes::{self, Change};

@@ -1,4 +1,4 @@
-//! Finds the installed providers for a module's run, and reads their configurations from the call's *target*.
+//! Finds the installed providers for a module's run, and reads their configurations from the call's target.
 
 use super::proxy::Schemas;
 use crate::Bridge;

@@ -1,5 +1,4 @@
-//! Builds the root module that `tofu` or `terraform` (the *program*) runs: the providers' configurations, and the call
-//! of the installed module.
+//! Builds the root module that the program runs: the providers' configurations, and the call of the installed module.
 
 use super::call::{Call, is_identifier, text};
 use super::manifest::{FILES, FORMAT, InTerraform, MANIFEST_FILE, Manifest};

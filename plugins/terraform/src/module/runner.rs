@@ -1,7 +1,5 @@
 //! The plugin that runs Terraform modules, and its runs that change nothing: reading a call's objects, planning and
 //! importing.
-//!
-//! The *program* is `tofu` or `terraform`. A *call* is one use of a module, which Formwork manages as one resource.
 
 use super::call::{Call, text};
 use super::changes::{self, Change};

@@ -1,7 +1,4 @@
-//! The *private bytes* of a module call, which Formwork stores for it: the module's Terraform state, and the facts
-//! that the plugin needs beside it.
-//!
-//! A *doubt* is an object that a killed run may have created without saving it in the state.
+//! The private bytes of a module call: the module's Terraform state, and the facts that the plugin needs beside it.
 
 use super::call::Call;
 use super::inner_address;

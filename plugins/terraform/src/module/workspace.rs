@@ -1,4 +1,4 @@
-//! The temporary directory in which `tofu` or `terraform` (the *program*) runs.
+//! The temporary directory in which the program runs.
 //!
 //! It is laid out as `init` would leave it, so nothing is downloaded.
 //!

@@ -1,7 +1,6 @@
 //! Converts the stored messages of a conversation into the turns that are sent to a model.
 //!
-//! A generation is one run of an agent. If one of its tool calls waits for a person's approval, the decision starts
-//! another generation, called a follow-up.
+//! If a tool call of a generation waits for a person's approval, the decision starts a follow-up.
 
 use crate::generation::{self, FollowUp, MessageMetadata, Origin, Role, SessionState};
 use crate::guardrails::approvals::APPROVAL;

@@ -1,7 +1,5 @@
 //! The routes that let a model reply. A conversation is a stored list of messages, a session ties one to a single
 //! agent, and a chat is a stored model configuration for one-off completions.
-//!
-//! A generation is one run of an agent, which produces one reply.
 
 mod chats;
 mod history;

@@ -1,7 +1,6 @@
 //! Replies in sessions. A session prepares one reply at a time: a new request cancels the running one.
 //!
-//! A session is a conversation with one agent. A generation is the run of that agent which produces one reply. The tool
-//! context holds strings that are sent to tools as headers.
+//! A session is a conversation with one agent. The tool context holds strings that are sent to tools as headers.
 
 use super::history::{self, Actor, Speakers};
 use super::{Body, Delivery, MODEL, STREAM, TOOL_CONTEXT, WAIT, summary};

@@ -1,5 +1,5 @@
-//! Follows the approvals that a generation (one run of an agent) left pending, for runs and tasks that wait for the
-//! agent. A decision on an approval starts a follow-up generation, which may leave approvals of its own.
+//! Follows the approvals that a generation left pending, for runs and tasks that wait for the agent. A decision on an
+//! approval starts a follow-up generation, which may leave approvals of its own.
 
 use super::Outcome;
 use super::store::GENERATION;

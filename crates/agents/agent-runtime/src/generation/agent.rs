@@ -1,7 +1,4 @@
 //! The settings of one version of an agent, and the rules of its loop. No I/O.
-//!
-//! A step is one model call with its tool calls. An offer is a tool as it is presented to the model. A follow-up
-//! generation is the run of the agent that starts after a person decides on an approval.
 
 use crate::models::{Binding, ToolChoice};
 use crate::tools::Offer;

@@ -1,5 +1,5 @@
-//! Runs the tool calls of one step of an agent's loop. An offer is a tool as it is presented to the model. Guardrails
-//! check each call first, and may block it or hold it for a person's approval.
+//! Runs the tool calls of one step of an agent's loop. Guardrails check each call first, and may block it or hold it
+//! for a person's approval.
 
 use super::Progress;
 use super::afterwards::{Unfulfilled, interrupted};

@@ -1,7 +1,12 @@
-//! Starts, resumes and streams generations. A generation is one run of an agent: a loop of model calls and tool calls.
+//! Starts, resumes and streams generations.
 //!
 //! A generation pauses when the client must run a tool. If a call needs a person's approval, the generation ends, and
-//! the decision starts a follow-up generation. A trace is the record of a generation's steps.
+//! the decision starts a follow-up generation.
+//!
+//! # Terms
+//!
+//! - A *step* is one model call with its tool calls.
+//! - An *offer* is a tool as it is presented to the model.
 
 mod afterwards;
 mod agent;

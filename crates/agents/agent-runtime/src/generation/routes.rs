@@ -1,4 +1,4 @@
-//! The routes that start a generation (one run of an agent), or resume one with the results of client tools.
+//! The routes that start a generation, or resume one with the results of client tools.
 
 use super::{DEPTH, Origin, Request, Started, begin, context_size, read_messages, resume, store, tree};
 use crate::route::{Call, Reply, Route};

@@ -1,7 +1,6 @@
-//! The loop of a generation, which is one run of an agent: ask the model, run its tool calls, repeat.
+//! The loop of a generation: ask the model, run its tool calls, repeat.
 //!
-//! A step is one answer of the model with its tool calls, and an offer is a tool as it is presented to the model. A
-//! held call waits for a person's approval; the decision starts a follow-up generation.
+//! A held call waits for a person's approval; the decision starts a follow-up generation.
 
 use super::afterwards::{self, EndState, Output, Unfulfilled};
 use super::agent::Agent;

@@ -1,5 +1,5 @@
-//! The state of a generation, which is one run of an agent. It is stored, encrypted, when the generation pauses. A
-//! follow-up is the generation that starts once a person has decided on a held tool call.
+//! The state of a generation. It is stored, encrypted, when the generation pauses. A follow-up is the generation that
+//! starts once a person has decided on a held tool call.
 
 use crate::Runtime;
 use crate::guardrails::{ApprovalSubject, Filing, Proposed};

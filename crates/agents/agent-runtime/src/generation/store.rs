@@ -1,4 +1,4 @@
-//! Writes the records of a generation (one run of an agent): the generation itself, and the trace with its steps.
+//! Writes the records of a generation: the generation itself, and the trace with its steps.
 //!
 //! A generation without tool calls takes two transactions. A record has properties, and a `system` part that only the
 //! server writes. The mark `PURGED` there means that the record must hold no message content.

@@ -1,7 +1,5 @@
 //! A generation's session or conversation. Both change in the generation's own transactions, so a crash cannot leave
 //! a session waiting for a generation that has ended, or lose a reply.
-//!
-//! A generation is one run of an agent. A follow-up is the generation that starts after a decision on an approval.
 
 use super::messages::Role;
 use super::state::{Held, State};

@@ -1,4 +1,4 @@
-//! The request, progress and outcome of a generation, which is one run of an agent.
+//! The request, progress and outcome of a generation.
 
 use super::{Added, messages};
 use crate::Permit;

@@ -1,7 +1,5 @@
 //! The tool calls of a running reply. Its generation stores them, encrypted, before and after they run, so that its
 //! session or conversation gets them even if the process dies, or a new reply replaces it while it waits for a client.
-//!
-//! A generation is one run of an agent, which produces one reply.
 
 use super::run::Run;
 use super::state::CallResult;

@@ -1,6 +1,6 @@
 //! One attempt at ingesting a file, from the request to its outcome.
 //!
-//! Ingestion turns an uploaded file into the text of a document. A converter is a tool or agent that extracts the text.
+//! Ingestion turns an uploaded file into the text of a document.
 
 use super::Pages;
 use crate::events::{Event, emit};

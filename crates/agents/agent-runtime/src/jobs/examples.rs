@@ -1,4 +1,4 @@
-//! The route that turns a generation (one run of an agent) into a test case: an item of an eval's dataset.
+//! The route that turns a generation into a test case: an item of an eval's dataset.
 
 use super::schema;
 use crate::route::{Call, Reply, Route};

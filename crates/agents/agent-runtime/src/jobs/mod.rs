@@ -2,9 +2,6 @@
 //!
 //! Each is a record with an entry in the platform's queue. A process claims the entry under a [`lease`], and every
 //! write of the work checks that claim. An agent process claims whatever is due; a request with `wait` claims its own.
-//!
-//! An agent process is a long-running server. A generation is one run of an AI agent. The system part of a record holds
-//! the fields that only the server writes.
 
 mod audit_feed;
 mod deliveries;

@@ -1,5 +1,5 @@
 //! Canary releases: two versions of an agent serve side by side, until one is made current. A promotion gate is an eval
-//! (a test on a dataset) that the canary must pass first.
+//! that the canary must pass first.
 
 use super::{evals, schema, set};
 use crate::route::{Call, Reply, Route};

@@ -1,7 +1,4 @@
 //! Takes work from the queue: an agent process takes all that is due, and a waiting request takes its own.
-//!
-//! An agent process is a long-running server. A lease is an exclusive claim on a queued record, which expires unless it
-//! is renewed.
 
 use super::lease::{Lease, after, until};
 use super::{audit_feed, deliveries, evals, runs, tasks, triggers};

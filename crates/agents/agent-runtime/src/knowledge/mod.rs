@@ -1,7 +1,9 @@
 //! Searches documents and memories, for the search route and for an agent's prompt.
 //!
-//! A memory is a collection of facts (entries) that an agent can write to. A passage is one entry, or one chunk of a
-//! document.
+//! # Terms
+//!
+//! - A *memory* is a collection of facts, its *entries*, that an agent can write to.
+//! - A *passage* is a searchable text: one entry, or one chunk of a document.
 
 mod embeddings;
 mod passages;

@@ -1,7 +1,6 @@
 //! Writes to an agent's memories: single facts, and the facts of a finished turn.
 //!
-//! A memory is a collection of facts, called entries. Extraction asks a model for the facts in an agent's latest
-//! exchange.
+//! Extraction asks a model for the facts in an agent's latest exchange.
 
 use super::embeddings::Embedder;
 use super::passages::{Filters, Passage, gather};

@@ -1,7 +1,5 @@
 //! The stored vectors of passages. Each carries a digest of its model's name and its text, so one that is missing or
 //! outdated is computed by the first search that needs it, and no text is ever unfindable.
-//!
-//! A passage is a searchable text: a memory entry, or a chunk of a document.
 
 use super::embeddings::{BATCH, Embedder};
 use super::passages::{Passage, parts};

@@ -1,7 +1,6 @@
 //! Enforces quotas: requests when they arrive, tokens and cost before a generation starts.
 //!
-//! A generation is one run of an agent, and an actor is the end user that an agent talks to. A quota in `monitor` mode
-//! reports a breach, and refuses nothing.
+//! An actor is the end user that an agent talks to. A quota in `monitor` mode reports a breach, and refuses nothing.
 
 use super::Attribution;
 use super::totals::{self, Total};

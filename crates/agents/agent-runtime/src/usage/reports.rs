@@ -1,6 +1,6 @@
 //! Reads usage events: as a list, summed by a dimension, and as the receipt of a generation or a run.
 //!
-//! A usage event records the tokens and cost of one model call. A generation is one run of an agent.
+//! A usage event records the tokens and cost of one model call.
 
 use super::window::Window;
 use super::{CACHED, Component, EVENT, INDEXED, INPUT, METER, OUTPUT, UsageEvent};

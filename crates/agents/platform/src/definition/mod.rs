@@ -1,9 +1,7 @@
 //! The trait that each built-in platform type (agent, tool, webhook…) implements, and its entry in the catalogue.
 //! An object has properties, which users set, and a system part, which only the server writes.
 //!
-//! A *link* is an index entry from an object to an id or a name. A *wire code* is an error code of the API, and a
-//! *refusal* is an error that changed nothing. A *sealed* value is an encrypted one. Templates and formae are the two
-//! kinds of source file that declare objects, and a formation is a deployed template.
+//! A *link* is an index entry from an object to an id or a name. A *wire code* is an error code of the API.
 
 mod catalog;
 mod context;

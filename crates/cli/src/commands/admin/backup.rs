@@ -1,4 +1,4 @@
-//! `admin backup` and `admin verify`: writes a backup of the ledger (Formwork's database), and checks one.
+//! `admin backup` and `admin verify`: writes a backup of the ledger, and checks one.
 
 use super::{counted, open, place, print};
 use crate::context::context;

@@ -1,6 +1,4 @@
 //! Operator commands. All but `purge-secret-outputs` work without a server, directly on the ledger or a backup.
-//!
-//! The *ledger* is the SQLite or PostgreSQL database that holds the state, the history and the users.
 
 mod backup;
 mod prune;

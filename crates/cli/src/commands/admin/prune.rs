@@ -1,4 +1,4 @@
-//! `admin prune`: deletes old history from the ledger (Formwork's database).
+//! `admin prune`: deletes old history from the ledger.
 
 use super::{counted, open, place, print, try_lock};
 use crate::args::PruneHistory;

@@ -1,4 +1,4 @@
-//! `admin restore`: fills an empty ledger (Formwork's database) from a backup.
+//! `admin restore`: fills an empty ledger from a backup.
 //!
 //! The backup may be out of date, so its automation is paused and its unfinished operations are not continued.
 

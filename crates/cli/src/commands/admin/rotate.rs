@@ -1,4 +1,4 @@
-//! `admin rotate-key`: replaces the instance key, which encrypts the secrets in the ledger (Formwork's database).
+//! `admin rotate-key`: replaces the instance key, which encrypts the secrets in the ledger.
 //!
 //! The new key is written to disk before the ledger uses it, and replaces the old key only afterwards. If the command
 //! is killed at any point, one of the two files holds the ledger's key, and the next start detects which.

@@ -1,6 +1,4 @@
 //! `drift --absorb`: plans, edits the source in memory, plans again, asks for confirmation and writes the edits.
-//!
-//! *Drift* is a change to an object that was made outside Formwork. To *absorb* it is to write it into the source.
 
 use super::sharing::Sharing;
 use super::source::Source;

@@ -1,5 +1,4 @@
-//! Reports the drift (changes made outside Formwork) of the resources that one forma (a Pkl file) declares. No other
-//! stack is read.
+//! Reports the drift of the resources that one forma declares. No other stack is read.
 
 use super::{fetch, items, stack_path};
 use crate::args::Drift;

@@ -1,4 +1,4 @@
-//! Suggests `drift --absorb` after an apply that was stopped by drift (a change made outside Formwork).
+//! Suggests `drift --absorb` after an apply that was stopped by drift.
 //!
 //! That command writes the drift into the source. It is suggested only if a trial of its edits in memory succeeds.
 

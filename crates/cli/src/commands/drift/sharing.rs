@@ -1,5 +1,5 @@
-//! Finds the other stacks or formations (deployed templates) that share the source which `drift --absorb` edits, since
-//! an edit may change them too.
+//! Finds the other stacks or formations that share the source which `drift --absorb` edits, since an edit may change
+//! them too.
 
 use crate::args::Drift;
 use crate::commands::formation_name::StoredFormation;

@@ -1,6 +1,6 @@
 //! Loads, plans and edits the source file that `drift` compares live objects with.
 //!
-//! The source is a *forma* (a Pkl file), or the YAML or JSON template of a *formation* (a named deployment).
+//! The source is a forma, or the template of a formation.
 
 use super::sharing::{self, Sharing};
 use crate::args::{self, Drift, TemplateArgs};

@@ -1,4 +1,4 @@
-//! `extract`: generates a forma (a Pkl file that declares resources) or a template from existing resources.
+//! `extract`: generates a forma or a template from existing resources.
 //!
 //! The server generates the code; this module checks its paths and writes the files.
 

@@ -1,6 +1,6 @@
 //! Chooses how each command answers the lookups of its forma.
 //!
-//! A *lookup* reads a data source or another stack's outputs while the forma is evaluated, which needs a server.
+//! A lookup needs a server.
 
 use crate::args::Global;
 use crate::error::CommandError;

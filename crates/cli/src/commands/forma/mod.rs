@@ -1,7 +1,7 @@
 //! `apply`, `destroy`, `eval` and `graph` for a forma, and the related commands in the submodules.
 //!
-//! A *forma* is a Pkl file that declares stacks, targets and resources. The CLI evaluates it and sends the result to
-//! the server. [`PlanWorkflow`] then plans, asks for confirmation and follows the operation.
+//! The CLI evaluates the forma and sends the result to the server. [`PlanWorkflow`] then plans, asks for confirmation
+//! and follows the operation.
 
 mod extract;
 mod inventory;

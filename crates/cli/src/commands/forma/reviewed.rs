@@ -1,6 +1,4 @@
 //! `apply --review`: sends the source with the request to apply a review, for the server to compare their plans.
-//!
-//! A *review* is a plan that was submitted for approval.
 
 use super::work::{PlanWorkflow, Route};
 use crate::args::{FormaApply, ReviewId};

@@ -1,7 +1,5 @@
 //! `plan`, `apply` and `destroy` for a template. Responses of the formation routes are converted to a forma's format,
 //! so that [`PlanWorkflow`] shows, confirms and follows both in the same way.
-//!
-//! A *template* is a YAML or JSON document that declares resources, and a *formation* is one named deployment of it.
 
 use super::options::RequestOptions;
 use super::refresh::RefreshOption;

@@ -1,7 +1,6 @@
 //! Converts a formation's plan to a forma's format, and saves it in a file.
 //!
-//! A *formation* is a deployed YAML or JSON template, and a *forma* is a Pkl file. The server plans them on different
-//! routes, but the CLI shows both plans with the same code.
+//! The server plans formations and formae on different routes, but the CLI shows both plans with the same code.
 
 use super::selection::FORCED;
 use super::template::Deploy;

@@ -1,7 +1,7 @@
 //! The flow shared by commands that change resources: plan, show, confirm, start and follow.
 //!
 //! A request is usually sent twice: once to get the plan, and after the confirmation again with that plan's hash. The
-//! server then starts an *operation*, which is one execution of a plan.
+//! server then starts an operation.
 
 use super::options::RequestOptions;
 use super::parked::Parked;

@@ -1,7 +1,7 @@
 //! Runs the job of an MCP tool call with the code of the equivalent command.
 //!
 //! The caller is a coding assistant, so a source file is evaluated under *supervision*: checks that limit the targets
-//! (provider configurations) that it may use.
+//! that it may use.
 
 use super::project;
 use crate::args::{self, Assignment, Command, Mcp, ParameterArgs, Static};

@@ -1,5 +1,4 @@
-//! Shows the progress of an operation (one execution of a plan) on stderr: live on a terminal, one line per event
-//! elsewhere.
+//! Shows the progress of an operation on stderr: live on a terminal, one line per event elsewhere.
 
 mod already_exists;
 mod bar;

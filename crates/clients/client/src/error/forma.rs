@@ -1,4 +1,4 @@
-//! Errors in loading a forma: a Pkl file, or its evaluated JSON, that declares stacks, targets and resources.
+//! Errors in loading a forma.
 
 use super::file::FileError;
 use super::pkl::EvalError;

@@ -1,7 +1,4 @@
-//! The evaluator of one forma: a Pkl file that declares stacks, targets and resources.
-//!
-//! A forma may make *lookups*, which read values from the server during the evaluation, and have *sources*, such as
-//! Helm charts, which an expander turns into resources.
+//! The evaluator of one forma.
 
 use crate::context::Context;
 use crate::error::{EvalError, LoadError, UsageError};

@@ -1,5 +1,4 @@
-//! Reads a forma (the declarations of stacks, targets and resources) from a JSON file, in which it is already
-//! evaluated.
+//! Reads a forma from a JSON file, in which it is already evaluated.
 
 use crate::error::{FileError, LoadError, UsageError, with_cause};
 use crate::files;

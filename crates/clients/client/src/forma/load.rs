@@ -1,5 +1,4 @@
-//! Loads a forma from its file, with the values of its properties. A *forma* declares stacks, targets and resources, in
-//! Pkl or as evaluated JSON. Its *properties* are its input variables.
+//! Loads a forma from its file, with the values of its properties.
 
 use super::host::FormaHost;
 use super::json_file;

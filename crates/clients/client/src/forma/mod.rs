@@ -1,7 +1,4 @@
 //! Formae: their properties and variable files, their evaluation, and their plans.
-//!
-//! A *forma* (plural *formae*) is a Pkl file that declares stacks, targets and resources. Its *properties* are its
-//! input variables.
 
 mod host;
 mod imports;

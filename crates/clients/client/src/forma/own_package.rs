@@ -2,9 +2,6 @@
 //!
 //! A project may depend on another package in place of a built-in plugin's, or add versions to that one. Only the client
 //! has those modules, so it checks the forma's targets, and tells the server which versions the package has.
-//!
-//! A *forma* is a Pkl file that declares targets and resources. A schema package has one *tree* of modules for each
-//! version of the provider's API, in a directory named after the version.
 
 use crate::error::{LoadError, UsageError};
 use crate::pkl::Host;

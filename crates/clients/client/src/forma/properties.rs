@@ -1,4 +1,4 @@
-//! The properties (input variables) that a forma declares, and checks of the values that are passed for them.
+//! The properties that a forma declares, and checks of the values that are passed for them.
 
 use super::host::FormaHost;
 use crate::context::Context;

@@ -1,7 +1,6 @@
 //! Replaces the errors that a missing or invalid variable causes with one error for that variable.
 //!
-//! The variables are the inputs (*properties*) of a forma. A *finding* is the result of validating one of them
-//! separately.
+//! A *finding* is the result of validating one variable separately.
 
 use super::host::FormaHost;
 use super::var_files::{GivenValue, PREFIX, Variables};

@@ -3,8 +3,7 @@
 //! A later source replaces a variable's whole value. The values may be secrets, so errors and warnings name only
 //! variables and lines.
 //!
-//! Formae (Pkl) and templates (YAML or JSON) both declare resources. A *confinement* limits an evaluation, and may hide
-//! environment variables from it; those are called *withheld*.
+//! The environment variables that a confinement hides from an evaluation are called *withheld*.
 
 use super::properties::Parameter;
 use super::var_formats::{self, Lines, NUMBER, SPELLING};

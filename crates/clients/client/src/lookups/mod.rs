@@ -1,5 +1,4 @@
-//! Answers the *lookups* of formae (Pkl files that declare resources): the data sources and the outputs of other stacks
-//! that they read while they are evaluated.
+//! Answers the lookups of formae.
 //!
 //! `@formae/lookup.pkl` reads `lookup:<question>`. The evaluation waits on its own thread while the server answers, so a
 //! lookup can depend on another, and the forma is evaluated once.

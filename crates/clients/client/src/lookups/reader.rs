@@ -1,7 +1,6 @@
 //! The resource reader through which one evaluator makes its lookups.
 //!
-//! A *lookup* reads a data source or another stack's outputs from the server while a forma (a Pkl file that declares
-//! resources) is evaluated. Its *question* is the request, and its *subject* is its name in messages.
+//! A lookup's *question* is the request, and its *subject* is its name in messages.
 
 use super::{AnswerSource, Lookups};
 use crate::error::LoadError;

@@ -1,6 +1,4 @@
 //! Answers the questions that the sources of a forma ask about their targets, such as a cluster's capabilities.
-//!
-//! A *source* is a part of a forma, such as a Helm chart, that an expander turns into resources.
 
 use super::{AnswerSource, Lookups, Server};
 use formwork_api::view::decode;

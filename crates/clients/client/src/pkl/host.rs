@@ -1,7 +1,4 @@
 //! Builds Pkl's evaluator from the caller's options, the project's settings and the user's settings.
-//!
-//! A *forma* is a Pkl file that declares resources, and `@formae` is its built-in package. A *confinement* limits the
-//! files, variables and programs that an evaluation may use.
 
 use super::loose::WithFormae;
 use super::properties::{RecordingReader, RequestedProperties};

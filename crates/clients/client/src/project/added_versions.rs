@@ -2,8 +2,6 @@
 //!
 //! Such a file is committed. Its tree is generated into the project's copy of the schema, where it takes the place of a
 //! built-in tree of the same version, so that a newer Formwork does not change what the project means.
-//!
-//! A *tree* is the directory of Pkl modules for one version.
 
 use crate::context::Context;
 use crate::error::SchemaError;

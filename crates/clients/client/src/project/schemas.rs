@@ -2,8 +2,8 @@
 //!
 //! **Architecture invariant:** restoring changes nothing outside that directory, and follows no link in it.
 //!
-//! `@formae` is Formwork's built-in Pkl package. To *restore* the copies is to bring them up to date. An *indexed*
-//! schema has an index with a digest of all its files.
+//! To *restore* the copies is to bring them up to date. An *indexed* schema has an index with a digest of all its
+//! files.
 
 use super::added_versions::{self, Trees};
 use super::lock::{self, Lock, Provenance};

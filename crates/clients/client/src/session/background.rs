@@ -4,8 +4,8 @@
 //! Each can be cancelled at any time: an observation that was not stored is repeated, and an operation that has
 //! started continues by itself.
 //!
-//! The *agent* is the long-running server. *Sync* refreshes the managed objects, *discovery* finds unmanaged ones, and
-//! *reaping* stops managing the resources of a target that stays unreachable.
+//! *Sync* refreshes the managed objects, *discovery* finds unmanaged ones, and *reaping* stops managing the resources
+//! of a target that stays unreachable.
 
 use super::jobs::Jobs;
 use formwork_config::Settings;

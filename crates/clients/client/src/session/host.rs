@@ -1,9 +1,6 @@
 //! The server in this process: for its own command alone, for the console, or as the data directory's agent.
 //!
-//! The *agent* is the long-running server of a data directory. It is unrelated to the deployed AI agents that
-//! [`Agents`] runs.
-//!
-//! [`Control`] is the application layer that the server's routes call. The *instance key* encrypts the store's secrets.
+//! [`Control`] is the application layer that the server's routes call.
 
 use super::agents::Agents;
 use super::background::{purge, run_periodic_jobs};

@@ -1,6 +1,6 @@
 //! Runs each periodic job only while this agent holds its lease, so that agents on one store do not repeat each other.
 //!
-//! An *agent* is a long-running Formwork server. Several can share a PostgreSQL store.
+//! Several agents can share a PostgreSQL store.
 
 use formwork_control::Control;
 use formwork_core_model::OwnerId;

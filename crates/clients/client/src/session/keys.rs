@@ -1,4 +1,4 @@
-//! Finds the *instance key*, which encrypts the secrets in a store, and checks that it is the store's key.
+//! Finds the instance key, and checks that it is the store's key.
 
 use crate::error::SessionError;
 use formwork_config::{Settings, name};

@@ -1,7 +1,7 @@
 //! Finds the data directory's agent. This is repeated for each request, because an agent can stop or be killed. If there
 //! is none, this process serves its own command, and no other.
 //!
-//! The *agent* is the long-running server of a data directory, which listens on a Unix socket there.
+//! The agent listens on a Unix socket in that directory.
 
 use super::host::Host;
 use super::lock::{current, open_console};

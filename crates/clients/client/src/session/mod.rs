@@ -1,8 +1,11 @@
 //! Routes a command's requests: to a remote server, to the agent of the data directory, or to a server in
 //! this process, which answers no other command.
 //!
-//! The *agent* is the long-running server of a data directory. The *state* is Formwork's record of the resources that
-//! it manages, and a *tenant* is a partition of it.
+//! The *state* is Formwork's record of the resources that it manages, and a *tenant* is a partition of it.
+//!
+//! # Terms
+//!
+//! - The *instance key* encrypts the secrets in a store.
 
 mod admin_token;
 mod agents;

@@ -1,7 +1,7 @@
 //! Reports the work that a restore has paused: at the restore, at an agent's start and in its status.
 //!
 //! *Restore* here means loading a backup into the database (the *ledger*), after which scheduled work is paused until
-//! an operator resumes it. The *agent* is the long-running server.
+//! an operator resumes it.
 
 use super::stores;
 use crate::context::{BoxFuture, Context, Notice};

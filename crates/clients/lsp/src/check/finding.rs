@@ -1,7 +1,6 @@
 //! Converts Formwork's diagnostics to findings with the editor's positions, severities and quick fixes.
 //!
-//! A *forma* is a Pkl file that declares resources. The *entry* is the forma that was evaluated, and a *place* is a
-//! source location.
+//! A *place* is a source location.
 
 use crate::documents::range;
 use formwork_client::files::{self, normal};

@@ -1,8 +1,8 @@
 //! Diagnostics from the stored state: drift (changes made outside Formwork) with quick fixes, and edits that would
 //! replace a resource.
 //!
-//! To *absorb* drift is to write it into the source. A *forma* is a Pkl file that declares resources, and a
-//! *divergence* is the server's report of how one of them differs from the state.
+//! To *absorb* drift is to write it into the source. A *divergence* is the server's report of how a resource differs
+//! from the state.
 
 use super::finding::path_named;
 use super::{Check, Finding, Fix};

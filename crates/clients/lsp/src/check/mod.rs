@@ -1,5 +1,4 @@
-//! Checks formae (Pkl files that declare resources) as `formwork validate` does, on a thread of its own. An *entry* is
-//! a forma that is evaluated, as opposed to a module that it imports.
+//! Checks formae as `formwork validate` does, on a thread of its own.
 
 mod finding;
 mod live;

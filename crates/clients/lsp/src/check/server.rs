@@ -1,6 +1,5 @@
-//! The server's half of `validate`: it checks a forma (a Pkl file that declares resources) against the rules of types,
-//! and for unknown references and cycles. With the setting *live state*, it also compares the forma with the stored
-//! state.
+//! The server's half of `validate`: it checks a forma against the rules of types, and for unknown references and
+//! cycles. With the setting `live_state`, it also compares the forma with the stored state.
 //!
 //! Without live state, it runs in this process on an empty store, and starts no plugin. A live session lasts for one check, so
 //! the data directory is not locked in between.

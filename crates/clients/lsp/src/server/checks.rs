@@ -1,7 +1,4 @@
 //! Decides when formae are checked, and which. One check runs at a time, and a change cancels it.
-//!
-//! A *forma* is a Pkl file that declares resources, and an *entry* is one that a check evaluates. The *live state* is
-//! the stored state, with which formae are compared if the user enables that.
 
 use super::{Event, Phase, STACK_BYTES, Server};
 use crate::check::{EmptyServer, Job, Report};

@@ -1,7 +1,6 @@
 //! The tools that read the state: `list_resources`, `get_resource`, `blame` and `extract`.
 //!
-//! A *stack* is a group of resources that is declared in Pkl. A *formation* is one that is deployed from a YAML or JSON
-//! template; the server lists those separately.
+//! A *stack* is a group of resources that is declared in Pkl. The server lists formations separately.
 
 use super::Call;
 use crate::{Failure, Get, Job, limit};

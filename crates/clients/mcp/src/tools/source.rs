@@ -1,5 +1,5 @@
-//! The MCP tools `validate` and `drift`, and the arguments that name a *source*: a Pkl file or a template that declares
-//! resources. *Drift* is a change made outside Formwork, and to *absorb* it is to edit the source to match.
+//! The MCP tools `validate` and `drift`, and the arguments that name a source. *Drift* is a change made outside
+//! Formwork, and to *absorb* it is to edit the source to match.
 
 use super::Call;
 use super::inventory::{Formation, all_formations};

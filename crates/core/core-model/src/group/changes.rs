@@ -2,9 +2,6 @@
 //!
 //! The step's patch has them below [`RESOURCES`], with reserved keys beside each object's attributes, so
 //! the plan's hash covers them. Only this file reads those keys.
-//!
-//! A *group* is a resource that stands for many objects, such as a module call. A *patch* is a step's list of property
-//! changes.
 
 use super::{InnerAction, RESOURCES, UNSAVED, inner_path};
 use crate::{Action, Json, Patch, PatchOp, Path, Plan, Planned, Segment, Step, Stored, Tree};

@@ -5,7 +5,7 @@
 //!
 //! **Architecture invariant:** no other file of the core knows this name.
 //!
-//! A *group* is a resource that stands for many objects. The type in question is the call of a Terraform module.
+//! The type in question is the call of a Terraform module.
 
 use crate::{TypeAbilities, TypeName};
 use formwork_model::module_call::{MODULE_TYPE, SECRET_MARKS};

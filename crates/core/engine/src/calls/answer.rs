@@ -1,6 +1,4 @@
 //! Converts plugin responses to the answers that an operation handles. All text from a provider is redacted.
-//!
-//! To *conceal* properties is to replace each secret in them with its digest, which is the form that is stored.
 
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::{Secrecy, conceal};

@@ -2,8 +2,6 @@
 //!
 //! An object is adopted only if it is the single match, no row owns it, and every property that was sent can be read
 //! back from it. In any other case the user must decide.
-//!
-//! A *row* is the state's record of one resource. Its *deposed* objects have been replaced, but not deleted yet.
 
 use crate::calls::Calls;
 use crate::calls::rate::Share;

@@ -1,12 +1,9 @@
 //! Makes an operation's calls to plugins. Each call has a deadline, its panics are caught, and its response is
 //! converted to an answer for the operation.
 //!
-//! *Private bytes* are a plugin's own state for an object. They are stored encrypted and sent back with each call.
+//! Private bytes are stored encrypted and sent back with each call.
 //!
 //! The submodules build the requests, limit their rate, convert the responses, and make the reads that go with a call.
-//!
-//! A *row* is the state's record of one resource, and a *slot* holds one encrypted secret. *Secret places* are the
-//! paths at which a response is stored as a digest. A target's *place* is the cluster, server or account behind it.
 
 pub(crate) mod answer;
 mod co_owned;

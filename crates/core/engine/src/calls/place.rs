@@ -1,5 +1,4 @@
-//! Ensures that a target still leads to the *place* (cluster, server or account) where its resources were created. The
-//! plugin's id for that place is the target's *scope*.
+//! Ensures that a target still leads to the place where its resources were created.
 //!
 //! An operation asks for a target's scope before its first call there, and again while it runs. It thus notices a
 //! context that was switched after the plan was made, or between a crash and the recovery. A scope that is not

@@ -1,7 +1,4 @@
 //! A call to a plugin, with its secrets filled in.
-//!
-//! A *group* is a resource, such as a Terraform module, that stands for several objects. *Private bytes* are a plugin's
-//! own state for an object.
 
 use crate::private::{requests_of, send_reads, slot_of_decisions, with_requests};
 use crate::reads::contents::Transition;

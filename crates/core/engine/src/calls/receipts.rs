@@ -2,9 +2,6 @@
 //! those that are abandoned.
 //!
 //! A *receipt* is a plugin's local record of a call, from which the call's outcome is recovered after a crash.
-//!
-//! A *turn* is one batch of the operation's records, which is committed as a whole. An *intent* is the journal's record
-//! of a call that is still open.
 
 use crate::Registry;
 use formwork_core_model::{

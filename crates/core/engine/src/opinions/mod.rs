@@ -1,10 +1,5 @@
 //! Asks providers the planner's questions, in parallel. Secrets are decrypted for each question and redacted from
 //! its answer.
-//!
-//! A *question* asks a provider to plan one change, or to read a data source. Its answer is an *opinion*.
-//!
-//! A *row* is the state's record of one resource. *Private bytes* are a plugin's own state for an object. A *group* is
-//! one resource that stands for many objects, such as a Terraform module.
 
 mod secrets;
 

@@ -1,8 +1,7 @@
 //! Resolves the secrets in the planner's questions: those from declarations, from rows, and from other resources'
 //! providers. Each target is resolved once, and each object that supplies secrets is read once.
 //!
-//! A *question* asks a provider to plan one change, or to read a data source. A *lender* is a resource whose secret
-//! another one refers to. A *slot* holds one secret, and a *row* is the state's record of one resource.
+//! A *lender* is a resource whose secret another one refers to.
 
 use super::AskRequest;
 use crate::calls::rate::Share;

@@ -4,8 +4,7 @@
 //! own spelling of a value counts as damage. Two types of a provider may manage one object, so some objects of its other
 //! types are read too.
 //!
-//! A *row* is the state's record of one resource. Its *generation* rises with each write or delete of one of its
-//! objects.
+//! A row's *generation* rises with each write or delete of one of its objects.
 
 use super::evidence::provider_id;
 use super::{OwnerSearch, RowObject};

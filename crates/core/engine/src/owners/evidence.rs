@@ -1,7 +1,6 @@
 //! Decides from their properties whether two objects are one, where their native ids do not.
 //!
-//! An object's `echo` is the provider's response to its last write. A provider that *plans*, such as a Terraform
-//! provider, computes changes itself, and its ids need not be unique.
+//! A provider that *plans*, such as a Terraform provider, computes changes itself, and its ids need not be unique.
 
 use super::addresses_differ;
 use formwork_core_model::{Json, Object, PinnedType, canonical_bytes, same, sha256_hex};

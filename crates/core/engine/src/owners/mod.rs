@@ -1,4 +1,4 @@
-//! Before an object is deleted, finds the other rows (state entries) that manage it too: its other *owners*.
+//! Before an object is deleted, finds the other rows that manage it too: its other *owners*.
 //!
 //! Two objects count as the same only on evidence: the same type, the same place (`places.rs`), and an equal native id or equal
 //! properties (`evidence.rs`). The rows come from the store, so a search gives the same result after a crash. It
@@ -6,9 +6,6 @@
 //!
 //! Where a provider plans, an equal name (`names.rs`) is evidence too: across its types, and before a create
 //! (`namesakes.rs`).
-//!
-//! A *place* is the cluster, server or account behind a target. A *deposed* object has been replaced, and waits to be
-//! deleted.
 
 mod bystanders;
 mod evidence;

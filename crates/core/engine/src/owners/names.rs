@@ -3,8 +3,7 @@
 //!
 //! A name comes from the plugin, or from the declared properties that an object's id consists of.
 //!
-//! A *row* is the state's record of one resource. An *outline* is a copy of an object's properties without the values
-//! that cannot be names. A *place* is the cluster, server or account behind a target.
+//! An *outline* is a copy of an object's properties without the values that cannot be names.
 
 use super::places::config;
 use super::{ObjectToDelete, OwnerSearch};

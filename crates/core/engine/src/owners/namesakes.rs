@@ -6,8 +6,7 @@
 //! since another stack may have created the object in the meantime.
 //!
 //! A *safeguard* is a deletion policy that retains or protects an object. A *claim* is a planned create, with the name
-//! that it will take. A *row* is the state's record of one resource, and a *place* the cluster, server or account
-//! behind a target.
+//! that it will take.
 
 use super::evidence::Likeness;
 use super::names::{

@@ -1,5 +1,4 @@
-//! Decides whether two objects are in the same *place*, such as one cluster or account, by comparing their targets.
-//! A target's *scope* is its plugin's id for that place.
+//! Decides whether two objects are in the same place by comparing their targets.
 
 use super::evidence::Likeness;
 use super::names::{NameExtent, NamedObject, described};

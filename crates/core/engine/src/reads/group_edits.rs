@@ -1,9 +1,6 @@
 //! Asks the plugin of a group for an edit of its state. Nothing is changed or stored.
 //!
-//! A *group* is one resource that stands for many objects, such as a call of a Terraform module. A *parcel* carries
-//! objects from one edit to the next while they are moved.
-//!
-//! *Private bytes* are the plugin's own state for the group.
+//! A *parcel* carries objects from one edit to the next while they are moved.
 
 use crate::calls::answer::imported;
 use crate::concurrency::Purpose;

@@ -1,7 +1,6 @@
 //! Reads live objects before a plan is made: in parallel, each with its own deadline.
 //!
-//! An *observation* is the result of one such read. A *row* is the state's record of one resource; its object's `echo`
-//! is the provider's response to the last write. *Private bytes* are a plugin's own state for an object.
+//! An *observation* is the result of one such read.
 
 use crate::calls::answer::{LiveProperties, QueryError};
 use crate::calls::rate::{Rates, Share};

@@ -1,4 +1,4 @@
-//! Asks a plugin for the *scope* of a target: the id of the place behind it, such as a cluster or an account.
+//! Asks a plugin for the scope of a target.
 
 use crate::Registry;
 use crate::calls::answer::{QueryError, response_or_error};

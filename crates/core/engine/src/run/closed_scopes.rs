@@ -1,7 +1,6 @@
 //! Records the scopes to which an operation must send nothing, because a stack there requires approval.
 //!
-//! A *scope* identifies the place behind a target, such as a cluster or an account. This record covers the targets whose
-//! scopes were not known when the operation began.
+//! This record covers the targets whose scopes were not known when the operation began.
 
 use formwork_core_model::{Json, OperationId};
 use formwork_plugin::Scope;

@@ -1,8 +1,7 @@
 //! The loop that executes one operation. Each turn commits its records before it starts its actions.
 //!
 //! The [`Operation`] is a state machine without I/O. The driver feeds it inputs, commits the resulting *batch* of
-//! records, and starts the batch's actions. A *permit* allows one call, and an *intent* is the journal's record of that
-//! call. The *lease* says that this process runs the operation.
+//! records, and starts the batch's actions.
 
 use crate::calls::lookup::OwnedIds;
 use crate::calls::place::PlaceChecks;

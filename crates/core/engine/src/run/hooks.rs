@@ -1,7 +1,6 @@
 //! Hooks through which `control` takes part in an operation.
 //!
-//! `control` is the crate above the engine, which keeps the records of stacks and formations. A *unit* is the content
-//! of one commit.
+//! `control` is the crate above the engine, which keeps the records of stacks and formations.
 
 use crate::Reach;
 use async_trait::async_trait;

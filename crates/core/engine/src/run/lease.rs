@@ -3,8 +3,6 @@
 //!
 //! All renewals go through one task, so that a short renewal can never shorten a longer one. Expiry is measured on
 //! this process's clock from just before each renewal was requested, so it is never later than the store's.
-//!
-//! A *lease* is a lock with an expiry time. It entitles one process to run the operation and to commit for it.
 
 use crate::Clock;
 use crate::run::outage::OUTAGE;

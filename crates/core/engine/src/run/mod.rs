@@ -1,4 +1,8 @@
 //! Runs one operation: the loop that drives it, its lease, its work in progress, and its cancellation and recovery.
+//!
+//! # Terms
+//!
+//! - A *unit* is the content of one commit.
 
 pub(crate) mod cancel;
 pub(crate) mod closed_scopes;

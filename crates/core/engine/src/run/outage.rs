@@ -2,8 +2,6 @@
 //!
 //! Recovering from the journal instead would lose the answers of the calls in flight, and leave their outcomes
 //! unknown.
-//!
-//! A *unit* is the content of one commit.
 
 use formwork_store_core::{LeaseGuard, Store, StoreError, Unit};
 use std::time::Duration;

@@ -3,10 +3,9 @@
 //!
 //! Nothing here is durable. After a crash, the recovered operation requests it all again.
 //!
-//! A call first gets a *turn*, which is a place within its target's concurrency limit. It then waits in the *lane* of
-//! its plugin's namespace for the rate limit. A write that has passed both gets a *permit*; the operation then journals
-//! the call's *intent*, and only then is the call made. *Secret places* are the paths at which a response is stored as
-//! a digest.
+//! A call first gets a turn within its target's concurrency limit. It then waits in the *lane* of its plugin's
+//! namespace for the rate limit. A write that has passed both gets a permit; the operation then journals the call's
+//! intent, and only then is the call made.
 
 use crate::calls::answer::CallNotMade;
 use crate::calls::lookup::{OwnedIds, find};

@@ -1,7 +1,6 @@
 //! Computes the formulas that have secrets, once their plaintexts are at hand.
 //!
-//! A *formula* is an expression over references. A *fill* describes how to build one secret of a call, and a *slot*
-//! holds one plaintext.
+//! A *formula* is an expression over references.
 
 use formwork_core_model::{Failure, Formula, Json, Operand, Path, Secret, SecretSlots, SlotId, WireCode};
 use formwork_engine_core::{SecretFill, SecretPiece};

@@ -2,8 +2,6 @@
 //!
 //! A data source may return what another resource was sent. Which values are secret must not depend on whether it is read
 //! while planning or in an operation, nor on the calls that this process has made. So the stored rows decide.
-//!
-//! To *conceal* a value is to store only its digest. A *row* is the state's record of one resource.
 
 use crate::calls::answer::{QueryError, too_deep_message};
 use crate::secrets::redact::OperationRedactor;

@@ -1,8 +1,5 @@
 //! Fetches a secret of an object from its provider, outside any step's call. A target's configuration can refer to
 //! such a secret.
-//!
-//! The *ledger* is Formwork's state, and a *row* its record of one resource. A target's *place* is the cluster, server
-//! or account behind it.
 
 use crate::calls::answer::RawResponse;
 use crate::calls::bounded;

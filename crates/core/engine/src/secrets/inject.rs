@@ -1,8 +1,5 @@
 //! Fills the secret slots of a request just before it is sent, and removes secrets from the prior properties that are
 //! sent with it.
-//!
-//! A *slot* holds one plaintext. A *fill* says which pieces, such as slots and literal text, make up the secret at one
-//! path.
 
 use formwork_core_model::{Json, Path, Secret, Segment, SlotId, Stored, StoredLeaf, as_text};
 use formwork_engine_core::{SecretFill, SecretPiece};

@@ -3,7 +3,7 @@
 //!
 //! A value counts only under the keys that it had. Elsewhere it is equal by chance, as a role's name and a weak password are.
 //!
-//! *Places* are the paths at which an object's properties are stored as digests.
+//! In this file, `places` are secret places.
 
 use crate::secrets::to_digests::SecretPlaces;
 use formwork_core_model::{Digest, InstanceKey, Json, Path, Segment, Stored, digest_of};

@@ -1,7 +1,5 @@
 //! Secrets that only a provider holds and that a call for another resource needs. They are fetched just before the
 //! call and are never stored.
-//!
-//! A *fill* lists the pieces of one secret of a call, and a *slot* holds one plaintext.
 
 use crate::calls::Calls;
 use crate::calls::answer::{CallNotMade, RawResponse};

@@ -1,8 +1,7 @@
 //! Converts a provider's properties to the form that the ledger stores, in which each secret is a digest.
 //!
-//! The *ledger* is Formwork's state. A *row* is its record of one resource, with the *intent* of a call in progress. A
-//! *content* is a value, such as a file's text, that can be declared through several properties (its *spellings*), and
-//! of which the provider reports checksums.
+//! A *content* is a value, such as a file's text, that can be declared through several properties (its *spellings*),
+//! and of which the provider reports checksums.
 
 use crate::secrets::redact::OperationRedactor;
 use formwork_core_model::{

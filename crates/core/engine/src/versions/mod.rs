@@ -5,8 +5,6 @@
 //!
 //! **Architecture invariant:** a call about a row uses the versions of that row's stack. Those are the request's only if
 //! the request has [adopted](Versions::adopt) the stack.
-//!
-//! *Private bytes* are a plugin's own state for an object, such as a Terraform provider's state.
 
 mod choice;
 mod stacks;

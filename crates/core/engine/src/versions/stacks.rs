@@ -1,7 +1,4 @@
 //! The record of the versions that a stack was last applied with, and the choices that follow from it.
-//!
-//! A *row* is the state's record of one resource, and its *private bytes* are a provider's own state for it. A *group*
-//! is one resource that stands for many objects, such as a Terraform module.
 
 use super::{Provider, ProviderVersions, SavedVersions, VersionChoice, raise};
 use crate::Registry;

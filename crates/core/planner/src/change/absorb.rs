@@ -1,7 +1,6 @@
 //! Finds the smallest edits that make a declaration match the observed state, and so *absorb* its drift.
 //!
-//! This is the inverse of the *change rule* ([`diff`](super::diff)), which finds the changes that make an object match
-//! its declaration.
+//! This is the inverse of the change rule ([`diff`](super::diff)).
 
 use super::compare::{Sameness, Secrets, compare_property, entity_key};
 use super::compare_hinted::{

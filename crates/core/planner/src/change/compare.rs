@@ -1,6 +1,4 @@
 //! Compares two values (declared, sent or observed) as same, different or not yet known.
-//!
-//! A *digest* is the keyed hash by which a secret is compared.
 
 use super::view::{ComparableLeaf, View};
 use formwork_core_model::{Json, Path, Segment, UpdateMethod, canonical, same};

@@ -1,9 +1,6 @@
 //! Drift and guards for types whose provider plans. Such a provider reports far more than was declared, other
 //! resources can change those values, and a read turns null into empty. So only declared values count, and
 //! null equals empty.
-//!
-//! A *guard* is the check, just before a step's call, that the object is still as the plan saw it. An object's `sent`
-//! is the properties of its last write, and its `echo` is the provider's response to that write.
 
 use super::grow::property_of;
 use super::ignored::IgnoredChanges;

@@ -3,8 +3,7 @@
 //! The change rule takes a value and its digest for different values. That is wanted where an update follows, which tells
 //! the plugin and conceals the response. It must never cause a replacement.
 //!
-//! An object's `sent` is the properties of its last write, and its `echo` is the provider's response. In both, a secret
-//! is only a keyed *digest*.
+//! In an object's `sent` and `echo`, a secret is only a digest.
 
 use super::compare_hinted::Hints;
 use super::create_only::is_fixed;

@@ -1,7 +1,4 @@
 //! The change rule for a type whose provider plans: the verdict is derived from the provider's opinion.
-//!
-//! The *change rule* decides between an update, a replacement and nothing. An *opinion* is the provider's own plan for
-//! one resource, and a *patch* is a list of property changes.
 
 use super::ChangeDecision;
 use super::bag::DeclaredProperties;

@@ -3,9 +3,6 @@
 //! A provider that plans resets many attributes that the declaration leaves out, and leaves others to itself or to other
 //! resources. Its schema does not say which, so a change to such an attribute is drift exactly if the provider plans to
 //! undo it.
-//!
-//! A *group* is a resource that stands for many objects, such as a module call. An object's `echo` is the provider's
-//! response to its last write.
 
 use super::changed_secrets::changed_inner_secrets;
 use super::declared::{is_empty, observed_as_declared, without_ignored};

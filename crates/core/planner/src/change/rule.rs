@@ -3,9 +3,6 @@
 //! A declared property has *changed* if it differs from the last sent value. It has *drifted* if the observed
 //! value differs from the provider's response to the last write. It is *already there* if the observed value
 //! matches the declaration.
-//!
-//! A `bag` is the declared properties, resolved as far as possible. An object's `echo` is the provider's response to
-//! its last write. A *patch* is a list of property changes.
 
 use super::bag::{DeclaredProperties, Member};
 use super::changed_secrets::changed_secrets;

@@ -3,9 +3,6 @@
 //! A resource with an `import` manages exactly that object, or planning fails. One step adopts the object. It
 //! is then compared like any other, and a difference from the declaration becomes an update. If it does not exist, it is
 //! created only where the declaration determines its id.
-//!
-//! A *row* is the state's record of one resource, and `self.world` is the indexed plan request. A *node* is a declared
-//! resource. `case` is the resource that is being planned.
 
 use super::case::DeclaredResource;
 use super::cause::{cause_about, declaration_place};

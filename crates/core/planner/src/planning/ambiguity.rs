@@ -4,10 +4,7 @@
 //! the type would replace the object, pairing by name deletes nothing that pairing by label keeps, so the name decides.
 //! If it would rename the object, the wrong reading deletes an object or skips the rename.
 //!
-//! A *parting* is a declaration that matching by name has separated from the row with its label.
-//!
-//! A *row* is the state's record of one resource, and a *node* is a declared resource. Both are identified by their
-//! indices. `world` is the indexed plan request.
+//! Rows and nodes are identified by their indices.
 
 use super::cause::declaration_place;
 use super::draft::PlanDraft;

@@ -1,7 +1,4 @@
 //! Changes to a declaration that affect no property, and so update only the state.
-//!
-//! A *row* is the state's record of one resource, and a *node* is a declared resource. `world` is the indexed plan
-//! request. `case` is the resource that is being planned.
 
 use super::case::DeclaredResource;
 use super::cause::cause_about;

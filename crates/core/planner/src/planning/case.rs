@@ -1,7 +1,4 @@
 //! A declared resource with its row and the observation of its object.
-//!
-//! A *row* is the state's record of one resource. An *open intent* is an earlier provider call whose outcome is not
-//! known, and a *guard* is a step's precondition. A *node* is a declared resource.
 
 use super::request_index::{Node, ReadResult};
 use super::resolve::SecretSource;

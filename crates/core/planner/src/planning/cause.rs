@@ -1,7 +1,4 @@
 //! Explains why a step is in a plan, as a chain from the effect back to the change that started it.
-//!
-//! A *patch* is a step's list of property changes. A *group* is a resource that stands for many objects, such as a
-//! module call. `world` is the indexed plan request. `case` is the resource that is being planned.
 
 use super::case::DeclaredResource;
 use super::draft::PlanDraft;

@@ -1,7 +1,4 @@
-//! Plans *cleanups*: the deletes of objects that a replacement has superseded (*deposed*). They run last.
-//!
-//! The steps of a stack run in *waves*: each waits for all steps of the lower waves. A *row* is the state's record of
-//! one resource. A *node* is a declared resource. `world` is the indexed plan request.
+//! Plans *cleanups*: the deletes of deposed objects. They run last.
 
 use super::declare::existing;
 use super::draft::{CleanupDraft, PlanDraft, blank_step};

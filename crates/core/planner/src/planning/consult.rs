@@ -2,11 +2,6 @@
 //!
 //! Until a question is answered the plan assumes that the resource stays as it is, so that one round of questions
 //! settles a plan without changes.
-//!
-//! An *opinion* is a provider's own plan or dry run for one resource. A *row* is the state's record of a resource, and
-//! a *node* is a declared resource. A *group* is a resource that stands for many objects, such as a module call. A
-//! *bag* is the resolved declared properties. A *patch* is a list of property changes. `world` is the indexed plan
-//! request. `case` is the resource that is being planned.
 
 use super::case::DeclaredResource;
 use super::cause::declaration_place;

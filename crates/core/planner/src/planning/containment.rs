@@ -1,8 +1,6 @@
 //! Resources inside a parent that is deleted and created again under the same name.
 //!
 //! Their reference to the parent does not change, so the change rule sees no difference, but they are lost with it.
-//!
-//! A *node* is a declared resource. `world` is the indexed plan request. `case` is the resource that is being planned.
 
 use super::case::DeclaredResource;
 use super::draft::PlanDraft;

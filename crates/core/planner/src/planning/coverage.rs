@@ -2,8 +2,6 @@
 //!
 //! They are written after the objects that they cover, and again when the plan adds one. These waits are not references,
 //! so no row records them.
-//!
-//! A *node* is a declared resource. A *patch* is a list of property changes. `world` is the indexed plan request.
 
 use super::case::DeclaredResource;
 use super::draft::PlanDraft;

@@ -2,8 +2,6 @@
 //!
 //! One is read while planning if its inputs are known and nothing that it depends on changes. A `Record` step then stores
 //! exactly the values that the plan was made with. Otherwise a `Read` step reads it during the apply.
-//!
-//! A *row* is the state's record of one resource. `case` is the resource that is being planned.
 
 use super::case::DeclaredResource;
 use super::cause::{cause_about, declaration_place};

@@ -1,10 +1,6 @@
 //! Plans one declared resource: a create, update, replacement, record or no-op.
 //!
-//! A *record* step changes only the resource's *row*, its entry in the state, and calls no provider.
-//!
-//! A *bag* is the declared properties, resolved as far as possible, and a *patch* is a list of property changes. A
-//! *deposed* object has been replaced, but not yet deleted. `self.world` is the indexed plan request. A *node* is a
-//! declared resource. `case` is the resource that is being planned.
+//! A *record* step changes only the resource's row, and calls no provider.
 
 use super::case::DeclaredResource;
 use super::cause::{cause_about, declaration_place, setting_links, unknown_refs};

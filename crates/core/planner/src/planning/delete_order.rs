@@ -2,10 +2,7 @@
 //! to. Otherwise rows are deleted in reverse order of declaration, and deposed objects after them (before them in a
 //! destroy).
 //!
-//! A *deposed* object has been replaced, but not yet deleted. The steps of a stack run in *waves*: writes, then
-//! deletes, then the cleanups of deposed objects. A *row* is the state's record of one resource. A *node* is a declared
-//! resource. An *open intent* is an earlier provider call whose outcome is unknown. `world` is the indexed plan
-//! request.
+//! The steps of a stack run in waves: writes, then deletes, then the cleanups of deposed objects.
 
 use super::cleanup::{CLEANUPS, deposed_id};
 use super::draft::{CleanupDraft, PlanDraft};

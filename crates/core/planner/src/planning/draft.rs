@@ -1,7 +1,4 @@
 //! A plan under construction. The other modules of `planning` add their steps to it.
-//!
-//! A *node* is the index of a declared resource, and a *row* is the state's record of a resource. A *base* is the
-//! revision of a row that a step was planned against. `world` is the indexed plan request.
 
 use super::consult::Consultation;
 use super::links::Links;

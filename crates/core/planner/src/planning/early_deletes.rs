@@ -6,8 +6,7 @@
 //! is in use. The ordering rules can conflict, so each wait has a [`WaitReason`]. If the waits form a cycle, one wait with
 //! the weakest reason in that cycle is dropped.
 //!
-//! The steps of a stack run in *waves*: each waits for all steps of the lower waves. A *late* step is one after the
-//! first wave. A *row* is the state's record of one resource. `world` is the indexed plan request.
+//! A *late* step is one after the first wave.
 
 use super::delete_order::topological_order;
 use super::edges::{Bond, bond};

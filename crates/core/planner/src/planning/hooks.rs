@@ -1,7 +1,6 @@
 //! Gives each step the hooks that it runs. They can depend on the whole plan, so this pass comes last.
 //!
-//! A *hook* is a job that a step runs besides its own change, such as a Helm `pre-upgrade` hook. A *row* is the state's
-//! record of one resource. `world` is the indexed plan request.
+//! A *hook* is a job that a step runs besides its own change, such as a Helm `pre-upgrade` hook.
 
 use super::request_index::{ReadResult, RequestIndex};
 use formwork_core_model::{

@@ -1,8 +1,5 @@
 //! Rejects secrets in identifying properties, because ids and labels are stored, listed and shown in
 //! plaintext, and in the strings of a target's configuration.
-//!
-//! A *node* is a declared resource. A *bag* is the resolved declared properties. `world` is the indexed plan request.
-//! `case` is the resource that is being planned.
 
 use super::case::DeclaredResource;
 use super::draft::PlanDraft;

@@ -1,7 +1,4 @@
 //! Plans a resource with `ignoreChanges`. The rule itself is [`IgnoredChanges`](crate::IgnoredChanges).
-//!
-//! A *row* is the state's record of one resource. A *node* is a declared resource. A *patch* is a list of property
-//! changes. `world` is the indexed plan request. `case` is the resource that is being planned.
 
 use super::case::DeclaredResource;
 use super::cause::declaration_place;

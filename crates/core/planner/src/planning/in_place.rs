@@ -3,8 +3,6 @@
 //! A rename keeps the object but gives it another native id. A type can do that if its updates may return another id
 //! ([`Replacement::Discovered`]) although it is never replaced ([`ImmutableRule::Refuse`]), and one of the properties
 //! that identify its objects ([`LookupRule::ByUnique`]) is not create-only.
-//!
-//! `case` is the resource that is being planned.
 
 use super::case::DeclaredResource;
 use super::draft::PlanDraft;

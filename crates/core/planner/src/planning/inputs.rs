@@ -1,7 +1,4 @@
 //! Builds a step's inputs: the declaration with references bound to rows and secrets in slots.
-//!
-//! A *slot* is a named place among the operation's secrets. A *row* is the state's record of one resource. `world` is
-//! the indexed plan request.
 
 use super::draft::Slots;
 use super::request_index::{Referent, RequestIndex};

@@ -1,6 +1,4 @@
 //! The dependencies between the resources of a request, by reference and by name.
-//!
-//! A *row* is the state's record of one resource. A *node* is a declared resource. `world` is the indexed plan request.
 
 use super::edges::Children;
 use super::request_index::{Referent, RequestIndex};

@@ -1,8 +1,7 @@
 //! Conceals the existing values of properties that a declaration makes secret, by replacing them with keyed digests.
 //!
-//! A read conceals only the values that its *row* (the state's record of the resource) has as secrets. An object that
-//! is being imported has no row yet, and a property that is only becoming secret is still in clear text in its row. A
-//! *node* is a declared resource. `world` is the indexed plan request.
+//! A read conceals only the values that its row has as secrets. An object that is being imported has no row yet, and a
+//! property that is only becoming secret is still in clear text in its row.
 
 use super::request_index::RequestIndex;
 use crate::moves::in_clear;

@@ -1,6 +1,4 @@
 //! Builds a plan from a request.
-//!
-//! A *node* is a declared resource. `world` is the indexed plan request.
 
 use super::ambiguity::reject_possible_renames;
 use super::coverage::order_covering_last;

@@ -1,8 +1,4 @@
 //! Plans a resource in which a value becomes secret, or ceases to be.
-//!
-//! Such a change of secrecy is called *marking*. The state has a secret only as a keyed *digest*. A *node* is a
-//! declared resource. A *bag* is the resolved declared properties. A *patch* is a list of property changes. `world` is
-//! the indexed plan request. `case` is the resource that is being planned.
 
 use super::case::DeclaredResource;
 use super::consult::ReferenceValues;

@@ -8,9 +8,6 @@
 //!
 //! Only an alias can claim a row whose object would otherwise stay. A rule that matches several rows claims none. Where the
 //! labels and the names allow two readings, `ambiguity.rs` rejects the plan.
-//!
-//! A *row* is the state's record of one resource. A *node* is a declared resource. An *open intent* is an earlier
-//! provider call whose outcome is unknown. `world` is the indexed plan request.
 
 use super::ambiguity::Parting;
 use super::in_place::name_paths;

@@ -1,7 +1,4 @@
 //! The step that moves a row to another stack or target. It calls no provider, and the row's other steps follow it.
-//!
-//! A *row* is the state's record of one resource. A *node* is a declared resource. `world` is the indexed plan request.
-//! `case` is the resource that is being planned.
 
 use super::case::DeclaredResource;
 use super::cause::cause_about;

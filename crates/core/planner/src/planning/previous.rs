@@ -1,7 +1,6 @@
 //! Rejects an object that lacks a previous value or a required property.
 //!
-//! A declaration can ask to keep the *previous* value of a property: the one that was last sent. `world` is the indexed
-//! plan request. `case` is the resource that is being planned.
+//! A declaration can ask to keep the *previous* value of a property: the one that was last sent.
 
 use super::case::DeclaredResource;
 use super::cause::declaration_place;

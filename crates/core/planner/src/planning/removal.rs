@@ -1,8 +1,7 @@
-//! Plans the removal of *rows* (the state's records of resources) that are not declared. The object is deleted, or the
-//! row is only *forgotten* and the object left alone.
+//! Plans the removal of rows that are not declared. The object is deleted, or the row is only *forgotten* and the
+//! object left alone.
 //!
-//! Also plans the steps that resolve *open intents*: calls of earlier operations whose outcome is unknown. A *node* is
-//! a declared resource. `world` is the indexed plan request.
+//! Also plans the steps that resolve open intents.
 
 use super::case::baseline;
 use super::cleanup::DELETES;

@@ -1,6 +1,4 @@
 //! Warns of likely renames, where the plan deletes one resource and creates another with the same name.
-//!
-//! A *row* is the state's record of one resource. A *node* is a declared resource. `world` is the indexed plan request.
 
 use super::cause::declaration_place;
 use super::draft::PlanDraft;

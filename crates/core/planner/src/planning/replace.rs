@@ -1,8 +1,4 @@
 //! Plans the replacement of an object, either create-first with a final cleanup, or delete-first.
-//!
-//! A *row* is the state's record of one resource. A *node* is a declared resource. An *open intent* is an earlier
-//! provider call whose outcome is unknown. A *bag* is the resolved declared properties. A *patch* is a list of property
-//! changes. `world` is the indexed plan request. `case` is the resource that is being planned.
 
 use super::case::DeclaredResource;
 use super::cause::{declaration_place, link};

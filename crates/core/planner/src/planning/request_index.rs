@@ -1,9 +1,8 @@
 //! Indexes a plan request: numbers the declared resources and the rows, and matches them with each other.
 //!
-//! A *node* is a declared resource, a *row* is the state's record of a resource, and a *kind* is the index of a type.
+//! A *kind* is the index of a type.
 //!
-//! A *tombstone* is the row of a deleted resource. A *parting* is a declaration that matching by name has separated
-//! from the row with its label. `world` is the indexed plan request.
+//! A *tombstone* is the row of a deleted resource.
 
 use super::ambiguity::Parting;
 use super::matching::UncheckedMove;

@@ -1,6 +1,4 @@
 //! Replacing an object because the user asks for it, whether or not anything changed.
-//!
-//! A *patch* is a list of property changes. `case` is the resource that is being planned.
 
 use super::case::DeclaredResource;
 use super::cause::declaration_place;

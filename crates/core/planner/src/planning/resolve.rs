@@ -1,8 +1,7 @@
 //! Resolves a declaration's values as far as they are known at plan time.
 //!
-//! A secret resolves to its keyed *digest*. `answered` is an object's latest properties from its provider. A resource
-//! is *settled* if the plan leaves its properties as they are. A *row* is the state's record of one resource. A *node*
-//! is a declared resource. `world` is the indexed plan request.
+//! A secret resolves to its digest. `answered` is an object's latest properties from its provider. A resource is
+//! *settled* if the plan leaves its properties as they are.
 
 mod computed;
 mod dangling;

@@ -1,6 +1,4 @@
 //! The steps of a state edit that rewrites objects. They have no declaration, and call no provider.
-//!
-//! A *row* is the state's record of one resource.
 
 use super::draft::blank_step;
 use crate::graph::narrow;

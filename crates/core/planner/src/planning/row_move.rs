@@ -1,6 +1,4 @@
 //! The plan that gives one row another stack or label, without a declaration. It has one step and calls no provider.
-//!
-//! A *row* is the state's record of one resource.
 
 use super::draft::blank_step;
 use formwork_core_model::{

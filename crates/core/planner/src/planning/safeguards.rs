@@ -1,7 +1,6 @@
 //! The deletion policy that a delete or a replacement obeys: the stricter of the stored and the declared one.
 //!
-//! A *safeguard* is the policy `protect` or `retain`. A *row* is the state's record of one resource. A *node* is a
-//! declared resource. `world` is the indexed plan request.
+//! A *safeguard* is the policy `protect` or `retain`.
 
 use super::case::DeclaredResource;
 use super::declare::existing;

@@ -1,8 +1,6 @@
 //! Recognises a list whose labels are positions, and to which an edit only adds items or from which it only removes some.
 //!
 //! Such labels say nothing about an object, so they suggest no other reading than the names do.
-//!
-//! A *row* is the state's record of one resource. A *node* is a declared resource.
 
 use super::ambiguity::Parting;
 use super::matching::MatchValue;

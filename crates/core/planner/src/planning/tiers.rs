@@ -3,8 +3,6 @@
 //!
 //! These waits are only a convention of the target, so they come last, and one that would close a cycle is dropped. A write
 //! [only follows](formwork_core_model::Plan::only_follows) an earlier write; a delete needs the steps that it waits for to succeed.
-//!
-//! A *row* is the state's record of one resource. `world` is the indexed plan request.
 
 use super::delete_order::topological_order;
 use super::early_deletes::{awaited, renumbered};

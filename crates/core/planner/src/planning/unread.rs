@@ -1,6 +1,4 @@
 //! Warns of a declared value that can be neither read nor changed, and that an existing object was never sent.
-//!
-//! `case` is the resource that is being planned.
 
 use super::case::DeclaredResource;
 use super::cause::declaration_place;

@@ -2,9 +2,7 @@
 //!
 //! The rules in `rules/` are written once against these traits. A backend only stores and finds records.
 //!
-//! A *row* is the state's record of one resource, and a *tombstone* is the row of a deleted one. A *slot* holds one
-//! encrypted secret. *Objects* are JSON documents with unique keys and links, and an *effect* is the stored outcome of
-//! a job on them.
+//! An *effect* is the stored outcome of a job on objects.
 
 use crate::{
     AuditRecord, FoundEntry, HistoryEntry, HistoryKey, Link, ListQuery, OwnedObject, Page, Referrer,

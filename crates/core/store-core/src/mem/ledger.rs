@@ -1,8 +1,7 @@
 //! Leases, operations and rows in memory.
 //!
-//! This implements the table traits of [`backend`](crate::backend), which document each method. A *lease* is an
-//! operation's lock, a *row* is the state's record of one resource, and a *slot* holds one encrypted secret.
-//! `under(key, least)` lists the entries of a table whose compound key begins with `key`.
+//! This implements the table traits of [`backend`](crate::backend), which document each method. `under(key, least)`
+//! lists the entries of a table whose compound key begins with `key`.
 
 use super::MemTables;
 use super::state::NumberedOperation;

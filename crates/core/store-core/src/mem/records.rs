@@ -1,7 +1,6 @@
 //! Objects, events and audit in memory.
 //!
-//! This implements the table traits of [`backend`](crate::backend), which document each method. An *object* is a JSON
-//! document with unique keys and links to other objects.
+//! This implements the table traits of [`backend`](crate::backend), which document each method.
 
 use super::MemTables;
 use super::ledger::{DuplicateKey, page};

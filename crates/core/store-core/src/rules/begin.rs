@@ -1,5 +1,5 @@
-//! Begins an operation: checks that its locks are free and that the rows (state entries) which its plan is based on are
-//! unchanged, takes its leases, and stores everything that it starts with.
+//! Begins an operation: checks that its locks are free and that the rows which its plan is based on are unchanged,
+//! takes its leases, and stores everything that it starts with.
 
 use super::{commit, lease, objects, rows};
 use crate::backend::{RowHead, StoreResult, Tables};

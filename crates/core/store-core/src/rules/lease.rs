@@ -1,7 +1,6 @@
 //! Leases: which operation may write for a stack or a target, and until when.
 //!
-//! A lease has a *fence*, a number that rises whenever the lease changes its holder. A write that carries an older
-//! fence is rejected, so a process that has lost its lease stores nothing.
+//! A write that carries an older fence is rejected, so a process that has lost its lease stores nothing.
 
 use crate::backend::{Holder, Lease, StoreResult, Tables};
 use crate::locks::{is_temporary, own_lease};

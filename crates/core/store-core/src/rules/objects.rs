@@ -1,7 +1,4 @@
 //! Objects of in-process types: versions, unique keys, links.
-//!
-//! An *object* here is a JSON document in the store. An *in-process type* is a resource type whose objects Formwork
-//! keeps itself.
 
 use crate::backend::{StoreResult, Tables};
 use crate::{

@@ -1,6 +1,4 @@
 //! Writes ledger rows, with their revisions, references and observations.
-//!
-//! The *ledger* is Formwork's state, and a *row* is its record of one resource.
 
 use crate::backend::{RowHead, RowPlacement, StoreResult, Tables, is_going};
 use crate::{Claim, LeaseGuard, Lock, ObservationWrite, OwnedObject, StoreError, TargetAccess};

@@ -1,7 +1,6 @@
 //! The ledger's rows in SQL.
 //!
-//! A *row* is the record of one resource in the *ledger*, which is Formwork's state. A *slot* holds one of its
-//! encrypted secrets. The trait [`RowTables`] documents each query.
+//! The trait [`RowTables`] documents each query.
 
 use super::blobs::{Sharing, is_packed};
 use super::{SqlRow, SqlTables, decode, params, unseal};

@@ -1,7 +1,7 @@
 //! Leases and operations in SQL.
 //!
-//! A *lease* is an operation's lock on a stack or a target, and its *fence* rises with each new holder. A *slot* holds
-//! one encrypted secret. The traits [`LeaseTables`] and [`OperationTables`] document each query.
+//! A *lease* is an operation's lock on a stack or a target, and its *fence* rises with each new holder. The traits
+//! [`LeaseTables`] and [`OperationTables`] document each query.
 
 use super::blobs::Sharing;
 use super::{SqlRow, SqlTables, decode, encode, params, unseal};

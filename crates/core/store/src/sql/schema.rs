@@ -1,6 +1,4 @@
 //! The tables in SQL and their versions.
-//!
-//! A *format* is a version of the schema. A *row* is the state's record of one resource.
 
 use super::{SqlTables, SqlTx, decode, params};
 use crate::{HistoryEntry, HistoryKey, StoreError};

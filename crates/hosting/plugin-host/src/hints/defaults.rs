@@ -1,7 +1,7 @@
 //! The hints for plugins that declare none: builds of LOCAL, K8S and POSTGRES from before the hints, and providers.
 //!
 //! A hint tells the core something that is specific to a plugin, such as which properties hold file contents, or which
-//! settings of a target name a part of the server's machine (a *host setting*).
+//! settings of a target are host settings.
 //!
 //! The defaults also apply if such a plugin is broken, disabled or missing, since its targets and resources may still
 //! be in the state.

@@ -1,5 +1,5 @@
 //! Collects the hints that plugins declare in their schemas and manifests: facts that the core needs about a plugin,
-//! such as which settings of a target name a part of the server's machine (*host settings*).
+//! such as its host settings.
 
 mod defaults;
 

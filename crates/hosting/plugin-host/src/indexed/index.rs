@@ -1,5 +1,4 @@
-//! The files that describe an indexed plugin: one that is generated for a Terraform provider, and whose thousands of
-//! types are read one at a time. A *descriptor* is the evaluated schema of one type.
+//! The files that describe an indexed plugin, whose thousands of types are read one at a time.
 //!
 //! | File | Content | Read |
 //! |---|---|---|

@@ -1,5 +1,4 @@
-//! One Pkl evaluator for the schemas of several plugins. It checks an *extract*: source code that Formwork generates
-//! from existing resources.
+//! One Pkl evaluator for the schemas of several plugins. It checks an extract.
 
 use super::{MEMORY, PackageSource, SchemaDependencies, TIME, project};
 use crate::pkl::directory_uri;

@@ -1,5 +1,5 @@
-//! Loads an indexed plugin, and looks up its types. Such a plugin is generated for a Terraform provider, is run by a
-//! *server* in Formwork's own program, and may be installed in several versions.
+//! Loads an indexed plugin, and looks up its types. Such a plugin is run by a *server* in Formwork's own program, and
+//! may be installed in several versions.
 
 use super::{Plugin, Plugins, launch};
 use crate::error::{Fault, InstallError};

@@ -1,4 +1,4 @@
-//! The input and result of an extract, which writes existing resources as a forma (a Pkl file of declarations).
+//! The input and result of an extract, which writes existing resources as a forma.
 
 use super::{ClassShape, Observed};
 use crate::{Safeguards, platform};

@@ -1,4 +1,4 @@
-//! The interface through which `control` writes an extract: existing resources as a forma (a Pkl file of declarations).
+//! The interface through which `control` writes an extract: existing resources as a forma.
 
 use super::{ExtractRequest, Extracted, FoundResource, PackageShapes, Report, ResourceDescriptor};
 use formwork_core_model::{Json, Parent, ProjectId, TypeName};

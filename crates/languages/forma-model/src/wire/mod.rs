@@ -1,5 +1,5 @@
-//! Reads the wire format: an evaluated forma (a Pkl file of declarations) as the JSON that the CLI sends to the server.
-//! It has the same content, without source locations.
+//! Reads the wire format: an evaluated forma as the JSON that the CLI sends to the server. It has the same content,
+//! without source locations.
 
 mod places;
 mod write;

@@ -1,4 +1,4 @@
-//! Verifies that a forma (a Pkl file of declarations) that was edited to match drift has exactly the intended changes.
+//! Verifies that a forma that was edited to match drift has exactly the intended changes.
 
 use crate::{Forma, Resource};
 use formwork_absorb::{Change, Obstacle, difference};

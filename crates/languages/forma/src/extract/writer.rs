@@ -1,5 +1,4 @@
-//! The implementation of [`ExtractWriter`] that the CLI gives to `control`. An extract is a set of existing resources,
-//! written as declarations.
+//! The implementation of [`ExtractWriter`] that the CLI gives to `control`.
 
 use super::write::{self, ExtractRequest, Extracted, FoundResource, PackageShapes, Parents, Report};
 use super::{ExtractWriter, ResourceDescriptor, platform};

@@ -1,6 +1,4 @@
 //! Validates a forma as a whole, as far as possible without the stored state or the live objects.
-//!
-//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::{ResourceHead, Walk};
 use crate::library::RandomValues;

@@ -1,5 +1,5 @@
-//! Reflection on the Pkl classes in a forma (a file of declarations), cached for each class. A class's plan lists the
-//! fields that are sent to the provider; `@formae` computes it.
+//! Reflection on the Pkl classes in a forma, cached for each class. A class's plan lists the fields that are sent to
+//! the provider; `@formae` computes it.
 
 use super::Stop;
 use crate::TypeSchema;

@@ -1,6 +1,4 @@
 //! The order in which a forma is read, and the dispatch on each item that it lists.
-//!
-//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::classes::{ClassRole, Classes, text};
 use super::hints::{DOCUMENT_MARK, Hints, WATCHED};

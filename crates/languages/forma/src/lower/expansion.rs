@@ -1,7 +1,4 @@
-//! Reads the sources of a forma, and has the host expand each into resources. A source is one entry that stands for
-//! many resources, such as a Helm chart.
-//!
-//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
+//! Reads the sources of a forma, and has the host expand each into resources.
 
 use super::classes::text;
 use super::shared::Member;

@@ -4,8 +4,6 @@
 //! string operation sees the frame and not the value. An operation that destroys a frame, or cannot have the intended
 //! effect, fails where it is called. Operations that leave the encoding recognisable, such as renderers, are found in
 //! the final value, since their result may still be parsed again.
-//!
-//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::Walk;
 use formwork_core_model::{Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Part, Path, Span};

@@ -1,6 +1,4 @@
 //! Reads a resource's `dependsOn` and `ignoreChanges`.
-//!
-//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::classes::{ClassRole, text};
 use super::options::OPTIONS;

@@ -2,6 +2,10 @@
 //!
 //! Values are read from the running evaluation, not from rendered output, so that each keeps its source location. Keys,
 //! transformations and schemas are computed by `@formae`, once for each class.
+//!
+//! # Terms
+//!
+//! - `Walk` is the pass that reads an evaluated forma and checks it. The submodules add its methods.
 
 mod check;
 mod classes;

@@ -1,6 +1,4 @@
 //! Reads the settings that are for Formwork rather than a provider: safeguards, imports and outputs.
-//!
-//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::values::{Lowered, ValueLocation, object};
 use super::{Stop, Walk, children, node};

@@ -1,6 +1,4 @@
 //! Reads a `formae.Resolvable` as a reference.
-//!
-//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::{Stop, Walk};
 use formwork_core_model::{DiagnosticCode, Ref, Span};

@@ -1,6 +1,4 @@
 //! Converts evaluation errors to diagnostics, located where the author can fix them.
-//!
-//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::hints::by_detail;
 use super::thrown::Thrown;

@@ -1,6 +1,4 @@
 //! Reads resources in two passes: first the type, label, stack and target of each, then the properties.
-//!
-//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::classes::text;
 use super::options::{OPTIONS, ResourceOptions};

@@ -1,7 +1,5 @@
 //! Merges the objects that several sources need, such as the namespace of two Helm charts, into one resource for each
-//! stack. A source is an entry that expands to many resources.
-//!
-//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
+//! stack.
 
 use super::Walk;
 use crate::{Forma, Resource};

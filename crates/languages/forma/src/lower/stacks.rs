@@ -1,6 +1,4 @@
 //! Reads stacks and named policies.
-//!
-//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::classes::text;
 use super::{Stop, Walk, children, node};

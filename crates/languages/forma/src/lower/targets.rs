@@ -1,6 +1,4 @@
 //! Reads targets in two passes, because their configurations may refer to resources.
-//!
-//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::classes::text;
 use super::values::ValueLocation;

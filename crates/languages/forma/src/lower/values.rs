@@ -1,6 +1,4 @@
 //! Lowers Pkl values: converts them to the form that is sent to providers, each with its source location.
-//!
-//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::classes::{ClassPlan, ClassRole, Shaping, text};
 use super::{Stop, Walk};

@@ -1,7 +1,7 @@
 //! Keeps secret variables out of the settings that say which source to render, such as a chart's URL.
 //!
-//! A source is an entry that expands to many resources. Rendering it passes those settings to programs and writes them
-//! to the lock file. So they are first compared with an evaluation that has stand-ins (dummy values) for the secrets.
+//! Rendering a source passes those settings to programs and writes them to the lock file. So they are first compared
+//! with an evaluation that has stand-ins for the secrets.
 
 use super::replay::Shared;
 use formwork_core_model::{Diagnostic, DiagnosticCode, Expr, Json, Path};

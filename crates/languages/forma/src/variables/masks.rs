@@ -1,6 +1,6 @@
 //! Masks the parts of errors, warnings and traces that depend on secret variables.
 //!
-//! A word is shown only if the evaluation with stand-ins (dummy values for the secrets) has it too.
+//! A word is shown only if the evaluation with stand-ins has it too.
 
 use crate::detail_of;
 use formwork_core_model::{Diagnostic, DiagnosticDetail, Diagnostics, Path};

@@ -1,4 +1,8 @@
 //! A forma's input variables: the reasons that they are invalid, and the protection of secret ones.
+//!
+//! # Terms
+//!
+//! - A *stand-in* is a dummy value for a secret variable.
 
 mod findings;
 mod held;

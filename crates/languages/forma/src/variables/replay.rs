@@ -1,5 +1,4 @@
-//! Replays the reads of the real evaluation in one with stand-ins (dummy values for secret variables), so that only
-//! the secrets differ.
+//! Replays the reads of the real evaluation in one with stand-ins, so that only the secrets differ.
 
 use pkl_core::host::{Listed, ReadError, Resource, ResourceReader};
 use std::collections::HashMap;

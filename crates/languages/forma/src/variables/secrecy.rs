@@ -1,8 +1,8 @@
-//! Evaluates a forma (a Pkl file of declarations) so that nothing that depends on a secret variable is shown or stored.
+//! Evaluates a forma so that nothing that depends on a secret variable is shown or stored.
 //!
 //! In Pkl a secret is an ordinary value, so that constraints and functions work. To find what depends on it, the forma
-//! is evaluated again with a stand-in (a dummy value) for each secret and the same answers to all reads. A value that
-//! differs becomes a secret, a label that differs is an error, and a message that differs is masked.
+//! is evaluated again with a stand-in for each secret and the same answers to all reads. A value that differs becomes a
+//! secret, a label that differs is an error, and a message that differs is masked.
 
 use super::findings::findings;
 use super::held::Holding;

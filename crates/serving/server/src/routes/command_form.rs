@@ -1,5 +1,5 @@
 //! `POST /commands` as `multipart/form-data`, which is how the clients of formae, a compatible tool, send it. The part
-//! `file` holds the forma: an evaluated Pkl configuration, as JSON.
+//! `file` holds the evaluated forma, as JSON.
 
 use super::{BodyReader, RouteResult, formae, json};
 use crate::app::App;

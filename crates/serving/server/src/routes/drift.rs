@@ -1,5 +1,5 @@
 //! `/drift`, `/formations/{formation_id}/drift` and `/stacks/{stack}/drift`: report the objects that were changed
-//! outside Formwork. A formation is a deployed template.
+//! outside Formwork.
 
 use super::formae::PROJECT;
 use super::{Id, RouteResult, json};

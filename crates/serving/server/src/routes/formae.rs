@@ -1,6 +1,6 @@
 //! `/commands`, `/extract`, `/admin/discover`: the routes of the forma workflow.
 //!
-//! A *forma* is a Pkl file that declares stacks, targets and resources. Clients evaluate it and send it as JSON.
+//! Clients evaluate a forma and send it as JSON.
 
 use super::{BodyReader, RouteResult, command_form, detached, json, large_answer};
 use crate::app::App;

@@ -1,6 +1,4 @@
 //! `/formations`: the routes of the template workflow.
-//!
-//! A *formation* is one named deployment of a *template*, which is a YAML or JSON document.
 
 use super::formae::PROVIDERS;
 use super::{BodyReader, Id, RouteResult, detached, json, page};

@@ -1,4 +1,4 @@
-//! `/lookups`: reads a data source or a stack's outputs for a forma (a Pkl configuration) that is being evaluated.
+//! `/lookups`: reads a data source or a stack's outputs for a forma that is being evaluated.
 
 use super::{BodyReader, RouteResult, detached, json};
 use crate::app::App;

@@ -1,5 +1,5 @@
-//! Adds to the responses of a resource's own routes the formation that manages it, and a warning if the request
-//! changed it outside that formation. A formation is a deployed template.
+//! Adds to the responses of a resource's own routes the formation that manages it, and a warning if the request changed
+//! it outside that formation.
 
 use super::{RouteResult, json};
 use crate::app::App;

@@ -1,4 +1,4 @@
-//! `/plans`: show, check or apply a saved plan of a formation (a deployed template), by its hash.
+//! `/plans`: show, check or apply a saved plan of a formation, by its hash.
 
 use super::formations::{WAIT, deployed};
 use super::{BodyReader, Id, RouteResult, detached, json};

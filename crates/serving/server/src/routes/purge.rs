@@ -1,5 +1,4 @@
-//! `/formations/purge-secret-outputs`: lets an admin remove credentials from the stored outputs of formations (deployed
-//! templates).
+//! `/formations/purge-secret-outputs`: lets an admin remove credentials from the stored outputs of formations.
 
 use super::{RouteResult, detached, json};
 use crate::app::App;

@@ -1,6 +1,6 @@
 //! The routes of the platform's types, generated from the platform's route table. Each type checks request bodies by
 //! the same rules as templates. The types are agents, tools, webhooks and so on. A response is *marked* with the
-//! formation (deployed template) that owns the object, if there is one.
+//! formation that owns the object, if there is one.
 
 use super::marks::{RequestEffect, marked, marked_empty, owner};
 use super::{BodyReader, RouteResult, detached, json, page};

@@ -1,5 +1,5 @@
-//! `/extract/terraform` generates a forma (a Pkl configuration) that declares the objects of a Terraform state.
-//! `/export/terraform` turns a stack into a Terraform configuration and state.
+//! `/extract/terraform` generates a forma that declares the objects of a Terraform state. `/export/terraform` turns a
+//! stack into a Terraform configuration and state.
 
 use super::formae::{PROJECT, extracted};
 use super::{BodyReader, RouteResult, detached, json};

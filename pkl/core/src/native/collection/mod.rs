@@ -1,5 +1,5 @@
-//! The members that `List` and `Set` share, and their helpers. Each native (a library member written in Rust) is
-//! registered for both classes, and returns collections of the receiver's kind.
+//! The members that `List` and `Set` share, and their helpers. Each native is registered for both classes, and returns
+//! collections of the receiver's kind.
 
 pub(super) mod access;
 pub(super) mod fold;

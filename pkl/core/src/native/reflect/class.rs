@@ -1,5 +1,5 @@
-//! The members of `pkl:reflect`'s mirrors of classes and type aliases. A mirror is an object that describes a
-//! declaration; a hollow one gets its slots only when they are needed.
+//! The members of `pkl:reflect`'s mirrors of classes and type aliases. A hollow mirror gets its slots only when they
+//! are needed.
 
 use pkl_parser::Symbol;
 use pkl_parser::ast::ModifierKind;

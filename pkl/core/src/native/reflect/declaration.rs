@@ -1,5 +1,5 @@
 //! The members that all `pkl:reflect` mirrors of declarations share: location, doc comment, annotations, modifiers and
-//! name. A mirror is an object that describes a declaration.
+//! name.
 
 use pkl_parser::ast::{self, Annotation, DocComment, ModifierKind, ModifierSet};
 use pkl_parser::{Span, Symbol};

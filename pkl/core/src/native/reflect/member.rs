@@ -1,5 +1,4 @@
-//! The members of `pkl:reflect`'s mirrors of properties, methods and parameters. A mirror is an object that describes a
-//! declaration.
+//! The members of `pkl:reflect`'s mirrors of properties, methods and parameters.
 
 use pkl_parser::Symbol;
 use pkl_parser::ast::{PropertyId, Variance};

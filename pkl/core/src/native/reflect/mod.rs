@@ -1,8 +1,8 @@
 //! `pkl:reflect`: mirrors of what programs declare.
 //!
-//! A mirror is an object of a class of that module. Its properties are `external`: they are computed, by the
-//! natives here, when they are first read, so that a mirror costs little until somebody looks into it.
-//! Everything has one mirror in an evaluation, which makes mirrors of the same thing equal at once.
+//! A mirror describes a declaration, and is an object of a class of that module. Its properties are `external`: they
+//! are computed, by the natives here, when they are first read, so that a mirror costs little until somebody looks into
+//! it. Everything has one mirror in an evaluation, which makes mirrors of the same thing equal at once.
 //!
 //! A schema has thousands of properties, and of most only name, doc comment and annotations are asked for, once. Their
 //! mirrors begin *hollow*, without slots, and get them when more than that is read, or when their members are listed.

@@ -1,5 +1,4 @@
-//! The top-level functions of `pkl:reflect`, and the members of its mirrors of modules. A mirror is an object that
-//! describes a declaration.
+//! The top-level functions of `pkl:reflect`, and the members of its mirrors of modules.
 
 use super::super::{Table, args};
 use super::{Mirror, by_name, mirror, reflected, types};

@@ -1,6 +1,4 @@
 //! Rejects a delete of a marked object, or a delete that would cascade to one.
-//!
-//! A *mark* is a label or annotation that asks tools to keep an object in the cluster.
 
 use super::listing::{Kinds, Listable, search};
 use super::owners::{Owners, VOLUME, read_group};

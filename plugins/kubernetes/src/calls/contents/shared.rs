@@ -1,7 +1,7 @@
 //! Decides whether a namespace stays although a resource of it is deleted. A plan and the delete itself both ask here.
 //!
-//! Several resources can share a namespace through `createNamespace`. The one that created it is its *owner*, and those
-//! that found it there are its *users*.
+//! Several resources can share a namespace through `createNamespace`. The one that created it is its *owner*, and the
+//! others are its users.
 
 use super::listing::{Kinds, search};
 use super::{Key, named, use_of};

@@ -1,7 +1,6 @@
-//! Creates, reads, updates and deletes the *phases* of a Helm release.
+//! Creates, reads, updates and deletes the phases of a Helm release.
 //!
-//! A phase is a resource that runs a release's hooks: one comes before the release's objects, and one after them. A
-//! write only saves a [`Record`] of the work to do. Polls do the work, so that a hook survives a restart.
+//! A write only saves a [`Record`] of the work to do. Polls do the work, so that a hook survives a restart.
 
 mod earlier;
 mod generated;

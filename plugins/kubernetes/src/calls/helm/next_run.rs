@@ -1,5 +1,5 @@
-//! Decides which hooks run when a phase (the resource that runs a release's hooks) is written. Its dry run decides in
-//! the same way, so that the plan can name them.
+//! Decides which hooks run when a phase is written. Its dry run decides in the same way, so that the plan can name
+//! them.
 
 use super::TAKE_OVER;
 use super::record::{Record, Run};

@@ -1,5 +1,5 @@
-//! The Secret in which a phase (the resource that runs a release's hooks) stores its hooks and their progress. They are
-//! stored in the cluster because a delete and a poll are sent no properties.
+//! The Secret in which a phase stores its hooks and their progress. They are stored in the cluster because a delete and
+//! a poll are sent no properties.
 
 use super::identity_of;
 use crate::calls::wait::now;

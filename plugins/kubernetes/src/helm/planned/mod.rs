@@ -1,5 +1,5 @@
-//! Lists the Helm hooks that each step of a plan will run. Hooks belong to *phases*: the two resources that are applied
-//! before and after a release's objects. No I/O: the facts of the cluster come from a dry run or a read.
+//! Lists the Helm hooks that each step of a plan will run. Hooks belong to phases. No I/O: the facts of the cluster
+//! come from a dry run or a read.
 
 mod staying;
 #[cfg(test)]

@@ -1,7 +1,6 @@
 //! The program's connections to a proxy. It makes one for each instance of a provider that it would have started.
 //!
-//! The *program* is `tofu` or `terraform`. The proxy answers some gRPC calls itself, and forwards the others to a
-//! provider.
+//! The proxy answers some gRPC calls itself, and forwards the others to a provider.
 
 use super::processes::{Processes, RunningProvider, digest};
 use super::schemas::Schemas;

@@ -1,4 +1,4 @@
-//! Scores an agent's answers in an eval (a test on a dataset), and aggregates the scores of a run. No I/O.
+//! Scores an agent's answers in an eval, and aggregates the scores of a run. No I/O.
 //!
 //! A judge is a model that grades an answer.
 

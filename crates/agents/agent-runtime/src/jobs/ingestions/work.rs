@@ -1,6 +1,6 @@
 //! Runs one attempt at turning a document's file into text.
 //!
-//! The worker holds a lease, an exclusive claim on the document. A converter is a tool or agent that extracts text.
+//! The worker holds a lease on the document.
 
 use super::converter;
 use crate::ingestion::{self, Attempt, Chunking, Converted, Pages, Plan};

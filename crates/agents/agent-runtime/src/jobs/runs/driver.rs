@@ -1,7 +1,6 @@
 //! Drives a claimed run: executes the tasks of its [`Progress`] and stores it before and after each side effect.
 //!
-//! A run is one execution of an orchestration, which is a graph of nodes. A task is one node to execute, and the lease
-//! is this process's exclusive claim on the run. A pure node has no effect outside the run.
+//! A task is one node to execute. A pure node has no effect outside the run.
 
 use super::graph::Graph;
 use super::nodes::{Effects, Execution};

@@ -1,7 +1,6 @@
 //! Makes one attempt at the action of a workflow task's state, as the caller who last moved the task.
 //!
-//! The action calls an agent or a tool, or starts an orchestration run. A task's `standing` is its stored workflow
-//! state.
+//! The action calls an agent or a tool, or starts an orchestration run.
 
 use crate::generation::{self, ApprovalProgress, Outcome, Request};
 use crate::jobs::{ask, authorise_work, call_tool, needs_client, runs};

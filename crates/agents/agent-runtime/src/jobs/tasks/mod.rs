@@ -4,7 +4,7 @@
 //! result and takes the next transition in one transaction.
 //!
 //! A task moves through the states of a workflow. It stalls if it stays in one state beyond that state's time limit.
-//! Its `standing` is its stored workflow state, and the lease is this process's exclusive claim on it.
+//! Its `standing` is its stored workflow state.
 
 mod dispatch;
 mod moves;

@@ -1,7 +1,6 @@
 //! Stores the outcome of an attempt at a workflow task's action, and takes the transition that follows from it.
 //!
-//! A task's `standing` is its stored workflow state. The action is the agent, tool or orchestration that its state
-//! runs.
+//! The action is the agent, tool or orchestration that a task's state runs.
 
 use super::dispatch::{Step, data, mapped};
 use super::moves;

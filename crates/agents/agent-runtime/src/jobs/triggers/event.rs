@@ -1,4 +1,4 @@
-//! The permission and quota checks for a firing (one activation of a trigger) that an event has caused.
+//! The permission and quota checks for a firing that an event has caused.
 
 use super::types::HeldEvent;
 use crate::{Caller, Error, Record, Result, Runtime, usage};

@@ -1,4 +1,4 @@
-//! Runs a firing, which is one activation of a trigger, with the permissions of the trigger's creator.
+//! Runs a firing with the permissions of the trigger's creator.
 //!
 //! A trigger's target is the agent, tool, orchestration or eval that it starts. The lease is this process's exclusive
 //! claim on the firing.

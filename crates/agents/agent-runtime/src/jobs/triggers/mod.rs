@@ -1,7 +1,6 @@
 //! Fires triggers from API requests, signed webhook requests and schedules.
 //!
-//! A firing is the queued record of one activation. The platform creates the firings for events, and [`firing`] runs
-//! them all.
+//! The platform creates the firings for events, and [`firing`] runs them all.
 
 mod event;
 mod firing;

@@ -1,6 +1,4 @@
 //! Triggers and firings as the runtime reads them. Their `input` may hold secrets, and is not part of these types.
-//!
-//! A firing is one activation of a trigger. The system part of a record holds the fields that only the server writes.
 
 use crate::{Record, Result, Runtime};
 use formwork_model::{ActorId, Json};

@@ -1,8 +1,7 @@
 //! Documents whose text comes from an uploaded file. The agent runtime extracts it; these functions keep the
 //! document, its file, its chunks and its queue entry in step.
 //!
-//! A stored document has its user's `properties`, and a *system part*: the map `system`, with the platform's own
-//! bookkeeping. A *sealed* property is an encrypted secret, and `key` is the installation's encryption key.
+//! A stored document has its user's `properties`, and a system part. `key` is the installation's encryption key.
 
 use super::{CONTENT, FILE_ID, chunks, config_of, file, text_of, write_chunks};
 use crate::automation::queue::{self, Kind};

@@ -1,6 +1,4 @@
 //! Chooses a target for each provider configuration, which a Terraform state names but does not describe.
-//!
-//! A *target* is Formwork's provider configuration: an address and credentials.
 
 use super::providers::Providers;
 use super::root::Root;

@@ -1,7 +1,6 @@
 //! Resolves a formula as far as its operands are known at plan time.
 //!
-//! A *formula* is a computation, such as `split`, on references and secrets. A secret is known here only by its keyed
-//! *digest*. A *node* is a declared resource. `world` is the indexed plan request.
+//! A *formula* is a computation, such as `split`, on references and secrets. A secret is known here only by its digest.
 
 use super::foreseen::{Prediction, property};
 use super::{RefValue, Resolver, descend, subtree};

@@ -1,8 +1,6 @@
 //! Rejects a reference to an element or a member that its resource is known to lack.
 //!
 //! A whole property may be missing because no response has it, so only a part of one that is there counts.
-//!
-//! A *row* is the state's record of one resource. A *node* is a declared resource. `world` is the indexed plan request.
 
 use super::foreseen::{Prediction, property};
 use super::{RefValue, Resolver, descend, subtree};

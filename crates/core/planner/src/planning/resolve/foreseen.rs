@@ -1,7 +1,6 @@
 //! Resolves references from providers' opinions, and records the sources of the secrets in a question.
 //!
-//! An *opinion* is a provider's answer to a *question*: its own plan for one resource, or the values of a data source.
-//! A *row* is the state's record of one resource. A *node* is a declared resource. `world` is the indexed plan request.
+//! A *question* asks a provider for its opinion.
 
 use super::{RefValue, Resolver, descend, select, subtree};
 use crate::change::View;

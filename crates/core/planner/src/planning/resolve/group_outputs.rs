@@ -1,8 +1,5 @@
 //! The outputs that a group's plan knows before its step has run: those of a new group, secret ones, and those that it knows
 //! in part.
-//!
-//! A *row* is the state's record of one resource. A *node* is a declared resource. A *group* is a resource that stands
-//! for many objects, such as a module call. `world` is the indexed plan request.
 
 use super::foreseen::property;
 use super::{Resolver, subtree};

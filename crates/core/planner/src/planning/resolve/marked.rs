@@ -1,7 +1,4 @@
 //! Resolves references to a resource in which a value becomes secret, and recognises the values that only follow that.
-//!
-//! Such a change of secrecy is called *marking*. The state has a secret only as a keyed *digest*. A *node* is a
-//! declared resource. `world` is the indexed plan request.
 
 use super::foreseen::property;
 use super::{RefValue, Resolver, select_part, subtree};

@@ -3,8 +3,6 @@
 //! If a string is only unknown, its text is safe to show: it will be shown in full once it is known. If it is secret, its
 //! text may be the secret itself: a forma can declare a whole string secret, and that leaves no trace in its parts. A
 //! template cannot, so the text of its `sub` is shown unless the property is secret.
-//!
-//! A *row* is the state's record of one resource. A *node* is a declared resource. `world` is the indexed plan request.
 
 use super::{RefValue, Resolver, SecretSource};
 use crate::planning::case::DeclaredResource;

@@ -2,8 +2,6 @@
 //!
 //! A provider that plans returns the values that it was given, unless it normalises them. So a resource that only
 //! copies such a value need not follow its source, and must not be replaced with it.
-//!
-//! A *node* is a declared resource. `world` is the indexed plan request.
 
 use super::foreseen::property;
 use super::{Resolver, descend};

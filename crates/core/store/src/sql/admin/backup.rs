@@ -1,6 +1,4 @@
 //! Copies a ledger to a backup, and a backup to an empty ledger.
-//!
-//! The *ledger* is Formwork's database.
 
 use super::file::{LAYOUT, Reader, Writer};
 use super::layout::tables_of;

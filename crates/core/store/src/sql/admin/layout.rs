@@ -1,6 +1,4 @@
 //! The tables of a format, and how to read and fill any of them in bounded memory.
-//!
-//! A *format* is a version of the store's schema.
 
 use super::AdminError;
 use crate::StoreError;

@@ -1,6 +1,4 @@
 //! Decides whether a new backup of a ledger has everything that an earlier backup has, and so may replace it.
-//!
-//! The *ledger* is Formwork's database.
 
 use super::file::Reader;
 use super::layout::{Record, Table};

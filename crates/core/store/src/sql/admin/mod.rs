@@ -2,8 +2,6 @@
 //!
 //! Everything here blocks, so it must not run on a thread of an async runtime. Tables and columns are taken from the
 //! schema's migrations, so a new table is backed up, restored and re-encrypted without a change here.
-//!
-//! The *ledger* is Formwork's database, and its *format* is the version of its schema.
 
 mod backup;
 mod file;

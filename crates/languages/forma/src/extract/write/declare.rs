@@ -1,5 +1,4 @@
-//! Builds the declarations of an extract (Pkl generated from existing resources): policies, stacks, targets and
-//! resources.
+//! Builds the declarations of an extract: policies, stacks, targets and resources.
 
 use super::index::Index;
 use super::labels::{Resource, labelled};

@@ -1,5 +1,4 @@
-//! Assigns the declarations of an extract (Pkl generated from existing resources) to files, chooses their names in each
-//! file, and prints and formats the text.
+//! Assigns the declarations of an extract to files, chooses their names in each file, and prints and formats the text.
 
 use super::aliases::aliases;
 use super::declare::{Declaration, Kind};

@@ -1,4 +1,4 @@
-//! Writes existing resources as a forma: a Pkl file that declares them.
+//! Writes existing resources as a forma.
 //!
 //! [`write`] builds a syntax tree from the observed values, guided by the shapes of the classes, and formats
 //! it. It reads and writes no files. A property that cannot be written is reported and noted in the text. A

@@ -1,4 +1,4 @@
-//! Links the unmanaged resources of an extract (Pkl generated from existing resources) to their parents.
+//! Links the unmanaged resources of an extract to their parents.
 //!
 //! An unmanaged resource identifies its parent by plain values. If the parent is extracted too, those values
 //! become references, so that the child is created and deleted in the right order and follows changes to its

@@ -1,5 +1,4 @@
-//! Writes the references in an extract (Pkl generated from existing resources), both to its own declarations and to
-//! resources outside it.
+//! Writes the references in an extract, both to its own declarations and to resources outside it.
 
 use super::tree::{ClassName, Code, Member, MemberKind, Piece, Symbol};
 use super::values::{Unwritable, ValueContext, ValueWriter, WriteResult, WrittenValue, takes};

@@ -1,6 +1,4 @@
 //! Explains a nested block that is written in the wrong shape: HCL does not show which blocks are lists.
-//!
-//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::conversions::{SCALARS, alternatives, simple_name};
 use super::{code_at, hinted, value_place};

@@ -1,7 +1,5 @@
 //! Finds the inputs of calls to Terraform modules, to list them in hints and to mask the sensitive ones in excerpts.
 //! They are hidden Pkl properties, which the rest of the walk never sees.
-//!
-//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::scopes::Module;
 use crate::lower::Walk;

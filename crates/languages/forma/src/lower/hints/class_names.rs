@@ -1,6 +1,4 @@
 //! Suggests the class that is meant by a module's name, by a misspelt name, or by a name without its module.
-//!
-//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::members::list;
 use super::scopes::Module;

@@ -1,6 +1,4 @@
 //! Explains a property that refers to itself, usually because it hides an outer name that its author meant.
-//!
-//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::scopes::{Binding, Holder, Kind, Module, Reach, Variable};
 use super::top_level::DECLARING;

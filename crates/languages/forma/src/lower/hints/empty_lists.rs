@@ -1,6 +1,4 @@
 //! Reports a list without a type that has come out empty. Pkl has only one empty `Dynamic`, which is written as `{}`.
-//!
-//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use crate::lower::Walk;
 use formwork_core_model::{Diagnostic, DiagnosticCode, DiagnosticDetail, Path};

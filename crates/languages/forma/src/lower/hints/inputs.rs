@@ -1,6 +1,4 @@
 //! Explains the mistakes in using a module of one's own: an input that takes no reference, and listing the module itself.
-//!
-//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::conversions::{SCALARS, alternatives, simple_name};
 use super::members::contains;

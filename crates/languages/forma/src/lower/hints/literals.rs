@@ -1,6 +1,4 @@
 //! Warns of code that is valid Pkl but does not do what it does in HCL: `"${name}"`, and comparing a reference.
-//!
-//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::conditions::{Conditions, may_test_reference};
 use super::is_path;

@@ -2,8 +2,6 @@
 //!
 //! Pkl suggests any member with a similar name. Some members only say what a reference points to, and a forma that
 //! reads one of those gets a constant in place of the resource's value, so they are never suggested.
-//!
-//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::scopes::{Holder, Kind, Reach};
 use super::{code_at, hinted, misspelt, noted, split_line, suggesting};

@@ -2,8 +2,6 @@
 //!
 //! Following a hint must lead to the intended result or to another error, never to a wrong value or to silence.
 //! Each hint has a case in `tests/hints/`, which follows it; a test fails for a hint that has none.
-//!
-//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 mod blocks;
 mod calls;

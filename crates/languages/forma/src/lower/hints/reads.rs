@@ -1,6 +1,4 @@
 //! Reports the reads of a property that give a constant or null, where the author meant a value of the resource.
-//!
-//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::members::contains;
 use crate::lower::Walk;

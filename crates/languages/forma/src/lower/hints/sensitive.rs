@@ -1,6 +1,4 @@
 //! Rejects `@formae.Sensitive` where it would protect nothing: Formwork tracks secrets only from input variables.
-//!
-//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::scopes::Module;
 use crate::lower::Walk;

@@ -1,6 +1,4 @@
 //! Explains the top-level members that a forma cannot have, or that Formwork does not read.
-//!
-//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::{code_at, split_line};
 use crate::lower::classes::ClassRole;

@@ -1,6 +1,4 @@
 //! Explains a resource or a reference that is used where another kind of value is needed.
-//!
-//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::conversions::is_listed;
 use super::members::{contains, list};

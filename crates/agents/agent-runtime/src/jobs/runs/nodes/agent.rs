@@ -1,7 +1,7 @@
 //! Executes the `agent` nodes of an orchestration run. Such a node ends only when every tool call of its agent has run
 //! or was refused.
 //!
-//! A generation is one run of the agent. A decision on an approval starts a follow-up generation.
+//! A decision on an approval starts a follow-up generation.
 
 use super::approval::decided;
 use super::execution::{Effects, Execution};

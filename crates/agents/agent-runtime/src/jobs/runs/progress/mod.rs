@@ -3,8 +3,7 @@
 //! The nodes of a round run together and read the same state. Their results are stored one by one, and applied to the
 //! state in order when the round is over. Each node is activated at most once.
 //!
-//! A run is one execution of an orchestration, a graph of nodes. A node's artifact is its result, which later nodes
-//! read as `nodes.<id>` in the state.
+//! A node's artifact is its result, which later nodes read as `nodes.<id>` in the state.
 
 #[cfg(test)]
 mod tests;

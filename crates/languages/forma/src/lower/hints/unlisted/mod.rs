@@ -3,8 +3,6 @@
 //! Pkl never evaluates such a declaration, so it is probed: evaluated within tight limits, ignoring errors. One that
 //! other code uses is left alone: it may be a template, be listed under a condition, or stand for a resource of another
 //! stack. A reference to an unlisted resource is reported where it is resolved.
-//!
-//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 mod mentions;
 mod nested;

@@ -3,8 +3,6 @@
 //!
 //! Nothing outside its scope can list a `local`, so one without a use there is always reported. Another forma may list
 //! any other member, so such a member is reported only if its object shows that it was forgotten.
-//!
-//! The methods extend `Walk`, the pass that reads an evaluated forma (a Pkl file of declarations) and checks it.
 
 use super::mentions::Receiver;
 use super::{MAX_MEMBERS, Search, UnlistedDeclaration, kind_of};
