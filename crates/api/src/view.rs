@@ -167,7 +167,7 @@ pub struct FormaResult {
     pub plan: Plan,
     /// The drift that the plan would overwrite.
     pub drift: Vec<DriftedResource>,
-    /// The text of a plan file, if one was requested.
+    /// The text of a plan file, if one was requested and the plan is not rejected.
     pub plan_file: Option<String>,
 }
 
