@@ -21,10 +21,16 @@ const STANDARDS: [&str; 6] = ["RFC", "NIST", "W3C", "YAML", "ISO", "Unicode"];
 const STANDARD_WITHIN: usize = 4;
 const COMMENT_MARKERS: [&str; 4] = ["//", "///", "//!", "#"];
 /// The folders whose doc comments are checked. Add a crate once its comments are rewritten.
-const PLAINLY_COMMENTED: [&str; 10] = [
+const PLAINLY_COMMENTED: [&str; 16] = [
     "crates/cli/src/",
     "crates/clients/client/src/",
+    "crates/core/access/src/",
+    "crates/core/background/src/",
     "crates/core/control/src/",
+    "crates/core/control-core/src/",
+    "crates/core/deploy/src/",
+    "crates/core/reviews/src/",
+    "crates/core/stacks/src/",
     "crates/core/engine-core/src/",
     "crates/core/engine/src/",
     "crates/files/src/",

@@ -35,12 +35,9 @@ const EXEMPT: &[(&str, &str)] = &[
         "crates/clients/client/src/forma/var_formats.rs",
         "it cuts quoted values out of messages, and chooses nothing by them",
     ),
+    ("crates/core/deploy/src/consult/provider_checks.rs", "a plugin's problem is only a path and a sentence"),
     (
-        "crates/core/control/src/deploy/consult/provider_checks.rs",
-        "a plugin's problem is only a path and a sentence",
-    ),
-    (
-        "crates/core/control/src/deploy/rehearsal/mod.rs",
+        "crates/core/deploy/src/rehearsal/mod.rs",
         "it puts a label in place of an id, and chooses nothing by it",
     ),
     ("crates/support/diagnostics/src/render.rs", "released servers repeat a note's list in the message"),

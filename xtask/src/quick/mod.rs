@@ -81,10 +81,10 @@ fn lint(changes: &Changes) -> Result<(), TaskError> {
     }
     let packages: Vec<&str> = changes.packages.iter().flat_map(|name| ["--package", name]).collect();
     process::run(cargo::command(&["fmt", "--check"]).args(&packages))?;
-    if changes.packages.contains("formwork-control") {
+    if changes.packages.contains("formwork-deploy") {
         // A macro declares these modules, so `cargo fmt` misses them.
         let mut guards = sources::files()?;
-        guards.retain(|file| file.starts_with("crates/core/control/src/deploy/guards/"));
+        guards.retain(|file| file.starts_with("crates/core/deploy/src/guards/"));
         guards.retain(|file| Path::new(file).extension().is_some_and(|extension| extension == "rs"));
         process::run(Command::new("rustfmt").arg("--check").args(guards).current_dir(root()))?;
     }

@@ -6,12 +6,18 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 /// The crates of the core, by their directories in `crates/`.
-const CORE: [&str; 9] = [
+const CORE: [&str; 15] = [
     "model",
     "core/core-model",
     "core/planner",
     "core/engine-core",
     "core/engine",
+    "core/control-core",
+    "core/access",
+    "core/deploy",
+    "core/stacks",
+    "core/reviews",
+    "core/background",
     "core/control",
     "core/store-core",
     "core/store",

@@ -1,42 +1,52 @@
 //! The composition root: builds the engine, the deploy pipeline and every use case, and hands the use cases out.
 
-use crate::access::sign_on::{IdentityProviders, SignIn, SignOnRules};
-use crate::access::{
-    AuditLog, Authentication, Authoriser, Logins, PlatformDirectory, ProjectRecords, Tokens, Users,
-};
-use crate::attendance::Attendance;
-use crate::background::{
-    Discovery, HealthMonitor, JobLeases, Reaper, Redeclarer, RestoredWork, RotationSchedules, StackPolicies,
-    Syncer, WatchedStacks, pause_restored,
-};
-use crate::catalog::ResourceTypes;
-use crate::conventions::{FormationNames, FrontEndConventions};
-use crate::deploy::Pipeline;
-use crate::deploy::host::HostGuard;
-use crate::engine::{ProviderReads, RunningOperations};
 use crate::finish::Finisher;
-use crate::forma::{FormaPlanner, FormaStacks, Formae, State};
-use crate::formation::{FormationRecords, FormationViews, Formations, Templates};
 use crate::gate::Gatekeeper;
-use crate::generator_type::{self, GeneratorPlugin};
 use crate::history::History;
-use crate::instance::Instance;
 use crate::inventory::{DriftReports, Extractor, FormaGraphs, Inventory, Lookups, Monitoring};
 use crate::objects::{Projects, Resources, default_project};
-use crate::operations::Operations;
 use crate::overview::Overview;
-use crate::reviews::Reviews;
 use crate::rules::Rules;
-use crate::services::Services;
-use crate::target_type::TargetPlugin;
-use crate::{ControlError, Notifier, OutsideTypes, PluginTypes, TypeCatalog, instance};
+use formwork_access::Authoriser;
+use formwork_access::audit_log::AuditLog;
+use formwork_access::authenticate::{Authentication, PlatformDirectory};
+use formwork_access::logins::Logins;
+use formwork_access::projects::ProjectRecords;
+use formwork_access::sign_on::{IdentityProviders, SignIn, SignOnRules};
+use formwork_access::tokens::Tokens;
+use formwork_access::users::Users;
+use formwork_background::discovery::Discovery;
+use formwork_background::health::HealthMonitor;
+use formwork_background::instance::{self, Instance};
+use formwork_background::job_leases::JobLeases;
+use formwork_background::reap::Reaper;
+use formwork_background::restored::{RestoredWork, pause_restored};
+use formwork_background::rotations::RotationSchedules;
+use formwork_background::stack_policies::{Redeclarer, StackPolicies};
+use formwork_background::sync::Syncer;
+use formwork_background::watched_stacks::WatchedStacks;
+use formwork_control_core::error::ControlError;
+use formwork_control_core::services::Services;
+use formwork_control_core::services::attendance::Attendance;
+use formwork_control_core::services::engine::{ProviderReads, RunningOperations};
+use formwork_control_core::services::notifier::Notifier;
+use formwork_control_core::types::catalog::{OutsideTypes, PluginTypes, ResourceTypes, TypeCatalog};
+use formwork_control_core::types::generator_type::{self, GeneratorPlugin};
+use formwork_control_core::types::target_type::TargetPlugin;
 use formwork_core_model::{Catalog, InstanceKey, TARGET_TYPE, TypeName};
+use formwork_deploy::host::HostGuard;
+use formwork_deploy::stages::Pipeline;
 use formwork_engine::{Clock, Engine, EngineOptions, Registry};
 use formwork_formation::Limits;
 use formwork_handler::CustomTypes;
 use formwork_identity::Authenticator;
 use formwork_platform::Platform;
 use formwork_plugin::ResourcePlugin;
+use formwork_reviews::Reviews;
+use formwork_stacks::conventions::{FormationNames, FrontEndConventions};
+use formwork_stacks::forma::{FormaPlanner, FormaStacks, Formae, State};
+use formwork_stacks::formation::{FormationRecords, FormationViews, Formations, Templates};
+use formwork_stacks::operations::Operations;
 use formwork_store_core::Store;
 use futures_util::future::BoxFuture;
 use std::sync::Arc;

@@ -3,16 +3,20 @@
 //!
 //! Each use case checks permissions itself. These checks are for requests that never reach it.
 
-use crate::access::actions::{Target, Verb};
-use crate::access::authorise::AccessRequest;
-use crate::access::{Authoriser, ProjectRecords, Tokens, Users};
-use crate::forma::Formae;
-use crate::formation::{FormationRecords, Formations};
 use crate::objects::{Projects, Resources};
-use crate::{ControlError, Principal, access};
+use formwork_access::Authoriser;
+use formwork_access::actions::{Target, Verb};
+use formwork_access::authorise::{self, AccessRequest};
+use formwork_access::projects::ProjectRecords;
+use formwork_access::tokens::Tokens;
+use formwork_access::users::Users;
+use formwork_control_core::error::ControlError;
 use formwork_core_model::{Json, PlanHash, ProjectId, StackId, TypeName};
 use formwork_iam::Srn;
+use formwork_identity::Principal;
 use formwork_platform::RestAction;
+use formwork_stacks::forma::Formae;
+use formwork_stacks::formation::{FormationRecords, Formations};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
@@ -101,8 +105,8 @@ impl Gatekeeper {
             match gate {
                 Gate::Open => Ok(()),
                 Gate::PlanFormation(named) => {
-                    let project = access::project_of(p, named.as_ref())?;
-                    access::check_allowed(p, &Formations::planning(&project, None))
+                    let project = authorise::project_of(p, named.as_ref())?;
+                    authorise::check_allowed(p, &Formations::planning(&project, None))
                 }
                 Gate::CreateFormation(named) => {
                     let project = self
@@ -125,8 +129,8 @@ impl Gatekeeper {
                     self.authoriser.permit(p, &Formae::applying(&project), "").await.map(drop)
                 }
                 Gate::PlanForma(named) => {
-                    let project = access::project_of(p, named.as_ref())?;
-                    access::check_allowed(p, &Formae::planning_formae(&project))
+                    let project = authorise::project_of(p, named.as_ref())?;
+                    authorise::check_allowed(p, &Formae::planning_formae(&project))
                 }
                 Gate::CreateResource(type_name, named) => {
                     let access = self.resources.access(type_name)?;

@@ -6,19 +6,25 @@
 //! An *entry* is an index record of the history, for one operation and one property or row.
 
 use super::History;
-use crate::access::operations::{follows, may_see_values};
-use crate::access::stacks::{PLAN, stack_request};
-use crate::deploy::history::{Creation, HistorySubject, Line, PropertyEntry, leaves, member, read_entry};
-use crate::deploy::later_secrets::Moment;
-use crate::deploy::{Effect, Purpose, clear_credentials};
-use crate::forma::state::{entry, find_row};
-use crate::formation::Formations;
-use crate::{ControlError, DriftFound, Principal, Provenance, ResourceDrift, StateEntry, access};
+use formwork_access::authorise;
+use formwork_access::operations::{follows, may_see_values};
+use formwork_access::stacks::{PLAN, stack_request};
+use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Action, EventAction, EventStatus, Json, Observation, OperationId, OperationRecord, OperationStatus, Path,
     ProjectId, Row, StepId, Stored, mask, same, target_stack,
 };
+use formwork_deploy::describe::drift::{DriftFound, ResourceDrift};
+use formwork_deploy::effects::{Effect, Purpose};
+use formwork_deploy::history::{
+    Creation, HistorySubject, Line, PropertyEntry, Provenance, leaves, member, read_entry,
+};
+use formwork_deploy::secrets::clear_credentials;
+use formwork_deploy::secrets::later_secrets::Moment;
 use formwork_forma_model::is_forma_stack;
+use formwork_identity::Principal;
+use formwork_stacks::forma::state::{StateEntry, entry, find_row};
+use formwork_stacks::formation::Formations;
 use formwork_store_core::{FoundEntry, HistoryKey};
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
@@ -107,17 +113,17 @@ impl History {
         query: &'a BlameQuery,
     ) -> BoxFuture<'a, Result<Blame, ControlError>> {
         Box::pin(async move {
-            let project = access::project_of(p, query.project_id.as_ref())?;
+            let project = authorise::project_of(p, query.project_id.as_ref())?;
             let mut rows = self.rows_like(p, &project, None, &query.address).await?;
             rows.retain(|(_, row)| row.is_live());
             let listed @ (stack, row) = find_row(&query.address, &rows)?;
             // The permission that reading drift needs; `None` if the caller may see no drift.
             let effect = if is_forma_stack(&row.stack) {
-                access::may(p, &stack_request(PLAN, &project, stack)).then(|| Effect::Stack(stack.clone()))
+                authorise::may(p, &stack_request(PLAN, &project, stack)).then(|| Effect::Stack(stack.clone()))
             } else {
                 // As in the state, a formation's properties need the permission to plan it.
                 let record = self.formation_records.get(p, &row.stack).await?;
-                access::check_allowed(p, &Formations::planning(&record.project, Some(&record.id)))?;
+                authorise::check_allowed(p, &Formations::planning(&record.project, Some(&record.id)))?;
                 Some(Effect::Formation(Some(record.id)))
             };
             let mut properties: Vec<BlamedProperty> = Vec::new();

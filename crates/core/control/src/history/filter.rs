@@ -1,16 +1,18 @@
 //! Lists operations by time, stack and resource.
 
 use super::History;
-use crate::access::stacks::{LIST, stack_request};
-use crate::deploy::history::HistorySubject;
-use crate::forma::state::ListedRow;
-use crate::forma::state::address::{Address, find};
-use crate::operations::{CommandList, CommandQuery};
-use crate::query::Query;
-use crate::selection::{SelectedOperations, covers_formation};
-use crate::{ControlError, Principal, access};
+use formwork_access::authorise;
+use formwork_access::stacks::{LIST, stack_request};
+use formwork_control_core::error::ControlError;
+use formwork_control_core::query::Query;
 use formwork_core_model::{OperationId, OperationRecord, ProjectId, Row, StackId, Timestamp};
+use formwork_deploy::history::HistorySubject;
 use formwork_forma_model::stack_id;
+use formwork_identity::Principal;
+use formwork_stacks::forma::state::ListedRow;
+use formwork_stacks::forma::state::address::{Address, find};
+use formwork_stacks::operations::{CommandList, CommandQuery};
+use formwork_stacks::selection::{SelectedOperations, covers_formation};
 use formwork_store_core::{HistoryKey, StoreError};
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
@@ -48,8 +50,8 @@ impl History {
         limit: usize,
     ) -> BoxFuture<'a, Result<CommandList, ControlError>> {
         Box::pin(async move {
-            let project = access::project_of(p, asked.project_id.as_ref())?;
-            let query = crate::operations::Operations::command_query(p, asked)?;
+            let project = authorise::project_of(p, asked.project_id.as_ref())?;
+            let query = formwork_stacks::operations::Operations::command_query(p, asked)?;
             let selected = SelectedOperations::load(&*self.reader, p, &project, &query).await?;
             let stack = filter.stack.as_deref();
             let rows = match &filter.resource {
@@ -78,7 +80,9 @@ impl History {
                     if filter.since.is_some_and(|since| record.started_at < since) || found.len() > limit {
                         break 'pages;
                     }
-                    if !crate::operations::passes(p, &query, &record) || !selected.covers(&record).await? {
+                    if !formwork_stacks::operations::passes(p, &query, &record)
+                        || !selected.covers(&record).await?
+                    {
                         continue;
                     }
                     // Skip up to and including the last operation of the previous page.
@@ -152,11 +156,11 @@ impl History {
         let mut stacks: BTreeMap<StackId, String> =
             visible.into_iter().map(|record| (record.id, record.doc.label)).collect();
         // A destroyed stack has no record, but its rows remain.
-        if let Some(label) = stack.filter(|label| access::may(p, &stack_request(LIST, project, label))) {
+        if let Some(label) = stack.filter(|label| authorise::may(p, &stack_request(LIST, project, label))) {
             stacks.insert(stack_id(project, label), label.to_owned());
         }
-        for record in crate::formation::live_formations(&*self.reader, project).await? {
-            if access::may(p, &record.access_request("formations:GetFormation"))
+        for record in formwork_stacks::formation::live_formations(&*self.reader, project).await? {
+            if authorise::may(p, &record.access_request("formations:GetFormation"))
                 && covers_formation(p, &record, &[])?
             {
                 stacks.insert(record.id, record.doc.name);

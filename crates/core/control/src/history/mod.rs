@@ -10,16 +10,18 @@ pub(crate) use announce::announce_end;
 pub use blame::{Blame, BlameQuery, BlamedProperty, PropertySource};
 pub use filter::HistoryFilter;
 
-use crate::access::operations::may_see_values;
-use crate::deploy::history::{HistorySubject, read_entry};
-use crate::deploy::later_secrets::{Scan, SecretHistory};
-use crate::deploy::{Pipeline, StoredSettings};
-use crate::forma::FormaStacks;
-use crate::formation::FormationRecords;
-use crate::operations::Operations;
-use crate::services::Services;
-use crate::{ControlError, PlannedForma, Principal, Provenance};
+use formwork_access::operations::may_see_values;
+use formwork_control_core::error::ControlError;
+use formwork_control_core::services::Services;
 use formwork_core_model::{OperationId, OperationRecord, WireCode};
+use formwork_deploy::describe::changes::StoredSettings;
+use formwork_deploy::history::{HistorySubject, Provenance, read_entry};
+use formwork_deploy::secrets::later_secrets::{Scan, SecretHistory};
+use formwork_deploy::stages::Pipeline;
+use formwork_identity::Principal;
+use formwork_stacks::forma::{FormaStacks, PlannedForma};
+use formwork_stacks::formation::FormationRecords;
+use formwork_stacks::operations::Operations;
 use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
@@ -31,7 +33,7 @@ pub struct History {
     stacks: Arc<FormaStacks>,
     formation_records: Arc<FormationRecords>,
     pipeline: Arc<Pipeline>,
-    catalog: Arc<crate::TypeCatalog>,
+    catalog: Arc<formwork_control_core::types::catalog::TypeCatalog>,
     secrets: SecretHistory,
 }
 
@@ -141,7 +143,10 @@ impl History {
                 change.diff = None;
             }
             let mut planned = PlannedForma::past(plan, record.plan_hash, changes);
-            planned.settings.iter_mut().for_each(crate::SettingChange::hide_users);
+            planned
+                .settings
+                .iter_mut()
+                .for_each(formwork_stacks::forma::stacks::settings::SettingChange::hide_users);
             self.conceal_settings(&record, &mut planned, &secrets).await?;
             Ok(planned)
         })

@@ -1,21 +1,25 @@
 //! Drift reports for a stack, a formation or a whole project. Nothing is changed or stored.
 
-use crate::access::ProjectRecords;
-use crate::background::{StackRef, WatchedStacks};
-use crate::deploy::{Clearance, DriftFound, Effect, Effects, Pipeline, Purpose};
-use crate::forma::state::reaped::ReapedTargets;
-use crate::forma::{FormaStacks, Formae};
-use crate::formation::FormationRecords;
-use crate::query::Query;
-use crate::services::Services;
-use crate::{ControlError, Principal, ResourceDrift, access};
+use formwork_access::authorise;
+use formwork_access::projects::ProjectRecords;
+use formwork_background::watched_stacks::{StackRef, WatchedStacks};
+use formwork_control_core::error::ControlError;
+use formwork_control_core::query::Query;
+use formwork_control_core::services::Services;
 use formwork_core_model::{
     Action, Observation, OperationStatus, ProjectId, Row, StackId, WireCode, target_stack,
 };
+use formwork_deploy::describe::drift::{DriftFound, ResourceDrift};
+use formwork_deploy::effects::{Clearance, Effect, Effects, Purpose};
+use formwork_deploy::stages::Pipeline;
 use formwork_engine::Share;
 use formwork_engine::progress::{self, Phase};
 use formwork_forma_model::is_forma_stack;
+use formwork_identity::Principal;
 use formwork_rules::Law;
+use formwork_stacks::forma::state::reaped::ReapedTargets;
+use formwork_stacks::forma::{FormaStacks, Formae};
+use formwork_stacks::formation::FormationRecords;
 use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
@@ -126,7 +130,7 @@ impl DriftReports {
         label: &'a str,
     ) -> BoxFuture<'a, Result<StackDrift, ControlError>> {
         Box::pin(async move {
-            let project = access::project_of(p, project)?;
+            let project = authorise::project_of(p, project)?;
             let p = &self
                 .pipeline
                 .authoriser
@@ -134,7 +138,7 @@ impl DriftReports {
                 .await?;
             let stack = self.stacks.known_stack(&project, label).await?;
             let Some(record) = &stack.record else { return Err(ControlError::not_found("Stack", label)) };
-            crate::selection::check_stack_environment(p, &record.doc)?;
+            formwork_stacks::selection::check_stack_environment(p, &record.doc)?;
             self.drift_of(p, &project, &stack.id, label).await
         })
     }
@@ -170,11 +174,11 @@ impl DriftReports {
         project: Option<&'a ProjectId>,
     ) -> BoxFuture<'a, Result<ProjectDrift, ControlError>> {
         Box::pin(async move {
-            let project = access::project_of(p, project)?;
+            let project = authorise::project_of(p, project)?;
             let mut stacks = self.watched.looked_at(p, &project, &Query::default()).await?;
             if stacks.is_empty() {
                 // An empty report would tell a caller who may see nothing that there is no drift.
-                access::check_allowed(p, &Formae::planning_formae(&project))?;
+                authorise::check_allowed(p, &Formae::planning_formae(&project))?;
                 self.projects.check_project_exists(&project).await?;
             }
             stacks.sort_by(|left, right| (&left.name, &left.id).cmp(&(&right.name, &right.id)));

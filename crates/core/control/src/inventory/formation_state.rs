@@ -1,11 +1,13 @@
 //! The resources of a formation, as entries of the state.
 
 use super::Inventory;
-use crate::deploy::describe::attributes::{shown_attributes, shown_properties};
-use crate::forma::state::{ListedRow, entry, find_row};
-use crate::formation::Formations;
-use crate::{ControlError, Principal, StateEntry, access};
+use formwork_access::authorise;
+use formwork_control_core::error::ControlError;
 use formwork_core_model::{Row, StackId};
+use formwork_deploy::describe::attributes::{shown_attributes, shown_properties};
+use formwork_identity::Principal;
+use formwork_stacks::forma::state::{ListedRow, StateEntry, entry, find_row};
+use formwork_stacks::formation::Formations;
 use futures_util::future::BoxFuture;
 
 impl Inventory {
@@ -28,7 +30,7 @@ impl Inventory {
             rows.sort_by(|(_, left), (_, right)| left.label.cmp(&right.label));
             let Some(name) = address else { return Ok(rows.iter().map(entry).collect()) };
             let listed @ (_, row) = find_row(name, &rows)?;
-            let may_plan = access::may(p, &Formations::planning(&formation.project_id, Some(id)));
+            let may_plan = authorise::may(p, &Formations::planning(&formation.project_id, Some(id)));
             let object = if may_plan { row.current.as_ref() } else { None };
             Ok(vec![StateEntry {
                 properties: object.map(|object| shown_properties(object, &self.catalog)),

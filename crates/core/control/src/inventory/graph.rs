@@ -2,17 +2,20 @@
 //!
 //! The graph is read from a plan that creates everything.
 
-use crate::access::ProjectRecords;
-use crate::deploy::Purpose;
-use crate::forma::FormaPlanner;
-use crate::forma::plan::{FormaPlanInput, referred};
-use crate::services::Services;
-use crate::{ControlError, Principal, TypeCatalog, access};
+use formwork_access::authorise;
+use formwork_access::projects::ProjectRecords;
+use formwork_control_core::error::ControlError;
+use formwork_control_core::services::Services;
+use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::{
     Action, BoundRef, Desired, EdgeKind, InputLeaf, InputPart, Mode, OnFailure, Plan, ProjectId, RefTarget,
     Row, RowRef, Step, StepId, TARGET_TYPE, is_target_stack, target_stack,
 };
+use formwork_deploy::effects::Purpose;
 use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
+use formwork_identity::Principal;
+use formwork_stacks::forma::FormaPlanner;
+use formwork_stacks::forma::plan::{FormaPlanInput, referred};
 use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
@@ -118,7 +121,7 @@ impl FormaGraphs {
         forma: &'a Forma,
     ) -> BoxFuture<'a, Result<FormaGraph, ControlError>> {
         Box::pin(async move {
-            let project = access::project_of(p, project)?;
+            let project = authorise::project_of(p, project)?;
             let p = self.planner.authorise(p, &project, Purpose::Plan, forma).await?;
             self.projects.check_project_exists(&project).await?;
             let mut desired = desired(

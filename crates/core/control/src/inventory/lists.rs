@@ -1,16 +1,22 @@
 //! Lists of the resources, stacks, targets and policies of formae, filtered by a query.
 
 use super::Inventory;
-use crate::access::stacks::stack_request;
-use crate::background::TargetHealth;
-use crate::deploy::describe::attributes::shown_properties;
-use crate::deploy::locate::scopes::{ScopeSource, Scopes};
-use crate::forma::stacks::StackRecord;
-use crate::forma::state::unmanaged::{UnmanagedDoc, found_id};
-use crate::query::{POLICIES, Query, RESOURCES, STACKS, Searchable, SearchableRow, TARGETS, truth};
-use crate::{ControlError, Principal, TypeCatalog, access};
+use formwork_access::authorise;
+use formwork_access::stacks::stack_request;
+use formwork_background::health::TargetHealth;
+use formwork_control_core::error::ControlError;
+use formwork_control_core::query::{
+    POLICIES, Query, RESOURCES, STACKS, Searchable, SearchableRow, TARGETS, truth,
+};
+use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::{Json, NativeId, Path, ProjectId, Row, Timestamp, TypeName, target_stack};
+use formwork_deploy::describe::attributes::shown_properties;
+use formwork_deploy::locate::scopes::{ScopeSource, Scopes};
 use formwork_forma_model::extract::UNMANAGED;
+use formwork_identity::Principal;
+use formwork_stacks::forma::stacks::StackRecord;
+use formwork_stacks::forma::stacks::policies::label_of;
+use formwork_stacks::forma::state::unmanaged::{UnmanagedDoc, found_id};
 use futures_util::future::BoxFuture;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -138,16 +144,6 @@ impl Searchable for InventoryTarget {
     }
 }
 
-impl Searchable for StackRecord {
-    fn values(&self, field: &str) -> Vec<Cow<'_, str>> {
-        match field {
-            "label" => vec![Cow::Borrowed(&*self.doc.label)],
-            "policy" => self.doc.policies.iter().filter_map(label_of).map(Cow::Owned).collect(),
-            _ => Vec::new(),
-        }
-    }
-}
-
 impl Searchable for InventoryPolicy {
     fn values(&self, field: &str) -> Vec<Cow<'_, str>> {
         match field {
@@ -157,15 +153,6 @@ impl Searchable for InventoryPolicy {
             _ => Vec::new(),
         }
     }
-}
-
-/// The prefix of a reference to a shared policy.
-const SHARED_POLICY_PREFIX: &str = "policy://";
-
-/// The label of a stack's policy: its own, or that of the one that it refers to.
-fn label_of(policy: &Json) -> Option<String> {
-    let shared = policy["$ref"].as_str().and_then(|reference| reference.strip_prefix(SHARED_POLICY_PREFIX));
-    shared.or(policy["Label"].as_str()).map(str::to_owned)
 }
 
 impl Inventory {
@@ -179,7 +166,7 @@ impl Inventory {
         request: &'a InventoryQuery,
     ) -> BoxFuture<'a, Result<Vec<InventoryStack>, ControlError>> {
         Box::pin(async move {
-            let project = access::project_of(p, request.project_id.as_ref())?;
+            let project = authorise::project_of(p, request.project_id.as_ref())?;
             let query = Query::maybe(request.query.as_deref(), &STACKS)?;
             let reaped = self.stacks.reaped(&project).await?;
             let mut stacks = Vec::new();
@@ -217,7 +204,7 @@ impl Inventory {
         request: &'a InventoryQuery,
     ) -> BoxFuture<'a, Result<Vec<InventoryResource>, ControlError>> {
         Box::pin(async move {
-            let project = access::project_of(p, request.project_id.as_ref())?;
+            let project = authorise::project_of(p, request.project_id.as_ref())?;
             let query = Query::maybe(request.query.as_deref(), &RESOURCES)?;
             let reaped = self.stacks.reaped(&project).await?;
             let mut resources = Vec::new();
@@ -233,7 +220,7 @@ impl Inventory {
                 resources
                     .extend(rows.iter().map(|row| InventoryResource::managed(stack, row, &self.catalog)));
             }
-            if access::may(p, &stack_request("stacks:ListStacks", &project, "*")) {
+            if authorise::may(p, &stack_request("stacks:ListStacks", &project, "*")) {
                 let found = self.unmanaged(p, &project, &query).await?;
                 resources.extend(found.into_iter().map(|doc| InventoryResource::found(&project, doc)));
             }
@@ -266,7 +253,7 @@ impl Inventory {
         project: &ProjectId,
     ) -> Result<BTreeSet<String>, ControlError> {
         let mut unlisted = self.pipeline.authoriser.unlisted_targets(p, project).await?;
-        unlisted.extend(crate::selection::targets_of_others(&*self.reader, p, project).await?);
+        unlisted.extend(formwork_stacks::selection::targets_of_others(&*self.reader, p, project).await?);
         Ok(unlisted)
     }
 
@@ -305,9 +292,9 @@ impl Inventory {
         request: &'a InventoryQuery,
     ) -> BoxFuture<'a, Result<Vec<InventoryTarget>, ControlError>> {
         Box::pin(async move {
-            let project = access::project_of(p, request.project_id.as_ref())?;
+            let project = authorise::project_of(p, request.project_id.as_ref())?;
             let query = Query::maybe(request.query.as_deref(), &TARGETS)?;
-            access::check_allowed(p, &stack_request("stacks:ListStacks", &project, "*"))?;
+            authorise::check_allowed(p, &stack_request("stacks:ListStacks", &project, "*"))?;
             let closed = self.unlisted_targets(p, &project).await?;
             let mut targets = Vec::new();
             for row in self.reader.rows(&target_stack(&project)).await? {
@@ -343,14 +330,14 @@ impl Inventory {
         request: &'a InventoryQuery,
     ) -> BoxFuture<'a, Result<Vec<InventoryPolicy>, ControlError>> {
         Box::pin(async move {
-            let project = access::project_of(p, request.project_id.as_ref())?;
+            let project = authorise::project_of(p, request.project_id.as_ref())?;
             let query = Query::maybe(request.query.as_deref(), &POLICIES)?;
             // Do not filter the stacks: a policy selected by one stack is shown with all the stacks that use it.
             let stacks = self.stacks.visible_stacks(p, &project, &Query::default(), "stack").await?;
             // A policy that no visible stack uses is shown only to callers who list all stacks.
             let mut named = self.stacks.named_policies(&project).await?;
             if p.via.selection.is_some()
-                || !access::may(p, &stack_request("stacks:ListStacks", &project, "*"))
+                || !authorise::may(p, &stack_request("stacks:ListStacks", &project, "*"))
             {
                 let has = |label: &str| {
                     stacks.iter().any(|stack| {

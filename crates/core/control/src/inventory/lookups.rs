@@ -1,16 +1,18 @@
 //! Answers the lookups of a forma that is being evaluated.
 
-use crate::access::authorise::AccessRequest;
-use crate::access::stacks::FORMATION_SRN_TYPE;
-use crate::access::{self, ProjectRecords};
-use crate::deploy::{Clearance, Effect, Pipeline, Purpose};
-use crate::forma::lookups::{LookUp, WantedOutputs, failed, too_early};
-use crate::forma::{FormaPlanner, FormaStacks};
-use crate::formation::{FormationStatus, FormationViews};
-use crate::{ControlError, Principal};
+use formwork_access::authorise::{self, AccessRequest};
+use formwork_access::projects::ProjectRecords;
+use formwork_access::stacks::FORMATION_SRN_TYPE;
+use formwork_control_core::error::ControlError;
 use formwork_core_model::ProjectId;
+use formwork_deploy::effects::{Clearance, Effect, Purpose};
+use formwork_deploy::stages::Pipeline;
 use formwork_forma_model::{Lookup, LookupKind};
 use formwork_iam::Srn;
+use formwork_identity::Principal;
+use formwork_stacks::forma::lookups::{LookUp, WantedOutputs, failed, too_early};
+use formwork_stacks::forma::{FormaPlanner, FormaStacks};
+use formwork_stacks::formation::{FormationStatus, FormationViews};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
@@ -50,7 +52,7 @@ impl Lookups {
         request: &'a LookUp,
     ) -> BoxFuture<'a, Result<Lookup, ControlError>> {
         Box::pin(async move {
-            let project = access::project_of(p, request.project_id.as_ref())?;
+            let project = authorise::project_of(p, request.project_id.as_ref())?;
             let p = &self.pipeline.authoriser.authorise_lookup(p, &project, Purpose::Plan).await?;
             self.projects.check_project_exists(&project).await?;
             match request.kind {
@@ -75,7 +77,7 @@ impl Lookups {
         request: &'a LookUp,
     ) -> BoxFuture<'a, Result<Vec<(String, Lookup)>, ControlError>> {
         Box::pin(async move {
-            let project = access::project_of(p, request.project_id.as_ref())?;
+            let project = authorise::project_of(p, request.project_id.as_ref())?;
             let p = &self.pipeline.authoriser.authorise_lookup(p, &project, Purpose::Destroy).await?;
             let question = match request.kind {
                 LookupKind::Data => self.planner.data_question(&project, request)?.asked,
@@ -89,7 +91,7 @@ impl Lookups {
                 LookupKind::Formation => {
                     // A formation that is gone has no id to ask about.
                     let any = Srn::unknown(&project, FORMATION_SRN_TYPE);
-                    if !access::may(p, &AccessRequest::new("formations:GetFormation", &project, any))
+                    if !authorise::may(p, &AccessRequest::new("formations:GetFormation", &project, any))
                         && self.formations.find(p, Some(&project), &request.name).await?.is_none()
                     {
                         return Ok(Vec::new());

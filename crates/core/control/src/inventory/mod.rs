@@ -19,12 +19,12 @@ pub use lookups::Lookups;
 pub use stats::Stats;
 pub use vitals::{Monitoring, Vitals};
 
-use crate::TypeCatalog;
-use crate::background::HealthMonitor;
-use crate::deploy::Pipeline;
-use crate::forma::FormaStacks;
-use crate::formation::FormationViews;
-use crate::services::Services;
+use formwork_background::health::HealthMonitor;
+use formwork_control_core::services::Services;
+use formwork_control_core::types::catalog::TypeCatalog;
+use formwork_deploy::stages::Pipeline;
+use formwork_stacks::forma::FormaStacks;
+use formwork_stacks::formation::FormationViews;
 use formwork_store_core::Reader;
 use std::sync::Arc;
 

@@ -1,12 +1,15 @@
 //! Counts of the stacks, resources and targets of a project.
 
 use super::Inventory;
-use crate::access::stacks::stack_request;
-use crate::formation::live_formations;
-use crate::query::Query;
-use crate::{ControlError, InventoryQuery, Principal, access};
+use crate::inventory::InventoryQuery;
+use formwork_access::authorise;
+use formwork_access::stacks::stack_request;
+use formwork_control_core::error::ControlError;
+use formwork_control_core::query::Query;
 use formwork_core_model::{ProjectId, Row, StackId, TypeName};
 use formwork_engine::versions::VersionChoice;
+use formwork_identity::Principal;
+use formwork_stacks::formation::live_formations;
 use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 
@@ -39,8 +42,8 @@ impl Inventory {
         project_id: Option<ProjectId>,
     ) -> BoxFuture<'a, Result<Stats, ControlError>> {
         Box::pin(async move {
-            let project = access::project_of(p, project_id.as_ref())?;
-            access::check_allowed(p, &stack_request("stacks:ListStacks", &project, "*"))?;
+            let project = authorise::project_of(p, project_id.as_ref())?;
+            authorise::check_allowed(p, &stack_request("stacks:ListStacks", &project, "*"))?;
             let mut stats = Stats::default();
             let all = Query::default();
             for target in self.targets(p, &InventoryQuery { project_id, query: None }).await? {
@@ -75,8 +78,8 @@ impl Inventory {
     ) -> BoxFuture<'a, Result<ProviderUses, ControlError>> {
         // The caller's own lock file says nothing about the stacks.
         Box::pin(VersionChoice::default().scope(async move {
-            let project = access::project_of(p, project_id.as_ref())?;
-            access::check_allowed(p, &stack_request("stacks:ListStacks", &project, "*"))?;
+            let project = authorise::project_of(p, project_id.as_ref())?;
+            authorise::check_allowed(p, &stack_request("stacks:ListStacks", &project, "*"))?;
             let mut rows = self.pipeline.locator.rows_of(&project).await?;
             for formation in live_formations(&*self.reader, &project).await? {
                 rows.extend(self.reader.rows(&formation.id).await?);

@@ -1,18 +1,18 @@
 //! The state of the whole instance, for its metrics.
 
-use crate::access::ProjectRecords;
-use crate::access::actors::system_principal;
-use crate::access::authorise::AccessRequest;
-use crate::background::WatchedStacks;
-use crate::engine::RunningOperations;
-use crate::forma::FormaStacks;
-
-use crate::services::Services;
-use crate::tally::Tally;
-use crate::{Census, ControlError, DriftChecks, Principal, access};
+use formwork_access::actors::system_principal;
+use formwork_access::authorise::{self, AccessRequest};
+use formwork_access::projects::ProjectRecords;
+use formwork_background::watched_stacks::WatchedStacks;
+use formwork_control_core::error::ControlError;
+use formwork_control_core::services::Services;
+use formwork_control_core::services::engine::RunningOperations;
+use formwork_control_core::services::tally::{Census, DriftChecks, Tally};
 use formwork_core_model::{ProjectId, Row, TARGET_TYPE};
 use formwork_engine::{Clock, WaitsFor};
 use formwork_iam::Srn;
+use formwork_identity::Principal;
+use formwork_stacks::forma::FormaStacks;
 use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
@@ -82,7 +82,7 @@ impl Monitoring {
     pub fn vitals<'a>(&'a self, p: &'a Principal) -> BoxFuture<'a, Result<Vitals, ControlError>> {
         Box::pin(async move {
             let project = &self.default_project;
-            access::check_allowed(
+            authorise::check_allowed(
                 p,
                 &AccessRequest::new("metrics:GetMetrics", project, Srn::any(project, "metrics")),
             )?;

@@ -2,10 +2,12 @@
 
 use super::Resources;
 use super::resources::{caller, named_project, within};
-use crate::access::authorise::AccessRequest;
-use crate::{ControlError, JsonMap, Principal, access};
+use formwork_access::authorise::{self, AccessRequest};
+use formwork_control_core::error::ControlError;
+use formwork_control_core::request::input::JsonMap;
 use formwork_core_model::{Json, ProjectId, TypeName};
 use formwork_iam::{Context, Srn};
+use formwork_identity::Principal;
 use formwork_platform::FileBytes;
 use futures_util::future::BoxFuture;
 
@@ -65,7 +67,7 @@ impl Resources {
             let object = self.resource(p, &type_name, id).await?;
             let request = access.doing(p, "DownloadFile", &object);
             self.authoriser.audit_read(p, &request, id).await?;
-            if !access::may(p, &request) {
+            if !authorise::may(p, &request) {
                 return Err(self.resource_missing(&type_name, id).await);
             }
             Ok(self.platform.rest_download(within(&object).as_deref(), id).await?)

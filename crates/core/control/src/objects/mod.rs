@@ -11,10 +11,11 @@ pub use owners::Owner;
 pub use projects::Projects;
 pub(crate) use projects::default_project;
 
-use crate::TypeCatalog;
-use crate::access::{Authoriser, ProjectRecords};
-use crate::deploy::Pipeline;
-use crate::services::Services;
+use formwork_access::Authoriser;
+use formwork_access::projects::ProjectRecords;
+use formwork_control_core::services::Services;
+use formwork_control_core::types::catalog::TypeCatalog;
+use formwork_deploy::stages::Pipeline;
 use formwork_platform::Platform;
 use formwork_store_core::{Reader, Store};
 use std::sync::Arc;

@@ -2,11 +2,14 @@
 
 use super::Resources;
 use super::resources::named_project;
-use crate::access::authorise::AccessRequest;
-use crate::{ControlError, JsonMap, Principal, Validation, access};
+use formwork_access::authorise::{self, AccessRequest};
+use formwork_control_core::error::ControlError;
+use formwork_control_core::request::input::JsonMap;
 use formwork_core_model::{Json, ProjectId};
 use formwork_iam::Srn;
+use formwork_identity::Principal;
 use formwork_platform::Platform;
+use formwork_stacks::formation::Validation;
 
 /// The required properties that may be omitted when only the graph is validated.
 const OPTIONAL: [&str; 1] = ["name"];
@@ -27,11 +30,14 @@ impl Resources {
     /// Requires permission to validate orchestrations in a project.
     pub(crate) fn check_may_validate(p: &Principal, project: Option<&ProjectId>) -> Result<(), ControlError> {
         // Nothing is read from the project, so one who may validate in every project need not name one.
-        let project = match access::project_of(p, project) {
+        let project = match authorise::project_of(p, project) {
             Err(_) if project.is_none() => ProjectId::from("*"),
             named => named?,
         };
         let srn = Srn::any(&project, "orchestration");
-        access::check_allowed(p, &AccessRequest::new("orchestrations:ValidateOrchestration", &project, srn))
+        authorise::check_allowed(
+            p,
+            &AccessRequest::new("orchestrations:ValidateOrchestration", &project, srn),
+        )
     }
 }

@@ -1,7 +1,7 @@
 //! Finds the formation that manages an object.
 
 use super::Resources;
-use crate::ControlError;
+use formwork_control_core::error::ControlError;
 use formwork_core_model::{Label, StackId, TypeName};
 use futures_util::future::BoxFuture;
 

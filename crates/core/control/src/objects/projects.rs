@@ -2,15 +2,18 @@
 //!
 //! A *project* is a tenant of the server.
 
-use crate::access::authorise::AccessRequest;
-use crate::access::projects::{Project, ProjectDoc, TYPE, all, missing};
-use crate::access::{Authoriser, ProjectRecords};
-use crate::input::check_name;
-use crate::services::Services;
-use crate::{ControlError, Principal, TypeCatalog, access, ids};
+use formwork_access::authorise::{self, AccessRequest};
+use formwork_access::projects::{Project, ProjectDoc, ProjectRecords, TYPE, all, missing};
+use formwork_access::{Authoriser, membership};
+use formwork_control_core::error::ControlError;
+use formwork_control_core::records::ids;
+use formwork_control_core::request::input::check_name;
+use formwork_control_core::services::Services;
+use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::{Catalog as _, ErrorCode, Json, ProjectId, WireCode};
 use formwork_engine::Clock;
 use formwork_iam::{Context, Srn};
+use formwork_identity::Principal;
 use formwork_platform::{Platform, ProjectChange};
 use formwork_store_core::{
     AuditRecord, DomainError, DomainTx, ListQuery, NewObject, Page, Reader, Record as _, Store, UniqueKey,
@@ -196,14 +199,16 @@ impl Projects {
             let job = Box::new(move |tx: &mut dyn DomainTx| {
                 // Every create checks in its own transaction that the project exists, so none can slip in
                 // between this check and the delete.
-                for type_name in types.iter().map(String::as_str).chain(["formation", crate::forma::STACK]) {
+                for type_name in
+                    types.iter().map(String::as_str).chain(["formation", formwork_stacks::forma::STACK])
+                {
                     check_has_none(tx, &project, type_name)?;
                 }
                 formwork_identity::tokens::revoke_all_of(tx, &project)?;
-                crate::deploy::approval::delete_all(tx, &project)?;
-                crate::deploy::confirmations::delete_all(tx, &project)?;
-                crate::deploy::former_secrets::delete_all(tx, &project)?;
-                tx.delete(&crate::deploy::rules::StoredRules::id(&project))?;
+                formwork_deploy::approval::delete_all(tx, &project)?;
+                formwork_deploy::confirmations::delete_all(tx, &project)?;
+                formwork_deploy::secrets::former_secrets::delete_all(tx, &project)?;
+                tx.delete(&formwork_deploy::rules::StoredRules::id(&project))?;
                 tx.delete(project.as_str())?;
                 tx.audit(record).map(|()| Json::Null)
             });
@@ -228,7 +233,7 @@ impl Projects {
             let key = UniqueKey { key: "name".to_owned(), value: given.to_owned() };
             let named = if is_id { None } else { self.reader.find_object(None, TYPE, &key).await? };
             let named = named.map(|object| ProjectId::from(object.id));
-            Ok(named.filter(|id| access::is_member(p, id)).unwrap_or_else(|| given.into()))
+            Ok(named.filter(|id| membership::is_member(p, id)).unwrap_or_else(|| given.into()))
         })
     }
 
@@ -239,8 +244,10 @@ impl Projects {
     pub fn check_default_project<'a>(&'a self, p: &'a Principal) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
             // A credential that is confined to another project gets its own error from the route.
-            let Some(id) = p.default_project.as_ref().filter(|id| access::sees(p, id)) else { return Ok(()) };
-            if access::is_member(p, id) {
+            let Some(id) = p.default_project.as_ref().filter(|id| authorise::sees(p, id)) else {
+                return Ok(());
+            };
+            if membership::is_member(p, id) {
                 self.records.check_project_exists(id).await
             } else {
                 Err(missing(id))
@@ -253,7 +260,7 @@ impl Projects {
     /// # Errors
     /// The request names none and there is no default, or the credential is confined to another project.
     pub fn named(&self, p: &Principal, named: Option<&ProjectId>) -> Result<ProjectId, ControlError> {
-        access::project_of(p, named)
+        authorise::project_of(p, named)
     }
 }
 
@@ -292,7 +299,7 @@ async fn insert_project(
 
 /// Fails if a project has any object of a type.
 fn check_has_none(tx: &mut dyn DomainTx, project: &ProjectId, type_name: &str) -> Result<(), DomainError> {
-    let live = (type_name == "formation").then(crate::formation::live_link);
+    let live = (type_name == "formation").then(formwork_stacks::formation::live_link);
     let query = ListQuery::of_type(type_name).in_project(project).linked(live).page(1, 0);
     let total = tx.list(&query)?.total;
     if total == 0 {
@@ -309,8 +316,8 @@ fn check_has_none(tx: &mut dyn DomainTx, project: &ProjectId, type_name: &str) -
 /// its id.
 fn may_read(p: &Principal, action: &str, id: &ProjectId) -> bool {
     let request = project_request(action, id);
-    access::may(p, &request)
-        || !p.subject.is_denied(action, &request.srn, &Context::new()) && access::is_member(p, id)
+    authorise::may(p, &request)
+        || !p.subject.is_denied(action, &request.srn, &Context::new()) && membership::is_member(p, id)
 }
 
 fn project_request<'a>(action: &'a str, id: &'a ProjectId) -> AccessRequest<'a> {

@@ -3,12 +3,14 @@
 //! *SOAT* is the product with whose API the routes of these types are compatible.
 
 use super::Resources;
-use crate::access::actions::{Access, Target, Verb};
-use crate::access::authorise::{AccessRequest, Permit, forbidden};
-use crate::access::write_check::{CheckedObject, WriteCheck};
-use crate::{ControlError, JsonMap, Principal, access};
+use formwork_access::actions::{Access, Target, Verb};
+use formwork_access::authorise::{self, AccessRequest, Permit, forbidden};
+use formwork_access::write_check::{CheckedObject, WriteCheck};
+use formwork_control_core::error::ControlError;
+use formwork_control_core::request::input::JsonMap;
 use formwork_core_model::{ErrorCode, Json, ProjectId, TypeName, WireCode};
 use formwork_iam::Srn;
+use formwork_identity::Principal;
 use formwork_platform::{
     ActionMethod, Caller, CallerKind, Made, MaySee, Platform, PlatformError, RelatedList, RestAction,
     RestList, RestParent, RestRoute, shown_properties,
@@ -69,7 +71,7 @@ impl Resources {
                 let id = made.shown["id"].as_str().unwrap_or_default();
                 let object = self.resource(p, type_name, id).await?;
                 let reading = access.getting(p, &object);
-                if !access::may(p, &reading) {
+                if !authorise::may(p, &reading) {
                     let srn = project.as_ref().map_or_else(
                         || Srn::any_global(access.srn_type()),
                         |project| Srn::unknown(project, access.srn_type()),
@@ -115,7 +117,7 @@ impl Resources {
         let found = self.reader.object(id).await?.filter(|object| object.type_name == owner.as_str());
         let Some(project) = found.and_then(|object| object.project) else { return Ok(None) };
         let request = self.access(type_name)?.writing(p, Verb::Create, Some(&project), Target::New(body))?;
-        Ok(access::may(p, &request).then(|| project.clone()))
+        Ok(authorise::may(p, &request).then(|| project.clone()))
     }
 
     /// The project of a new resource; `None` for a global type.
@@ -172,7 +174,7 @@ impl Resources {
         Box::pin(async move {
             let type_name: TypeName = parent.type_name.into();
             let found = self.resource(p, &type_name, parent_id).await?;
-            if access::may(p, &self.access(&type_name)?.getting(p, &found)) {
+            if authorise::may(p, &self.access(&type_name)?.getting(p, &found)) {
                 return Ok(());
             }
             Err(self.resource_missing(&type_name, parent_id).await)
@@ -216,14 +218,14 @@ impl Resources {
         let access = self.access(type_name)?;
         let object = self.resource(p, type_name, id).await?;
         let request = access.doing(p, action.operation, &object);
-        if action.reads && !access::may(p, &access.getting(p, &object)) {
+        if action.reads && !authorise::may(p, &access.getting(p, &object)) {
             return Err(self.resource_missing(type_name, id).await);
         }
         let caller = caller(p);
         let within = within(&object);
         if action.method == ActionMethod::Get {
             self.authoriser.audit_read(p, &request, id).await?;
-            if !access::may(p, &request) {
+            if !authorise::may(p, &request) {
                 return Err(self.resource_missing(type_name, id).await);
             }
             return Ok(self
@@ -257,13 +259,13 @@ impl Resources {
             let object = self.resource(p, type_name, id).await?;
             let request = access.doing(p, action.operation, &object);
             self.authoriser.audit_read(p, &request, id).await?;
-            if !access::may(p, &request) {
+            if !authorise::may(p, &request) {
                 return Err(self.resource_missing(type_name, id).await);
             }
             let items = self.access(&listed.type_name.into())?;
             let reads_all =
-                object.project.as_ref().is_some_and(|project| access::may(p, &items.getting_any(project)));
-            let may_see = |item: &StoredObject| access::may(p, &items.getting(p, item));
+                object.project.as_ref().is_some_and(|project| authorise::may(p, &items.getting_any(project)));
+            let may_see = |item: &StoredObject| authorise::may(p, &items.getting(p, item));
             let may_see: Option<MaySee<'_>> = if reads_all { None } else { Some(&may_see) };
             Ok(self.platform.rest_related(listed, &object, slice, may_see).await?)
         })
@@ -294,7 +296,7 @@ impl Resources {
             let object = self.resource(p, type_name, id).await?;
             let request = access.getting(p, &object);
             self.authoriser.audit_read(p, &request, id).await?;
-            if !access::may(p, &request) {
+            if !authorise::may(p, &request) {
                 return Err(self.resource_missing(type_name, id).await);
             }
             Ok(self.platform.rest_get(type_name, within(&object).as_deref(), id).await?)
@@ -327,7 +329,7 @@ impl Resources {
             }
             // Skip the check of each object if the caller may read all of them.
             let reads_all = |projects: &Vec<ProjectId>| {
-                projects.iter().all(|project| access::may(p, &access.getting_any(project)))
+                projects.iter().all(|project| authorise::may(p, &access.getting_any(project)))
             };
             let reads_all = match &projects {
                 None => true,
@@ -340,7 +342,7 @@ impl Resources {
             if reads_all {
                 return Ok(self.platform.rest_list(query).await?);
             }
-            let may_see = |object: &StoredObject| access::may(p, &access.getting(p, object));
+            let may_see = |object: &StoredObject| authorise::may(p, &access.getting(p, object));
             Ok(self.platform.rest_list_where(query, Some(&may_see)).await?)
         })
     }
@@ -445,7 +447,7 @@ impl Resources {
         let found = self.reader.object(id).await?;
         let in_reach = found
             .filter(|object| object.type_name == type_name.as_str())
-            .filter(|object| object.project.as_ref().is_none_or(|project| access::sees(p, project)));
+            .filter(|object| object.project.as_ref().is_none_or(|project| authorise::sees(p, project)));
         match in_reach {
             Some(object) => Ok(object),
             None => Err(self.resource_missing(type_name, id).await),

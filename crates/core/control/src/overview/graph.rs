@@ -1,9 +1,12 @@
 //! The graph of the references in a stack's state.
 
 use super::{Overview, VisibleStack};
-use crate::forma::state::{ListedRow, find_row};
-use crate::{ControlError, DriftFound, Principal, access};
+use formwork_access::authorise;
+use formwork_control_core::error::ControlError;
 use formwork_core_model::{ProjectId, RowId, RowStatus};
+use formwork_deploy::describe::drift::DriftFound;
+use formwork_identity::Principal;
+use formwork_stacks::forma::state::{ListedRow, find_row};
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -63,7 +66,7 @@ impl Overview {
         query: GraphQuery<'a>,
     ) -> BoxFuture<'a, Result<StateGraph, ControlError>> {
         Box::pin(async move {
-            let project = access::project_of(p, query.project_id)?;
+            let project = authorise::project_of(p, query.project_id)?;
             let stacks = self.visible(p, &project).await?;
             let stack = stacks.iter().find(|stack| stack.is_called(query.stack));
             let stack = stack.ok_or_else(|| ControlError::not_found("Stack", query.stack))?;

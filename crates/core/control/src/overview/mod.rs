@@ -6,19 +6,22 @@ mod resources;
 pub use graph::{GraphQuery, StateGraph, StateNode};
 pub use resources::ResourceFilter;
 
-use crate::access::operations::follows;
-use crate::access::stacks::{PLAN, stack_request};
-use crate::deploy::Pipeline;
-use crate::deploy::approval::Requirements;
-use crate::deploy::describe::known_drift::KnownDrift;
-use crate::forma::FormaStacks;
-use crate::forma::stacks::{StackRecord, expiry};
-use crate::formation::live_formations;
-use crate::operations::Operations;
-use crate::query::Query;
-use crate::services::Services;
-use crate::{CommandView, ControlError, DriftFound, Principal, ResourceDrift, access};
+use formwork_access::authorise;
+use formwork_access::operations::follows;
+use formwork_access::stacks::{PLAN, stack_request};
+use formwork_control_core::error::ControlError;
+use formwork_control_core::query::Query;
+use formwork_control_core::services::Services;
 use formwork_core_model::{ProjectId, Row, StackId, Timestamp, TypeName};
+use formwork_deploy::approval::Requirements;
+use formwork_deploy::describe::drift::{DriftFound, ResourceDrift};
+use formwork_deploy::describe::known_drift::KnownDrift;
+use formwork_deploy::stages::Pipeline;
+use formwork_identity::Principal;
+use formwork_stacks::forma::FormaStacks;
+use formwork_stacks::forma::stacks::{StackRecord, expiry};
+use formwork_stacks::formation::live_formations;
+use formwork_stacks::operations::{CommandView, Operations};
 use formwork_store_core::{HistoryKey, Reader};
 use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;
@@ -99,7 +102,7 @@ impl Overview {
         project: Option<&'a ProjectId>,
     ) -> BoxFuture<'a, Result<Vec<StackSummary>, ControlError>> {
         Box::pin(async move {
-            let project = access::project_of(p, project)?;
+            let project = authorise::project_of(p, project)?;
             let required = Requirements::load(&*self.reader, &project).await?;
             let named = self.stacks.policies_in(&project).await?;
             let mut summaries = Vec::new();
@@ -134,12 +137,12 @@ impl Overview {
         for record in self.stacks.visible_stacks(p, project, &Query::default(), "stack").await? {
             let id = record.id.clone();
             let name = record.doc.label.clone();
-            let may_plan = access::may(p, &stack_request(PLAN, project, &name));
+            let may_plan = authorise::may(p, &stack_request(PLAN, project, &name));
             all.push(VisibleStack { id, name, record: Some(record), may_plan });
         }
         for record in live_formations(&*self.reader, project).await? {
-            if access::may(p, &record.access_request("formations:GetFormation")) {
-                let may_plan = access::may(p, &record.access_request("formations:PlanFormation"));
+            if authorise::may(p, &record.access_request("formations:GetFormation")) {
+                let may_plan = authorise::may(p, &record.access_request("formations:PlanFormation"));
                 all.push(VisibleStack { id: record.id, name: record.doc.name, record: None, may_plan });
             }
         }

@@ -1,9 +1,12 @@
 //! Searches the resources of stacks and formations.
 
 use super::Overview;
-use crate::forma::state::entry;
-use crate::{ControlError, Principal, ResourceDrift, StateEntry, access};
+use formwork_access::authorise;
+use formwork_control_core::error::ControlError;
 use formwork_core_model::{ProjectId, Row};
+use formwork_deploy::describe::drift::ResourceDrift;
+use formwork_identity::Principal;
+use formwork_stacks::forma::state::{StateEntry, entry};
 use formwork_store_core::Page;
 use futures_util::future::BoxFuture;
 
@@ -46,7 +49,7 @@ impl Overview {
         offset: usize,
     ) -> BoxFuture<'a, Result<Page<ResourceWithDrift>, ControlError>> {
         Box::pin(async move {
-            let project = access::project_of(p, filter.project_id.as_ref())?;
+            let project = authorise::project_of(p, filter.project_id.as_ref())?;
             let search = filter.search.as_deref().map(str::to_lowercase);
             let mut stacks = self.visible(p, &project).await?;
             stacks.retain(|stack| filter.stack.as_deref().is_none_or(|name| stack.is_called(name)));

@@ -6,15 +6,17 @@ mod replay;
 
 pub use replay::{Replay, ReplayedOperation};
 
-use crate::access::Authoriser;
-use crate::access::authorise::AccessRequest;
-use crate::deploy::Pipeline;
-use crate::deploy::later_secrets::SecretHistory;
-use crate::deploy::rules::{MAX_RULES, StoredRule, StoredRules};
-use crate::services::Services;
-use crate::{Clock, ControlError, Principal, access};
+use formwork_access::authorise::{self, AccessRequest};
+use formwork_access::{Authoriser, projects};
+use formwork_control_core::error::ControlError;
+use formwork_control_core::services::Services;
 use formwork_core_model::{Diagnostic, Json, ProjectId, sha256_hex};
+use formwork_deploy::rules::{MAX_RULES, StoredRule, StoredRules};
+use formwork_deploy::secrets::later_secrets::SecretHistory;
+use formwork_deploy::stages::Pipeline;
+use formwork_engine::Clock;
 use formwork_iam::Srn;
+use formwork_identity::Principal;
 use formwork_store_core::{AuditRecord, DomainTx, Reader, Store};
 use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
@@ -57,9 +59,9 @@ impl Rules {
         project: Option<&'a ProjectId>,
     ) -> BoxFuture<'a, Result<BTreeMap<String, StoredRule>, ControlError>> {
         Box::pin(async move {
-            let project = access::project_of(principal, project)?;
-            access::check_allowed(principal, &request(LIST, &project, "*"))?;
-            access::projects::check_project_known(&*self.reader, principal, &project).await?;
+            let project = authorise::project_of(principal, project)?;
+            authorise::check_allowed(principal, &request(LIST, &project, "*"))?;
+            projects::check_project_known(&*self.reader, principal, &project).await?;
             Ok(StoredRules::load(&*self.reader, &project).await?.rules)
         })
     }

@@ -1,10 +1,12 @@
 //! Runs a rule over the plans of past operations.
 
 use super::{Rules, TEST, request};
-use crate::access::operations::{may_see_values, stacks_of};
-use crate::deploy::later_secrets::Scan;
-use crate::{ControlError, Principal, access};
+use formwork_access::authorise;
+use formwork_access::operations::{may_see_values, stacks_of};
+use formwork_control_core::error::ControlError;
 use formwork_core_model::{Diagnostic, OperationId, OperationRecord, ProjectId, Severity, Timestamp};
+use formwork_deploy::secrets::later_secrets::Scan;
+use formwork_identity::Principal;
 use futures_util::future::BoxFuture;
 use std::time::{Duration, Instant};
 
@@ -71,8 +73,8 @@ impl Rules {
         limit: usize,
     ) -> BoxFuture<'a, Result<Replay, ControlError>> {
         Box::pin(async move {
-            let project = access::project_of(principal, project)?;
-            access::check_allowed(principal, &request(TEST, &project, "*"))?;
+            let project = authorise::project_of(principal, project)?;
+            authorise::check_allowed(principal, &request(TEST, &project, "*"))?;
             if !(1..=MAX_REPLAYED).contains(&limit) {
                 return Err(ControlError::validation(format!("`limit` must be from 1 to {MAX_REPLAYED}")));
             }

@@ -4,12 +4,14 @@
 //! properties.
 
 use super::{ExtractInput, Extractor};
-use crate::deploy::import::stand_in;
-use crate::deploy::{Effects, Purpose, former_secrets};
-use crate::{ControlError, Principal};
+use formwork_control_core::error::ControlError;
 use formwork_core_model::{Catalog as _, Json, Label, ProjectId, RowId, Secret, TypeName, target_stack};
+use formwork_deploy::effects::{Effects, Purpose};
+use formwork_deploy::import::stand_in;
+use formwork_deploy::secrets::former_secrets;
 use formwork_engine::ImportQuestion;
 use formwork_forma_model::extract::{Linkable, Linker, Loss, UNMANAGED};
+use formwork_identity::Principal;
 use formwork_plugin::{ImportSource, Imported};
 use std::collections::BTreeMap;
 

@@ -3,14 +3,15 @@
 use super::output::one_file;
 use super::template::{Names, secret_parameter};
 use super::{ExtractForma, ExtractFormat, ExtractedForma, Extractor};
-use crate::formation::{FormationRecord, live_in};
-use crate::query::{Query, SearchableRow};
-use crate::{ControlError, Principal, access};
+use formwork_access::authorise;
+use formwork_control_core::error::ControlError;
+use formwork_control_core::query::{Query, SearchableRow};
 use formwork_core_model::{Json, Path, ProjectId, Row};
 use formwork_forma_model::extract::{Loss, Report};
 use formwork_formation::expression_kind;
-use serde_json::Map;
-use serde_json::json;
+use formwork_identity::Principal;
+use formwork_stacks::formation::{FormationRecord, live_in};
+use serde_json::{Map, json};
 
 /// The maximum number of a project's formations that are searched.
 const MAX_FORMATIONS: usize = 100_000;
@@ -62,7 +63,7 @@ impl Extractor {
             let record = FormationRecord::decode(object)?;
             let passes =
                 |row: &Row| row.is_live() && query.passes(&SearchableRow { stack: &record.doc.name, row });
-            if access::may(p, &record.access_request("formations:GetFormation"))
+            if authorise::may(p, &record.access_request("formations:GetFormation"))
                 && self.reader.rows(&record.id).await?.iter().any(passes)
             {
                 found.push(record);
@@ -126,7 +127,7 @@ fn is_name(value: &Json) -> bool {
 
 /// Makes a parameter default to its value in the last deploy.
 fn default_to_last(parameter: &mut Map<String, Json>, given: Option<&Json>) {
-    if given.is_some_and(|value| value == crate::formation::notes::NO_ECHO) {
+    if given.is_some_and(|value| value == formwork_stacks::formation::notes::NO_ECHO) {
         parameter.insert("no_echo".to_owned(), true.into());
     }
     if let Some(value) = given

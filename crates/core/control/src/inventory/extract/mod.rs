@@ -9,34 +9,35 @@ mod terraform;
 
 pub use terraform::{ExtractTerraform, TerraformObject};
 
-use crate::access::stacks::stack_request;
-use crate::access::{Authoriser, ProjectRecords};
-use crate::deploy::Pipeline;
-use crate::deploy::locate::scopes::{ScopeSource, Scopes};
-use crate::forma::FormaStacks;
-use crate::forma::plan::api_versions::of_row;
-use crate::forma::state::from_rows::{Rows, by_id};
-use crate::forma::state::reaped::ReapedTargets;
-use crate::forma::state::unmanaged::UnmanagedDoc;
-use crate::formation::FormationViews;
-use crate::query::{Query, RESOURCES, Searchable, SearchableRow, truth};
-use crate::services::Services;
-use crate::{ControlError, Principal, TypeCatalog, access, blocking};
+use formwork_access::projects::ProjectRecords;
+use formwork_access::stacks::stack_request;
+use formwork_access::{Authoriser, authorise};
+use formwork_control_core::error::ControlError;
+use formwork_control_core::query::{Query, RESOURCES, SearchableRow};
+use formwork_control_core::services::{Services, blocking};
+use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::generator::{GENERATION, is_generator, texts_slot};
 use formwork_core_model::{
     Catalog as _, DeletionPolicy, InstanceKey, Json, Lifecycle, Path, ProjectId, Row, Stored, TargetName,
     WireCode, name_problem, target_stack,
 };
+use formwork_deploy::locate::scopes::{ScopeSource, Scopes};
+use formwork_deploy::stages::Pipeline;
 use formwork_forma_model::extract::{
     ExtractWriter, Extracted, FoundPolicy, FoundResource, FoundStack, FoundTarget, Loss, Observed, Report,
-    SecretsAs, Split, UNMANAGED, from_stored,
+    SecretsAs, Split, from_stored,
 };
 use formwork_forma_model::versions::{Configs, SchemaLocation};
 use formwork_forma_model::{Annotations, Schemas, stack_id};
+use formwork_identity::Principal;
+use formwork_stacks::forma::FormaStacks;
+use formwork_stacks::forma::plan::api_versions::of_row;
+use formwork_stacks::forma::state::from_rows::{Rows, by_id};
+use formwork_stacks::forma::state::reaped::ReapedTargets;
+use formwork_stacks::formation::FormationViews;
 use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
 use output::Renderer;
-use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -164,17 +165,18 @@ impl Extractor {
         request: ExtractForma,
     ) -> BoxFuture<'a, Result<ExtractedForma, ControlError>> {
         Box::pin(async move {
-            let project = access::project_of(p, request.project_id.as_ref())?;
+            let project = authorise::project_of(p, request.project_id.as_ref())?;
             let query = Query::maybe(request.query.as_deref(), &RESOURCES)?;
             request.validate()?;
             let mut input = ExtractInput::default();
             self.add_managed(p, &project, &query, &mut input).await?;
             // Unmanaged resources and targets belong to no stack, so they need the right to list all stacks.
-            let sees_all = access::may(p, &stack_request("stacks:ListStacks", &project, "*"));
+            let sees_all = authorise::may(p, &stack_request("stacks:ListStacks", &project, "*"));
             let mut closed = BTreeSet::new();
             if sees_all {
                 closed = self.pipeline.authoriser.unlisted_targets(p, &project).await?;
-                let mut skipped = crate::selection::targets_of_others(&*self.reader, p, &project).await?;
+                let mut skipped =
+                    formwork_stacks::selection::targets_of_others(&*self.reader, p, &project).await?;
                 skipped.extend(closed.iter().cloned());
                 self.add_unmanaged(&project, &query, &skipped, &mut input).await?;
             }
@@ -362,21 +364,6 @@ impl Extractor {
                 shared.map(|(label, config)| FoundPolicy { label: label.into(), config }).collect();
         }
         Ok(())
-    }
-}
-
-impl Searchable for UnmanagedDoc {
-    fn values(&self, field: &str) -> Vec<Cow<'_, str>> {
-        let value = match field {
-            "stack" => UNMANAGED,
-            "type" => self.type_name.as_str(),
-            "label" => &self.label,
-            "target" => self.target.as_str(),
-            "native_id" => self.native_id.as_str(),
-            "managed" => return vec![truth(false)],
-            _ => return Vec::new(),
-        };
-        vec![Cow::Borrowed(value)]
     }
 }
 

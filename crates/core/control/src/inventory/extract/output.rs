@@ -1,7 +1,7 @@
 //! Renders the collected resources as files. This evaluates schemas, which blocks.
 
 use super::{ExtractForma, ExtractFormat, ExtractInput, ExtractedForma, template};
-use crate::ControlError;
+use formwork_control_core::error::ControlError;
 use formwork_core_model::{Catalog, Expr, Json, Path, ProjectId, TypeName, WireCode};
 use formwork_forma_model::Schemas;
 use formwork_forma_model::extract::{

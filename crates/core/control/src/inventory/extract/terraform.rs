@@ -1,16 +1,15 @@
 //! The forma that declares the objects of a Terraform state. Providers only read and plan, and nothing is stored.
 
 use super::{ExtractForma, ExtractFormat, ExtractInput, ExtractedForma, Extractor};
-use crate::access::stacks::APPLY;
-use crate::deploy::import::{stand_in, target_stand_in};
-use crate::deploy::locate::scopes::{Location, Scopes};
-use crate::deploy::{Clearance, Effect, Effects, Purpose};
-use crate::forma::state::from_rows::expression;
-use crate::{ControlError, Principal};
+use formwork_access::stacks::APPLY;
+use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Catalog as _, Json, Label, ProjectId, Row, RowId, Secret, Stored, TargetName, TypeName, name_problem,
     target_stack,
 };
+use formwork_deploy::effects::{Clearance, Effect, Effects, Purpose};
+use formwork_deploy::import::{stand_in, target_stand_in};
+use formwork_deploy::locate::scopes::{Location, Scopes};
 use formwork_engine::{ImportQuestion, ImportedObject};
 use formwork_forma_model::extract::{
     FoundResource, FoundStack, FoundTarget, Linkable, Linker, Loss, Observed, SecretsAs, Split,
@@ -18,7 +17,9 @@ use formwork_forma_model::extract::{
 };
 use formwork_forma_model::stack_id;
 use formwork_forma_model::versions::SchemaLocation;
+use formwork_identity::Principal;
 use formwork_plugin::{ImportSource, Imported};
+use formwork_stacks::forma::state::from_rows::expression;
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,0 +1,284 @@
+//! Creating and listing users, attaching their policies, and logging in with a password.
+
+use crate::Authoriser;
+use crate::authorise::{self, AccessRequest};
+use crate::user_changes::check_is_local;
+use formwork_control_core::error::ControlError;
+use formwork_control_core::records::ids;
+use formwork_control_core::request::input::check_text;
+use formwork_control_core::services::Services;
+use formwork_core_model::{Json, Secret, WireCode};
+use formwork_engine::Clock;
+use formwork_iam::Srn;
+use formwork_identity::users::{Login, NewUser, TYPE, UserRecord, UserView};
+use formwork_identity::{Authenticator, IdentityError, Principal, Proof, Role};
+use formwork_store_core::{AuditRecord, DomainError, DomainTx, ListQuery, NewObject, Page, Reader, Store};
+use futures_util::future::BoxFuture;
+use std::sync::Arc;
+
+/// The maximum length of a username, in characters.
+pub(crate) const MAX_USERNAME_CHARS: usize = 64;
+/// The maximum number of policies per user. Every request evaluates all of them.
+pub(crate) const MAX_POLICIES: usize = 100;
+
+/// Manages users, their policies and their logins.
+pub struct Users {
+    pub(crate) authoriser: Arc<Authoriser>,
+    pub(crate) store: Arc<dyn Store>,
+    pub(crate) reader: Arc<dyn Reader>,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) authenticator: Arc<Authenticator>,
+}
+
+impl Users {
+    pub fn new(services: &Services, authoriser: &Arc<Authoriser>) -> Self {
+        Self {
+            authoriser: authoriser.clone(),
+            store: services.store.clone(),
+            reader: services.reader.clone(),
+            clock: services.clock.clone(),
+            authenticator: services.authenticator.clone(),
+        }
+    }
+
+    /// Checks logins with this key instead of one derived from the instance key, to match the other processes
+    /// of the deployment (`JWT_SECRET`).
+    pub fn sign_logins_with(&self, key: Secret<Vec<u8>>) {
+        self.authenticator.sign_logins_with(key);
+    }
+
+    /// Rejects passwords in this process, and the logins that were obtained with one.
+    pub fn turn_passwords_off(&self) {
+        self.authenticator.turn_passwords_off();
+    }
+
+    /// Whether there are users.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn has_users(&self) -> BoxFuture<'_, Result<bool, ControlError>> {
+        Box::pin(async move { Ok(self.reader.objects(&all(1, 0)).await?.total > 0) })
+    }
+
+    /// Creates the first user, an admin. Nobody can log in yet, so the calling code must decide who may do
+    /// this.
+    ///
+    /// # Errors
+    /// `BOOTSTRAP_ALREADY_COMPLETED`, `VALIDATION_FAILED`.
+    pub fn bootstrap<'a>(
+        &'a self,
+        username: &'a str,
+        password: Secret<String>,
+    ) -> BoxFuture<'a, Result<UserView, ControlError>> {
+        Box::pin(async move {
+            if self.has_users().await? {
+                return Err(already_completed().into());
+            }
+            let new = NewUser { username: username.to_owned(), password, role: Role::Admin };
+            let object = self.new_user(new).await?;
+            let record = AuditRecord {
+                at: self.clock.now(),
+                actor: object.id.clone(),
+                project: None,
+                action: "users:BootstrapUser".to_owned(),
+                subject: object.id.clone(),
+                allowed: true,
+                detail: serde_json::json!({ "username": username }),
+            };
+            // Check again in the transaction: a concurrent bootstrap may have won.
+            self.insert_user(object, record, |tx| match tx.list(&all(1, 0))?.total {
+                0 => Ok(()),
+                _ => Err(already_completed()),
+            })
+            .await
+        })
+    }
+
+    /// Creates a user. Admins only.
+    ///
+    /// # Errors
+    /// `NAME_CONFLICT`, `FORBIDDEN`, `VALIDATION_FAILED`.
+    pub fn create<'a>(
+        &'a self,
+        principal: &'a Principal,
+        new: NewUser,
+    ) -> BoxFuture<'a, Result<UserView, ControlError>> {
+        Box::pin(async move {
+            let request = AccessRequest::global("users:CreateUser", Srn::any_global(TYPE));
+            let permit = self.authoriser.permit(principal, &request, &new.username).await?;
+            let detail = serde_json::json!({ "username": new.username, "role": new.role });
+            let object = self.new_user(new).await?;
+            let record = permit.record(&object.id, detail);
+            self.insert_user(object, record, |_| Ok(())).await
+        })
+    }
+
+    /// The users, oldest first. Admins only.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`.
+    pub fn list<'a>(
+        &'a self,
+        principal: &'a Principal,
+        limit: usize,
+        offset: usize,
+    ) -> BoxFuture<'a, Result<Page<UserView>, ControlError>> {
+        Box::pin(async move {
+            authorise::check_allowed(
+                principal,
+                &AccessRequest::global("users:ListUsers", Srn::any_global(TYPE)),
+            )?;
+            let page = self.reader.objects(&all(limit, offset)).await?;
+            let views = page.items.into_iter().map(|object| UserRecord::decode(object).map(UserRecord::view));
+            Ok(Page { items: views.collect::<Result<_, _>>()?, total: page.total })
+        })
+    }
+
+    /// One user. Admins only.
+    ///
+    /// # Errors
+    /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`.
+    pub fn get<'a>(
+        &'a self,
+        principal: &'a Principal,
+        id: &'a str,
+    ) -> BoxFuture<'a, Result<UserView, ControlError>> {
+        Box::pin(async move {
+            authorise::check_allowed(
+                principal,
+                &AccessRequest::global("users:GetUser", Srn::global(TYPE, id)),
+            )?;
+            Ok(self.user(id).await?.view())
+        })
+    }
+
+    /// The user who owns the credential.
+    ///
+    /// # Errors
+    /// `RESOURCE_NOT_FOUND` for a token, which belongs to no user.
+    pub fn current<'a>(&'a self, principal: &'a Principal) -> BoxFuture<'a, Result<UserView, ControlError>> {
+        Box::pin(async move { Ok(self.user(principal.owner.as_str()).await?.view()) })
+    }
+
+    /// Replaces a user's policies. Admins only.
+    ///
+    /// # Errors
+    /// `POLICY_NOT_FOUND`, `RESOURCE_NOT_FOUND`, `FORBIDDEN`, `VALIDATION_FAILED`.
+    pub fn attach_policies<'a>(
+        &'a self,
+        principal: &'a Principal,
+        id: &'a str,
+        policy_ids: Vec<String>,
+    ) -> BoxFuture<'a, Result<(), ControlError>> {
+        Box::pin(async move {
+            let permit = self.authoriser.permit(principal, &Self::attaching(id), id).await?;
+            if policy_ids.len() > MAX_POLICIES {
+                let message = format!("`policy_ids` must have at most {MAX_POLICIES} items");
+                return Err(ControlError::validation(message));
+            }
+            let user = self.user(id).await?;
+            check_is_local(&user)?;
+            let record = permit.record(id, serde_json::json!({ "policy_ids": policy_ids }));
+            let job = Box::new(move |tx: &mut dyn DomainTx| {
+                policy_ids.iter().try_for_each(|policy| check_policy_exists(tx, policy))?;
+                let mut user = stored_user(tx, user.id().as_str())?;
+                user.set_policies(policy_ids);
+                tx.update(user.into_change())?;
+                tx.audit(record).map(|()| Json::Null)
+            });
+            self.store.domain(None, None, job).await?;
+            Ok(())
+        })
+    }
+
+    /// Logs a user in. `source` identifies the client, for rate limiting.
+    ///
+    /// # Errors
+    /// `UNAUTHORIZED`, with the same message and timing whether or not the user exists; `RATE_LIMITED`;
+    /// `FORBIDDEN` if passwords are turned off.
+    pub fn login<'a>(
+        &'a self,
+        username: &'a str,
+        password: Secret<String>,
+        source: &'a str,
+    ) -> BoxFuture<'a, Result<Login, ControlError>> {
+        Box::pin(async move {
+            let now = self.clock.now();
+            let user = self.authenticator.verify_password(username, password, source, now).await?;
+            let (pending, token) = self.authenticator.new_login(ids::mint("login"), source, now);
+            let seen = user.clone();
+            let job = Box::new(move |tx: &mut dyn DomainTx| {
+                // The password may have changed during the check, and this login would outlive that change.
+                let user = UserRecord::decode_found(tx.get(seen.id().as_str())?)?;
+                if !user.is_some_and(|user| user.has_password_of(&seen)) {
+                    return Err(refused(WireCode::Unauthorized, IdentityError::InvalidLogin.to_string()));
+                }
+                pending.store(tx, seen.id().clone(), Proof::Password).map(|_| Json::Null)
+            });
+            self.store.domain(None, None, job).await?;
+            Ok(Login { user: user.view(), token })
+        })
+    }
+
+    /// The access request for attaching policies to a user.
+    pub fn attaching(id: &str) -> AccessRequest<'static> {
+        AccessRequest::global("users:AttachUserPolicies", Srn::global(TYPE, id))
+    }
+
+    pub fn user<'a>(&'a self, id: &'a str) -> BoxFuture<'a, Result<UserRecord, ControlError>> {
+        Box::pin(async move {
+            let found = UserRecord::load(&*self.reader, id).await?;
+            found.ok_or_else(|| ControlError::not_found("User", id))
+        })
+    }
+
+    /// Validates a new user and builds the object to store, with the password hashed.
+    async fn new_user(&self, new: NewUser) -> Result<NewObject, ControlError> {
+        check_text("username", &new.username, MAX_USERNAME_CHARS)?;
+        Ok(self.authenticator.new_user(ids::mint("user"), new).await?)
+    }
+
+    /// Stores a user with its audit record, if `admit` succeeds in the same transaction.
+    pub(crate) async fn insert_user(
+        &self,
+        object: NewObject,
+        record: AuditRecord,
+        admit: impl FnOnce(&mut dyn DomainTx) -> Result<(), DomainError> + Send + 'static,
+    ) -> Result<UserView, ControlError> {
+        let id = object.id.clone();
+        let job = Box::new(move |tx: &mut dyn DomainTx| {
+            admit(tx)?;
+            tx.insert(object)?;
+            tx.audit(record).map(|()| Json::Null)
+        });
+        self.store.domain(None, None, job).await?;
+        Ok(self.user(&id).await?.view())
+    }
+}
+
+/// The query for a page of all users.
+pub(crate) fn all(limit: usize, offset: usize) -> ListQuery {
+    ListQuery::of_type(TYPE).page(limit, offset)
+}
+
+/// A user as a transaction sees it.
+pub(crate) fn stored_user(tx: &mut dyn DomainTx, id: &str) -> Result<UserRecord, DomainError> {
+    let found = UserRecord::decode_found(tx.get(id)?)?;
+    found.ok_or_else(|| refused(WireCode::ResourceNotFound, format!("User '{id}' not found.")))
+}
+
+fn already_completed() -> DomainError {
+    refused(WireCode::BootstrapAlreadyCompleted, "Users already exist: log in as one of them.".to_owned())
+}
+
+pub(crate) fn check_policy_exists(tx: &mut dyn DomainTx, id: &str) -> Result<(), DomainError> {
+    match tx.get(id)?.as_ref().map_or(Ok(None), formwork_platform::policy_document)? {
+        Some(_) => Ok(()),
+        None => Err(refused(WireCode::PolicyNotFound, format!("Policy not found: {id}"))),
+    }
+}
+
+/// The error with which a store transaction refuses a request.
+pub(crate) fn refused(code: WireCode, message: String) -> DomainError {
+    DomainError::Refused { code: code.as_str().to_owned(), message, meta: None }
+}

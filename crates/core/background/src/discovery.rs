@@ -1,0 +1,372 @@
+//! Discovery: lists the unmanaged objects on the targets of a project and records them, so that declaring one
+//! imports it.
+
+use crate::health::HealthMonitor;
+use crate::nested_roots::NestedRoots;
+use formwork_access::actors::system_principal;
+use formwork_access::projects::ProjectRecords;
+use formwork_access::stacks::stack_request;
+use formwork_access::{Authoriser, authorise};
+use formwork_control_core::error::ControlError;
+use formwork_control_core::records::damaged::reported;
+use formwork_control_core::services::Services;
+use formwork_control_core::types::catalog::TypeCatalog;
+use formwork_core_model::{
+    Failure, Generation, Json, NativeId, Path, ProjectId, Row, RowId, Stored, TargetName, Timestamp,
+    TypeName, WireCode, target_stack,
+};
+use formwork_deploy::effects::{Effect, Effects, Purpose};
+use formwork_deploy::locate::roots::Root;
+use formwork_deploy::locate::scopes::{Location, Scopes};
+use formwork_deploy::secrets::former_secrets;
+use formwork_deploy::stages::Pipeline;
+use formwork_engine::versions::VersionChoice;
+use formwork_engine::{Clock, DiscoverRequest, Undiscovered};
+use formwork_identity::Principal;
+use formwork_stacks::forma::state::reaped::ReapedTargets;
+use formwork_stacks::forma::state::unmanaged::{UnmanagedDoc, records, withhold_content};
+use formwork_store_core::{DomainTx, NewObject, Reader, Record as _, Store, encode_over};
+use futures_util::future::BoxFuture;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// The actor of scheduled discovery.
+const DISCOVERER: &str = "agent:discovery";
+
+/// The delay before the first scan of a new or changed target, in milliseconds.
+const FIRST_SCAN_DELAY: u64 = 10_000;
+
+/// The time of the next scan of each target, by row and generation.
+#[derive(Debug, Default)]
+pub struct DiscoveryTimers(BTreeMap<(RowId, Generation), Timestamp>);
+
+/// An unmanaged object that discovery found.
+#[derive(Clone, Debug, PartialEq)]
+pub struct FoundResource {
+    /// Its target.
+    pub target: String,
+    /// Its type.
+    pub type_name: TypeName,
+    /// The provider's id.
+    pub native_id: NativeId,
+    /// A suggested label. Declaring a resource with this label, or with the id as its label, imports the object.
+    pub label: String,
+    /// Its properties, secrets masked.
+    pub properties: Json,
+}
+
+/// The result of a discovery run.
+#[derive(Clone, Debug, Default)]
+pub struct DiscoveryReport {
+    /// The unmanaged objects.
+    pub found: Vec<FoundResource>,
+    /// The types that could not be listed, each with its target. The type `*` stands for a whole target.
+    pub left_out: Vec<(String, Undiscovered)>,
+}
+
+impl DiscoveryReport {
+    /// Reports that a whole target was not scanned.
+    fn leave_out(&mut self, target: &Row, failure: Failure) {
+        self.left_out.push((target.label.to_string(), Undiscovered { type_name: "*".into(), failure }));
+    }
+}
+
+/// Finds unmanaged resources on targets and records them.
+pub struct Discovery {
+    projects: Arc<ProjectRecords>,
+    authoriser: Arc<Authoriser>,
+    health: Arc<HealthMonitor>,
+    store: Arc<dyn Store>,
+    reader: Arc<dyn Reader>,
+    pipeline: Arc<Pipeline>,
+    catalog: Arc<TypeCatalog>,
+    clock: Arc<dyn Clock>,
+}
+
+impl Discovery {
+    pub fn new(
+        services: &Services,
+        projects: &Arc<ProjectRecords>,
+        authoriser: &Arc<Authoriser>,
+        health: &Arc<HealthMonitor>,
+        pipeline: &Arc<Pipeline>,
+    ) -> Self {
+        Self {
+            projects: projects.clone(),
+            authoriser: authoriser.clone(),
+            health: health.clone(),
+            store: services.store.clone(),
+            reader: services.reader.clone(),
+            pipeline: pipeline.clone(),
+            catalog: services.catalog.clone(),
+            clock: services.clock.clone(),
+        }
+    }
+
+    /// Scans a project's targets, or one of them, for unmanaged objects. The results replace those of earlier
+    /// scans. A scan of all targets skips those that the caller may not use.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `RESOURCE_NOT_FOUND` for a target that does not exist, `TARGET_REAPED`.
+    pub fn discover<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: Option<&'a ProjectId>,
+        target: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<DiscoveryReport, ControlError>> {
+        Box::pin(async move {
+            const ACTION: &str = "stacks:ApplyStack";
+            let project = self.authoriser.project_to_write(p, project, ACTION).await?;
+            authorise::check_allowed(p, &stack_request(ACTION, &project, "*"))?;
+            let named: Effects = target.iter().map(|name| Effect::UseTarget((*name).to_owned())).collect();
+            let clearance = self.pipeline.authoriser.authorise(p, &project, Purpose::Apply, named).await?;
+            // The targets that the caller may not use are treated as if they did not exist.
+            let mut closed = clearance.closed_targets(Purpose::Apply).await?;
+            if target.is_none() {
+                closed
+                    .extend(formwork_stacks::selection::targets_of_others(&*self.reader, p, &project).await?);
+            }
+            let mut rows = self.reader.rows(&target_stack(&project)).await?;
+            rows.retain(|row| !closed.contains(row.label.as_str()));
+            ReapedTargets::among(&rows).check_none_of(target.map(TargetName::from).as_ref())?;
+            let wanted = |row: &&Row| {
+                row.current.is_some()
+                    && target.map_or_else(|| is_discoverable(row), |name| name == row.label.as_str())
+            };
+            let targets: Vec<&Row> = rows.iter().filter(wanted).collect();
+            if let Some(name) = target
+                && targets.is_empty()
+            {
+                return Err(ControlError::not_found("Target", name));
+            }
+            let mut all = DiscoveryReport::default();
+            for target in targets {
+                if target.is_reaped() {
+                    all.leave_out(target, Failure::new(WireCode::TargetReaped, ReapedTargets::REASON));
+                } else if self.catalog.lacks_plugin_for(target) {
+                    all.leave_out(target, Failure::new(WireCode::PluginUnavailable, "no plugin serves it"));
+                } else {
+                    self.discover_at(p, &project, target, &mut all).await?;
+                }
+            }
+            Ok(all)
+        })
+    }
+
+    /// Scans the targets of all projects that are due: each soon after it is created or changed, and then every
+    /// `interval` milliseconds. Returns `None` if none was due. A failure on one target is logged and does not
+    /// stop the others.
+    ///
+    /// # Errors
+    /// The targets can't be listed.
+    pub fn discover_due<'a>(
+        &'a self,
+        timers: &'a mut DiscoveryTimers,
+        interval: u64,
+    ) -> BoxFuture<'a, Result<Option<DiscoveryReport>, ControlError>> {
+        Box::pin(async move {
+            let mut all = None;
+            let mut next = BTreeMap::new();
+            for project in self.projects.ids().await? {
+                // A failure in one project must not stop the others.
+                let mut targets = self.reader.rows(&target_stack(&project)).await.unwrap_or_else(|error| {
+                    tracing::warn!(%project, error = &error as &dyn std::error::Error, "discovery failed");
+                    Vec::new()
+                });
+                targets.retain(|row| row.current.is_some() && is_discoverable(row) && !row.is_reaped());
+                for target in targets {
+                    // A changed target has a new generation, and so no timer: it is scanned soon.
+                    let key = (target.id.clone(), target.generation);
+                    let now = self.clock.now();
+                    let mut due =
+                        timers.0.get(&key).copied().unwrap_or(now.plus(FIRST_SCAN_DELAY.min(interval)));
+                    if due <= now {
+                        let p = system_principal(DISCOVERER, &project);
+                        let scan = self.discover_at(&p, &project, &target, all.get_or_insert_default());
+                        if let Err(error) = VersionChoice::default().scope(scan).await {
+                            let error = &error as &dyn std::error::Error;
+                            tracing::warn!(%project, target = %target.label, error, "discovery failed");
+                        }
+                        due = self.clock.now().plus(interval);
+                    }
+                    next.insert(key, due);
+                }
+            }
+            timers.0 = next;
+            Ok(all)
+        })
+    }
+
+    /// Scans one target, adds the results to `all`, and stores them.
+    async fn discover_at(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        target: &Row,
+        all: &mut DiscoveryReport,
+    ) -> Result<(), ControlError> {
+        let effect = Effect::UseTarget(target.label.to_string());
+        let p = &self.pipeline.authoriser.authorise(p, project, Purpose::Apply, effect.into()).await?;
+        let discoveries =
+            self.pipeline.observer.discover(p, self.discover_request(p, project, target).await?).await?;
+        // If the target changed during the scan, the results may describe another location.
+        let now = self.reader.row(&target.id).await?;
+        if now.is_none_or(|now| now.generation != target.generation) {
+            let message = "the target was changed during the scan: try again";
+            all.leave_out(target, Failure::new(WireCode::OperationInProgress, message));
+            return Ok(());
+        }
+        self.health.sample(project, target, discoveries.reachability).await?;
+        // Only the records of types that were listed in full are replaced.
+        let mut complete: BTreeSet<TypeName> = self.catalog.discovered_at(target).into_iter().collect();
+        for left_out in discoveries.left_out {
+            complete.retain(|name| *name != left_out.type_name && left_out.type_name.as_str() != "*");
+            all.left_out.push((target.label.to_string(), left_out));
+        }
+        let mut docs = Vec::new();
+        let mut scopes = Scopes::of_request(&self.pipeline.locator, p);
+        let nested = self.nested_roots(target).await?;
+        for mut doc in discoveries.found.into_iter().map(|found| UnmanagedDoc::of(target, found)) {
+            withhold_content(&mut doc, self.catalog.hints());
+            if !complete.contains(&doc.type_name)
+                || nested.is_in_inner(&doc)
+                || !doc.is_unmanaged(project, &mut scopes).await?
+            {
+                continue;
+            }
+            let location = Location { project, stack: &target.stack, target: &doc.target };
+            // A stack on a target with an enclosing directory may manage the object under another id.
+            if !nested.has_outer
+                || scopes.owners_under_other_roots(location, &doc.type_name, &doc.native_id).await?.is_empty()
+            {
+                docs.push(doc);
+            }
+        }
+        // Listing unmanaged resources calls no plugin, so it needs the scopes used here on record.
+        scopes.record().await?;
+        all.found.extend(docs.iter().map(FoundResource::of));
+        self.store_found(project, target, complete, &docs).await
+    }
+
+    /// A target's roots, compared with those of the targets of every project.
+    async fn nested_roots(&self, target: &Row) -> Result<NestedRoots<'_>, ControlError> {
+        let hints = self.catalog.hints();
+        let mut nested = NestedRoots::new(Root::all_of(target, hints));
+        if nested.is_empty() {
+            return Ok(nested);
+        }
+        for project in self.projects.ids().await? {
+            let targets = self.reader.rows(&target_stack(&project)).await?;
+            for other in targets.iter().flat_map(|target| Root::all_of(target, hints)) {
+                nested.add(&other);
+            }
+        }
+        Ok(nested)
+    }
+
+    /// The discovery request for a target, with the objects and labels that are already known there.
+    async fn discover_request(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        target: &Row,
+    ) -> Result<DiscoverRequest, ControlError> {
+        let found = self.reader.objects(&records(project, Some(target.label.as_str()))).await?.items;
+        // This scan replaces a damaged record.
+        let found = found.iter().map(UnmanagedDoc::read).filter_map(reported);
+        let mut labels: BTreeMap<_, _> =
+            found.map(|doc| ((doc.type_name, doc.native_id), doc.label)).collect();
+        let mut managed = BTreeSet::new();
+        let rows = self.pipeline.locator.rows_of(project).await?;
+        let is_on_target =
+            |row: &&Row| row.target().is_some_and(|name| name.as_str() == target.label.as_str());
+        for row in rows.iter().filter(is_on_target) {
+            for (type_name, native_id) in row.objects() {
+                let object = (type_name.clone(), native_id.clone());
+                labels.insert(object.clone(), row.label.to_string());
+                managed.insert(object);
+            }
+        }
+        // Versions may spell an object's id differently, so those of the target's stacks serve if no lock file names one.
+        self.pipeline
+            .versions
+            .adopt(rows.iter().filter(is_on_target).map(|row| row.stack.clone()).collect())
+            .await?;
+        // Load the former secret paths after the rows: if an object has just left the rows, its record exists by then.
+        let mut secret_paths = former_secrets::load(&*self.reader, project).await?;
+        former_secrets::add_managed(&mut secret_paths, &rows, self.catalog.hints());
+        Ok(DiscoverRequest {
+            project: project.clone(),
+            actor: p.actor.clone(),
+            trace: p.trace.clone(),
+            target: Some(target.clone()),
+            types: self.catalog.discovered_at(target),
+            catalog: self.catalog.clone(),
+            managed,
+            labels,
+            secret_paths,
+        })
+    }
+
+    /// Replaces the records of the completely listed types with `docs`. Writes only the differences.
+    async fn store_found(
+        &self,
+        project: &ProjectId,
+        target: &Row,
+        complete: BTreeSet<TypeName>,
+        docs: &[UnmanagedDoc],
+    ) -> Result<(), ControlError> {
+        let query = records(project, Some(target.label.as_str()));
+        let catalog = self.catalog.clone();
+        let mut new: BTreeMap<String, (UnmanagedDoc, NewObject)> = BTreeMap::new();
+        for doc in docs {
+            let object = doc.record(project);
+            new.insert(object.id.clone(), (doc.clone(), object));
+        }
+        let job = Box::new(move |tx: &mut dyn DomainTx| {
+            for record in tx.list(&query)?.items {
+                if let Some((doc, object)) = new.get_mut(&record.id) {
+                    // Most records are unchanged, and this runs while the store is locked.
+                    if object.doc != record.doc {
+                        object.doc = encode_over(doc, &record.doc);
+                    }
+                    if object.doc == record.doc {
+                        new.remove(&record.id);
+                        continue;
+                    }
+                }
+                // Delete a record that is damaged, that this scan supersedes, or whose content must not be kept.
+                let stored = reported(UnmanagedDoc::from_document(&record.id, &record.doc));
+                if stored.is_none_or(|mut doc| {
+                    complete.contains(&doc.type_name) || withhold_content(&mut doc, catalog.hints())
+                }) {
+                    tx.delete(&record.id)?;
+                }
+            }
+            for (_, object) in new.into_values() {
+                tx.insert(object)?;
+            }
+            Ok(Json::Null)
+        });
+        self.store.domain(None, None, job).await?;
+        Ok(())
+    }
+}
+
+/// Whether resources are discovered at a target.
+fn is_discoverable(target: &Row) -> bool {
+    let setting = target.current.as_ref().and_then(|object| object.sent.at(&Path::of(["discoverable"])));
+    setting != Some(Stored::Plain(Json::Bool(false)))
+}
+
+impl FoundResource {
+    fn of(doc: &UnmanagedDoc) -> Self {
+        Self {
+            target: doc.target.to_string(),
+            type_name: doc.type_name.clone(),
+            native_id: doc.native_id.clone(),
+            label: doc.label.clone(),
+            properties: doc.properties.masked(),
+        }
+    }
+}

@@ -1,0 +1,263 @@
+//! Ties a store to its instance key. The store records the key's id, so that a lost or wrong key is detected before
+//! anything is encrypted with another one.
+//!
+//! The *instance key* encrypts all secrets in the store.
+
+use formwork_control_core::error::ControlError;
+use formwork_control_core::services::Services;
+use formwork_control_core::services::attendance::Attendance;
+use formwork_control_core::services::engine::RunningOperations;
+use formwork_core_model::restore::restore_id;
+use formwork_core_model::{InstanceKey, Json, OperationId, OwnerId, WireCode};
+use formwork_deploy::interrupted::{InterruptedOperation, PendingRollback};
+use formwork_deploy::restore::{RestoreNote, RestoreReport, report_of};
+use formwork_engine::{OperationHandle, Resumption};
+use formwork_secret::KeyId;
+use formwork_stacks::forma::restore::{RestoreDeletes, Restorer};
+use formwork_store_core::{
+    DomainTx, InstanceRecord, Reader, Record as _, Store, StoredObject, UnreadableRecord,
+};
+use futures_util::future::BoxFuture;
+use std::sync::Arc;
+use std::time::Duration;
+
+const ID: &str = InstanceRecord::ID;
+
+/// Checks the store's instance key, recovers unfinished operations and shuts the engine down.
+pub struct Instance {
+    store: Arc<dyn Store>,
+    reader: Arc<dyn Reader>,
+    runs: RunningOperations,
+    restorer: Arc<Restorer>,
+    attendance: Arc<Attendance>,
+    key: InstanceKey,
+}
+
+impl Instance {
+    pub fn new(services: &Services, restorer: &Arc<Restorer>) -> Self {
+        Self {
+            store: services.store.clone(),
+            reader: services.reader.clone(),
+            runs: services.runs.clone(),
+            restorer: restorer.clone(),
+            attendance: services.attendance.clone(),
+            key: services.key.clone(),
+        }
+    }
+
+    /// Makes one small read of the store. Returns whether this process still has the store's instance key.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn probe_store(&self) -> BoxFuture<'_, Result<bool, ControlError>> {
+        Box::pin(async move { Ok(key_of_store(&*self.reader).await?.is_none_or(|id| id == self.key.id())) })
+    }
+
+    /// Resumes the unfinished operations of dead processes, and returns their ids. It also sees to the restores that
+    /// they owe.
+    ///
+    /// # Errors
+    /// The store fails. An operation that can't be read is reported and left alone.
+    pub fn recover<'a>(
+        &'a self,
+        is_dead: &'a (dyn Fn(&OwnerId) -> bool + Send + Sync),
+    ) -> BoxFuture<'a, Result<Vec<OperationId>, ControlError>> {
+        Box::pin(async move {
+            // A server that outlived a rotation of the key could not decrypt what it takes over.
+            claim(&*self.store, &self.key).await?;
+            let handles = self.runs.recover(is_dead).await?;
+            self.restorer.attend_all().await?;
+            Ok(handles.iter().map(|handle| handle.id().clone()).collect())
+        })
+    }
+
+    /// The unfinished operations that no process runs, oldest first, and then the failed applies whose restore no process
+    /// is going to start.
+    ///
+    /// # Errors
+    /// The store fails. An operation whose records can't be read is logged and left out.
+    pub fn interrupted(&self) -> BoxFuture<'_, Result<Vec<InterruptedOperation>, ControlError>> {
+        Box::pin(async move {
+            let mut interrupted = Vec::new();
+            for open in self.runs.interrupted().await? {
+                match open.record {
+                    Ok(record) => interrupted.push(InterruptedOperation::load(&*self.reader, record).await?),
+                    Err(error) => {
+                        tracing::error!(operation = %open.id, %error, "an operation can't be recovered");
+                    }
+                }
+            }
+            for apply in self.restorer.abandoned().await? {
+                interrupted.push(InterruptedOperation::load(&*self.reader, apply).await?);
+            }
+            Ok(interrupted)
+        })
+    }
+
+    /// The deletes that the rollback of an interrupted operation has yet to make; none if no rollback is due.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn pending_rollback<'a>(
+        &'a self,
+        id: &'a OperationId,
+    ) -> BoxFuture<'a, Result<PendingRollback, ControlError>> {
+        Box::pin(async move {
+            let pending = self.runs.pending_undos(id).await?;
+            Ok(pending.map(|(plan, undos)| PendingRollback::of(&plan, undos)).unwrap_or_default())
+        })
+    }
+
+    /// The deletes that are left of a restore, given as its own operation or, before it has one, as its apply.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn pending_restore<'a>(
+        &'a self,
+        id: &'a OperationId,
+    ) -> BoxFuture<'a, Result<PendingRollback, ControlError>> {
+        Box::pin(self.restorer.pending_deletes(id))
+    }
+
+    /// Starts the restore of a failed apply that is among the [interrupted](Self::interrupted) ones. Returns `None` if it needs
+    /// no operation, that has ended already, or another process was first.
+    ///
+    /// # Errors
+    /// The store fails, or none of the objects can be reached. The restore is then still owed.
+    pub fn restore<'a>(
+        &'a self,
+        apply: &'a OperationId,
+        deletes: RestoreDeletes,
+    ) -> BoxFuture<'a, Result<Option<OperationHandle>, ControlError>> {
+        Box::pin(async move {
+            self.restorer.take_up(apply, deletes).await?;
+            Ok(self.runs.handle(&restore_id(apply)))
+        })
+    }
+
+    /// Whether an apply's restore has yet to start, should the apply fail.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn owes_restore<'a>(&'a self, apply: &'a OperationId) -> BoxFuture<'a, Result<bool, ControlError>> {
+        Box::pin(async move { Ok(RestoreNote::of(&*self.reader, apply).await?.is_some()) })
+    }
+
+    /// The report on the restore of an apply; `None` unless that has failed with `--on-failure restore`.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn restore_report<'a>(
+        &'a self,
+        apply: &'a OperationId,
+    ) -> BoxFuture<'a, Result<Option<RestoreReport>, ControlError>> {
+        Box::pin(async move {
+            let Some(record) = self.reader.operation(apply).await? else { return Ok(None) };
+            report_of(&*self.reader, &record).await
+        })
+    }
+
+    /// Whether an operation has ended because a step failed, and not by a cancel.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn has_failed_step<'a>(&'a self, id: &'a OperationId) -> BoxFuture<'a, Result<bool, ControlError>> {
+        Box::pin(async move {
+            let failure = self.reader.operation(id).await?.and_then(|record| record.failure);
+            Ok(failure.is_some_and(|failure| failure.code != WireCode::Canceled.as_str()))
+        })
+    }
+
+    /// The handle of an operation, if it runs in this process.
+    pub fn handle(&self, id: &OperationId) -> Option<OperationHandle> {
+        self.runs.handle(id)
+    }
+
+    /// Whether this process is going to restore an apply if that fails, or is planning such a restore.
+    pub fn attends_apply(&self) -> bool {
+        !self.attendance.is_empty()
+    }
+
+    /// Resumes one interrupted operation. Returns `None` if another process was first, or it can't be read.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn resume<'a>(
+        &'a self,
+        id: &'a OperationId,
+        resumption: Resumption,
+    ) -> BoxFuture<'a, Result<Option<OperationHandle>, ControlError>> {
+        Box::pin(async move { Ok(self.runs.resume(id, resumption).await?) })
+    }
+
+    /// Shuts the engine down. No new work starts, calls in flight have `grace` to finish, and the rest is left for
+    /// recovery.
+    pub fn shutdown(&self, grace: Duration) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            self.runs.shutdown(grace).await;
+        })
+    }
+}
+
+/// The id of the key that a store belongs to; `None` for an unused store.
+///
+/// # Errors
+/// The store fails.
+pub fn key_of_store(reader: &dyn Reader) -> BoxFuture<'_, Result<Option<KeyId>, ControlError>> {
+    Box::pin(async move { Ok(reader.object(ID).await?.as_ref().map(key_id_in).transpose()?) })
+}
+
+/// Adds to a store's key the material inherited from the keys that it replaced. Without that, the key can neither
+/// decrypt data stored before a rotation nor produce the same digests.
+///
+/// # Errors
+/// `SECRET_NOT_DECRYPTABLE` if the inheritance is damaged or for another key; store failures.
+pub fn with_inheritance(
+    reader: &dyn Reader,
+    key: InstanceKey,
+) -> BoxFuture<'_, Result<InstanceKey, ControlError>> {
+    Box::pin(async move {
+        let record = InstanceRecord::load(reader, ID).await?;
+        let Some(inheritance) = record.and_then(|record| record.doc.inheritance) else { return Ok(key) };
+        key.inherit(&inheritance).map_err(|_| {
+            let message = "The store's record of its instance key cannot be decrypted. Restore a backup.";
+            ControlError::new(WireCode::SecretNotDecryptable, message)
+        })
+    })
+}
+
+/// Records `key` as the store's key, if the store has none yet.
+///
+/// # Errors
+/// `SECRET_NOT_DECRYPTABLE` if it has another one; store failures.
+pub async fn claim(store: &dyn Store, key: &InstanceKey) -> Result<(), ControlError> {
+    let id = key.id();
+    // Read first: the record nearly always exists, and then startup writes nothing.
+    let known = match key_of_store(&*store.reader()).await? {
+        Some(known) => known,
+        None => first_to_claim(store, id).await?,
+    };
+    if known == id {
+        return Ok(());
+    }
+    let message = format!("The store belongs to the instance key {known}; this process has {id}.");
+    Err(ControlError::new(WireCode::SecretNotDecryptable, message))
+}
+
+/// Stores `id` unless another process has stored its own first. Returns the id that won.
+async fn first_to_claim(store: &dyn Store, id: KeyId) -> Result<KeyId, ControlError> {
+    let job = Box::new(move |tx: &mut dyn DomainTx| {
+        if tx.get(ID)?.is_none() {
+            InstanceRecord { key_id: id.to_string(), inheritance: None }.insert(tx, ID, None)?;
+        }
+        Ok(Json::Null)
+    });
+    store.domain(None, None, job).await?;
+    Ok(key_of_store(&*store.reader()).await?.unwrap_or(id))
+}
+
+/// The id of the key in the store's instance record.
+fn key_id_in(object: &StoredObject) -> Result<KeyId, UnreadableRecord> {
+    let record = InstanceRecord::from_document(ID, &object.doc)?;
+    record.key_id.parse().map_err(|_| UnreadableRecord::at(object, "key_id"))
+}

@@ -1,0 +1,203 @@
+//! Reaping: abandons the resources of a target that has been unreachable for too long.
+//!
+//! It is an operation of one step, which marks the target. The rows on the target stay and are skipped, so
+//! declaring the target again loses nothing, and no late write can restore an abandoned resource.
+
+use crate::health::{HealthMonitor, HealthState};
+use crate::stack_policies::Redeclarer;
+use formwork_access::actors::{REAPER, system_principal};
+use formwork_access::projects::ProjectRecords;
+use formwork_access::stacks::{DESTROY, stack_request};
+use formwork_access::{Authoriser, authorise};
+use formwork_control_core::error::ControlError;
+use formwork_control_core::services::Services;
+use formwork_core_model::{
+    Desired, Expr, Json, Matching, Mode, OperationId, Ownership, ProjectId, REAPED, ResourceDesired, Row,
+    StackDesired, StackKey, TARGET_STACK, target_stack,
+};
+use formwork_deploy::effects::{Clearance, Effects, Purpose};
+use formwork_deploy::guards::cascades::RequestScope;
+use formwork_deploy::stages::Pipeline;
+use formwork_engine::{Reachability, Share};
+use formwork_identity::Principal;
+use formwork_stacks::forma::FormaStacks;
+use formwork_store_core::Reader;
+use futures_util::future::BoxFuture;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// The maximum number of a project's targets reaped in one operation.
+const MAX_TARGETS: usize = 50;
+/// The maximum number of objects, one per type, read to test whether a target is reachable again.
+const MAX_PROBES: usize = 16;
+
+/// The result of reaping the targets of one project.
+#[derive(Debug)]
+pub struct ReapReport {
+    /// The project.
+    pub project: ProjectId,
+    /// The labels of the reaped targets.
+    pub targets: Vec<String>,
+    /// The operation that marks them.
+    pub operation: OperationId,
+}
+
+/// Reaps targets that have been unreachable for too long.
+pub struct Reaper {
+    projects: Arc<ProjectRecords>,
+    authoriser: Arc<Authoriser>,
+    stacks: Arc<FormaStacks>,
+    health: Arc<HealthMonitor>,
+    redeclarer: Arc<Redeclarer>,
+    reader: Arc<dyn Reader>,
+    pipeline: Arc<Pipeline>,
+}
+
+impl Reaper {
+    pub fn new(
+        services: &Services,
+        projects: &Arc<ProjectRecords>,
+        authoriser: &Arc<Authoriser>,
+        stacks: &Arc<FormaStacks>,
+        health: &Arc<HealthMonitor>,
+        redeclarer: &Arc<Redeclarer>,
+        pipeline: &Arc<Pipeline>,
+    ) -> Self {
+        Self {
+            projects: projects.clone(),
+            authoriser: authoriser.clone(),
+            stacks: stacks.clone(),
+            health: health.clone(),
+            redeclarer: redeclarer.clone(),
+            reader: services.reader.clone(),
+            pipeline: pipeline.clone(),
+        }
+    }
+
+    /// Runs [`reap`](Self::reap) on every project. A failure in one is logged and does not stop the others.
+    ///
+    /// # Errors
+    /// The projects can't be listed.
+    pub fn reap_everywhere(&self) -> BoxFuture<'_, Result<Vec<ReapReport>, ControlError>> {
+        Box::pin(async move {
+            let mut all = Vec::new();
+            for project in self.projects.ids().await? {
+                match self.reap(&system_principal(REAPER, &project), Some(&project)).await {
+                    Ok(reaping) => all.extend(reaping),
+                    Err(error) => {
+                        tracing::warn!(%project, error = &error as &dyn std::error::Error, "reaping failed");
+                    }
+                }
+            }
+            Ok(all)
+        })
+    }
+
+    /// Probes a project's unreachable targets once more, and reaps those that have exceeded their limit and have no
+    /// running operation. Returns `None` if there are none.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`; `OPERATION_IN_PROGRESS` or `PLAN_OUTDATED` if targets are changed
+    /// concurrently.
+    pub fn reap<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: Option<&'a ProjectId>,
+    ) -> BoxFuture<'a, Result<Option<ReapReport>, ControlError>> {
+        Box::pin(async move {
+            let project = self.authoriser.project_to_write(p, project, DESTROY).await?;
+            authorise::check_allowed(p, &stack_request(DESTROY, &project, "*"))?;
+            let p = &self
+                .pipeline
+                .authoriser
+                .authorise(p, &project, Purpose::Destroy, Effects::default())
+                .await?;
+            // Skip the targets that the caller may not use.
+            let closed = p.closed_targets(Purpose::Destroy).await?;
+            let mut targets = self.reader.rows(&target_stack(&project)).await?;
+            targets.retain(|row| !closed.contains(row.label.as_str()));
+            let mut due = Vec::new();
+            for target in targets.iter().filter(|row| row.current.is_some()) {
+                if due.len() < MAX_TARGETS && self.is_to_be_reaped(p, &project, target).await? {
+                    due.push(target.clone());
+                }
+            }
+            if due.is_empty() {
+                return Ok(None);
+            }
+            let targets: Vec<String> = due.iter().map(|row| row.label.to_string()).collect();
+            let named =
+                RequestScope { targets: targets.iter().cloned().collect(), ..RequestScope::default() };
+            let operation = self
+                .redeclarer
+                .redeclare(
+                    p,
+                    marked_as_reaped(&project, self.stacks.rebuild_declarations(&project, &due).await?),
+                    &due,
+                    named,
+                )
+                .await?;
+            Ok(operation.map(|operation| ReapReport { project, targets, operation }))
+        })
+    }
+
+    /// Probes an unreachable target again. Returns whether it has exceeded its limit and none of its stacks is locked.
+    async fn is_to_be_reaped(
+        &self,
+        p: &Clearance,
+        project: &ProjectId,
+        target: &Row,
+    ) -> Result<bool, ControlError> {
+        // A target with a damaged health record is not known to be unreachable. Failing would block all reaping.
+        if self.health.is_damaged(target).await? {
+            return Ok(false);
+        }
+        if !matches!(
+            self.health.of_target(target).await?.state,
+            HealthState::Unreachable | HealthState::ReapPending
+        ) {
+            return Ok(false);
+        }
+        let rows = self.pipeline.locator.rows_at(project, target).await?;
+        let readable =
+            rows.iter().filter(|row| row.current.is_some() && self.pipeline.locator.can_be_read(row));
+        // Probe several types, so that one failing service does not count as an outage of the target.
+        let by_type: BTreeMap<_, _> = readable.map(|row| (&row.type_name, row)).collect();
+        let probes: Vec<Row> = by_type.into_values().take(MAX_PROBES).cloned().collect();
+        let seen = self
+            .pipeline
+            .observer
+            .observe_with(p, project, probes, std::slice::from_ref(target), Share::Spare)
+            .await?;
+        let reachability = seen.values().map(Reachability::from).max();
+        self.health.sample(project, target, reachability.unwrap_or_default()).await?;
+        // Rejected probes, or a target that points at another location, do not show that the resources are unreachable.
+        if reachability == Some(Reachability::Unknown) {
+            return Ok(false);
+        }
+        let stacks: BTreeSet<_> = rows.iter().map(|row| &row.stack).collect();
+        for stack in stacks {
+            if self.reader.lease(stack).await?.is_some() {
+                return Ok(false);
+            }
+        }
+        Ok(self.health.of_target(target).await?.state == HealthState::ReapPending)
+    }
+}
+
+/// The desired state that marks these targets as reaped and leaves them otherwise unchanged.
+fn marked_as_reaped(project: &ProjectId, targets: Vec<ResourceDesired>) -> Desired {
+    let marked = targets.into_iter().map(|mut target| {
+        let mark = (Arc::from(REAPED), Expr::Plain(Json::Bool(true)));
+        target.properties =
+            Expr::object(target.properties.members().into_iter().flatten().chain([mark]).collect());
+        target
+    });
+    let key = StackKey::new(project.clone(), TARGET_STACK);
+    let stack = StackDesired {
+        mode: Mode::Patch,
+        resources: marked.collect(),
+        ..StackDesired::nothing(target_stack(project), key, Ownership::DeclaredOnly, Matching::TypeLabel)
+    };
+    Desired { project: project.clone(), stacks: vec![stack], source_map: Arc::default() }
+}

@@ -1,0 +1,358 @@
+//! Runs TTL and auto-reconcile policies that are due. Each run is an ordinary operation with its own actor.
+//!
+//! A TTL policy destroys its stack when it expires; an auto-reconcile policy reverts the stack's drift.
+
+use crate::policy_schedule::{PolicyTimers, interval};
+use formwork_access::actors::{EXPIRER, RECONCILER, system_principal};
+use formwork_access::projects::ProjectRecords;
+use formwork_access::stacks::{APPLY, DESTROY, stack_request};
+use formwork_access::{Authoriser, authorise};
+use formwork_control_core::error::ControlError;
+use formwork_control_core::query::Query;
+use formwork_control_core::services::Services;
+use formwork_core_model::{
+    Desired, ErrorCode, GainedSafeguard, Json, Matching, Mode, OnFailure, OperationId, OperationKind,
+    Ownership, ProjectId, ResourceDesired, Row, StackDesired, StackKey, Timestamp, WireCode,
+};
+use formwork_deploy::assess::AssessRequest;
+use formwork_deploy::assess::assessment::Intent;
+use formwork_deploy::effects::{Clearance, Effect, Purpose};
+use formwork_deploy::guards::cascades::RequestScope;
+use formwork_deploy::options::RequestOptions;
+use formwork_deploy::stages::Pipeline;
+use formwork_engine::Clock;
+use formwork_engine::versions::VersionChoice;
+use formwork_identity::Principal;
+use formwork_stacks::forma::plan::FormaPlanInput;
+use formwork_stacks::forma::plan::command::Command;
+use formwork_stacks::forma::stacks::StackRecord;
+use formwork_stacks::forma::stacks::expiry::end;
+use formwork_stacks::forma::stacks::paused::check_not_paused;
+use formwork_stacks::forma::start::show_or_start;
+use formwork_stacks::forma::{DestroyForma, DestroySelector, FormaPlanner, FormaStacks, Formae};
+use formwork_store_core::Reader;
+use futures_util::future::BoxFuture;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// An action that a policy started or failed to start.
+#[derive(Debug)]
+pub struct PolicyAction {
+    /// The project.
+    pub project: ProjectId,
+    /// The label of the stack.
+    pub stack: String,
+    /// The actor: `policy:ttl`, `policy:auto-reconcile` or `policy:rotation`.
+    pub actor: &'static str,
+    /// The started operation, or the error.
+    pub outcome: Result<OperationId, ControlError>,
+}
+
+/// Enforces the TTL and auto-reconcile policies of stacks.
+pub struct StackPolicies {
+    projects: Arc<ProjectRecords>,
+    authoriser: Arc<Authoriser>,
+    stacks: Arc<FormaStacks>,
+    formae: Arc<Formae>,
+    redeclarer: Arc<Redeclarer>,
+    reader: Arc<dyn Reader>,
+    clock: Arc<dyn Clock>,
+}
+
+impl StackPolicies {
+    pub fn new(
+        services: &Services,
+        projects: &Arc<ProjectRecords>,
+        authoriser: &Arc<Authoriser>,
+        stacks: &Arc<FormaStacks>,
+        formae: &Arc<Formae>,
+        redeclarer: &Arc<Redeclarer>,
+    ) -> Self {
+        Self {
+            projects: projects.clone(),
+            authoriser: authoriser.clone(),
+            stacks: stacks.clone(),
+            formae: formae.clone(),
+            redeclarer: redeclarer.clone(),
+            reader: services.reader.clone(),
+            clock: services.clock.clone(),
+        }
+    }
+
+    /// Starts the operations of all policies that are due. Failures are retried with back-off; a stack that an
+    /// operation holds is skipped until the next call, and so is one whose policies a restore has paused.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn act_on_policies<'a>(
+        &'a self,
+        timers: &'a mut PolicyTimers,
+    ) -> BoxFuture<'a, Result<Vec<PolicyAction>, ControlError>> {
+        Box::pin(async move {
+            let mut actions = Vec::new();
+            let mut existing = BTreeSet::new();
+            for project in self.projects.ids().await? {
+                let mut named = None;
+                for stack in self.stacks.readable_stacks(&project).await? {
+                    existing.insert(stack.id.clone());
+                    if stack.doc.policies.is_empty() || stack.doc.policies_paused {
+                        continue;
+                    }
+                    if named.is_none() {
+                        let read = self.stacks.policies_in(&project).await;
+                        // A damaged named policy must not stop the policies of other projects.
+                        if let Err(error) = &read {
+                            let error = error as &dyn std::error::Error;
+                            tracing::warn!(%project, error, "cannot read the named policies");
+                        }
+                        named = Some(read);
+                    }
+                    let Some(Ok(named)) = &named else { continue };
+                    let policies = named.acting_on(&stack.doc);
+                    let acting =
+                        VersionChoice::default().scope(self.act_on(&project, &stack, &policies, timers));
+                    if let Some((actor, outcome)) = acting.await {
+                        let project = project.clone();
+                        let stack = stack.doc.label;
+                        actions.push(PolicyAction { project, stack, actor, outcome });
+                    }
+                }
+            }
+            timers.keep(|stack| existing.contains(stack));
+            Ok(actions)
+        })
+    }
+
+    /// Destroys the expired stacks of a project immediately, whether or not an agent is running.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`.
+    pub fn check_ttl<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: Option<&'a ProjectId>,
+    ) -> BoxFuture<'a, Result<Vec<PolicyAction>, ControlError>> {
+        Box::pin(async move {
+            let project = self.authoriser.project_to_write(p, project, DESTROY).await?;
+            authorise::check_allowed(p, &stack_request(DESTROY, &project, "*"))?;
+            let named = self.stacks.policies_in(&project).await?;
+            let mut actions = Vec::new();
+            for stack in self.stacks.stack_records(&project, &Query::default(), "stack").await? {
+                if !authorise::may(p, &stack_request(DESTROY, &project, &stack.doc.label)) {
+                    continue;
+                }
+                let end = end(&named.acting_on(&stack.doc), stack.created_at);
+                let Some(end) = end.filter(|end| end.at <= self.clock.now()) else { continue };
+                if let Some(outcome) = self.expire(&project, &stack, end.cascade).await.transpose() {
+                    let project = project.clone();
+                    let stack = stack.doc.label;
+                    actions.push(PolicyAction { project, stack, actor: EXPIRER, outcome });
+                }
+            }
+            Ok(actions)
+        })
+    }
+
+    /// Reverts the drift of a stack with an auto-reconcile policy immediately. Returns `None` if there is none.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, also if the stack has no such policy; `RESOURCE_NOT_FOUND`, `PLAN_OUTDATED`, and any error from
+    /// starting the operation.
+    pub fn reconcile<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: Option<&'a ProjectId>,
+        label: &'a str,
+    ) -> BoxFuture<'a, Result<Option<OperationId>, ControlError>> {
+        Box::pin(async move {
+            let project = self.authoriser.project_to_write(p, project, APPLY).await?;
+            authorise::check_allowed(p, &stack_request(APPLY, &project, label))?;
+            let stacks = self.stacks.stack_records(&project, &Query::default(), "stack").await?;
+            let stack = stacks.into_iter().find(|stack| stack.doc.label == label);
+            let stack = stack.ok_or_else(|| ControlError::not_found("Stack", label))?;
+            let named = self.stacks.policies_in(&project).await?;
+            if interval(&named.acting_on(&stack.doc)).is_none() {
+                let message = format!(
+                    "Cannot reconcile stack '{label}' without its forma: it has no auto-reconcile policy. \
+                     Declare one, or apply the forma."
+                );
+                return Err(ControlError::of(ErrorCode::NoReconcilePolicy, message));
+            }
+            // The same work as the policy's, but with the caller as the actor.
+            self.revert(p, &project, &stack).await
+        })
+    }
+
+    /// Runs the due policy of one stack. Returns its actor and outcome, or `None` if there was nothing to do.
+    async fn act_on(
+        &self,
+        project: &ProjectId,
+        stack: &StackRecord,
+        policies: &[&Json],
+        timers: &mut PolicyTimers,
+    ) -> Option<(&'static str, Result<OperationId, ControlError>)> {
+        let now = self.clock.now();
+        if timers.is_backing_off(&stack.id, now) {
+            return None;
+        }
+        // Expiry takes precedence over reconciling.
+        let end = end(policies, stack.created_at).filter(|end| end.at <= now);
+        let (actor, outcome) = match (end, interval(policies)) {
+            (Some(end), _) => (EXPIRER, self.expire(project, stack, end.cascade).await),
+            (None, Some(interval)) => match self.is_due(timers, stack, interval, now).await {
+                Ok(true) => {
+                    (RECONCILER, self.revert(&system_principal(RECONCILER, project), project, stack).await)
+                }
+                Ok(false) => return None,
+                Err(error) => (RECONCILER, Err(error)),
+            },
+            (None, None) => return None,
+        };
+        match &outcome {
+            Ok(_) => timers.acted(&stack.id),
+            // A conflict with another operation is not a failure: retry without back-off.
+            Err(error) if matches!(error.code, WireCode::OperationInProgress | WireCode::PlanOutdated) => {
+                return None;
+            }
+            Err(_) => timers.failed(&stack.id, now),
+        }
+        if outcome.is_ok() && actor == RECONCILER {
+            timers.reconciled(&stack.id, now);
+        }
+        outcome.transpose().map(|outcome| (actor, outcome))
+    }
+
+    /// Whether `interval` has passed since a stack's last operation and its last reconcile.
+    async fn is_due(
+        &self,
+        timers: &PolicyTimers,
+        stack: &StackRecord,
+        interval: u64,
+        now: Timestamp,
+    ) -> Result<bool, ControlError> {
+        // Try the in-memory timer first, to avoid reading the store.
+        if !timers.is_due(&stack.id, stack.created_at, interval, now) {
+            return Ok(false);
+        }
+        let total = self.reader.operations(&stack.id, 0, 0).await?.total;
+        let last = self.reader.operations(&stack.id, 1, total.saturating_sub(1)).await?.items.pop();
+        let changed = last.and_then(|last| last.finished_at).unwrap_or(stack.created_at);
+        Ok(timers.is_due(&stack.id, changed, interval, now))
+    }
+
+    /// Destroys an expired stack.
+    async fn expire(
+        &self,
+        project: &ProjectId,
+        stack: &StackRecord,
+        cascade: bool,
+    ) -> Result<Option<OperationId>, ControlError> {
+        check_not_paused(stack)?;
+        let request = DestroyForma {
+            project_id: Some(project.clone()),
+            what: DestroySelector::Stack(stack.doc.label.clone()),
+            simulate: false,
+            options: RequestOptions { cascade, ..RequestOptions::default() },
+        };
+        let destroyed = self.formae.destroy(&system_principal(EXPIRER, project), &request).await;
+        Ok(destroyed.map_err(|error| with_reason(error, "destroy", stack))?.operation)
+    }
+
+    /// Restores a stack to its last declaration: reverts out-of-band changes and recreates deleted objects. Destroyed
+    /// resources stay destroyed, and those that a patch added stay. It never changes another stack: a cascade needs a
+    /// user's approval.
+    async fn revert(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        stack: &StackRecord,
+    ) -> Result<Option<OperationId>, ControlError> {
+        check_not_paused(stack)?;
+        let effect = Effect::Stack(stack.doc.label.clone());
+        let p =
+            &self.redeclarer.pipeline.authoriser.authorise(p, project, Purpose::Apply, effect.into()).await?;
+        self.stacks.confine_policy_run(p, project, &stack.doc.label).await?;
+        self.redeclarer.pipeline.versions.follow([stack.id.clone()].into()).await?;
+        let reaped = self.stacks.reaped(project).await?;
+        let mut rows = self.reader.rows(&stack.id).await?;
+        rows.retain(|row| !reaped.hides(row));
+        let own = RequestScope { stacks: BTreeSet::from([stack.id.clone()]), ..RequestScope::default() };
+        let mut resources = self.stacks.rebuild_declarations(project, &rows).await?;
+        own_unset_properties(&mut resources, &rows);
+        self.redeclarer
+            .redeclare(p, as_declared(project, stack, resources), &rows, own)
+            .await
+            .map_err(|error| with_reason(error, "reconcile", stack))
+    }
+}
+
+/// Puts the first diagnostic of an error into its message, since a log shows nothing else.
+fn with_reason(mut error: ControlError, verb: &str, stack: &StackRecord) -> ControlError {
+    if let Some(first) = error.diagnostics.first() {
+        error.message = format!("Cannot {verb} stack `{}`: {}", stack.doc.label, first.message);
+    }
+    error
+}
+
+/// Applies a desired state that was rebuilt from stored rows, for auto-reconcile and reaping.
+pub struct Redeclarer {
+    planner: Arc<FormaPlanner>,
+    pipeline: Arc<Pipeline>,
+}
+
+impl Redeclarer {
+    pub fn new(planner: &Arc<FormaPlanner>, pipeline: &Arc<Pipeline>) -> Self {
+        Self { planner: planner.clone(), pipeline: pipeline.clone() }
+    }
+
+    /// Applies a desired state built from rows instead of from a forma. Changes nothing outside `scope`.
+    ///
+    /// # Errors
+    /// `OPERATION_IN_PROGRESS`; `PLAN_OUTDATED` if one of the rows has changed since it was read.
+    pub(crate) async fn redeclare(
+        &self,
+        p: &Clearance,
+        desired: Desired,
+        made_from: &[Row],
+        scope: RequestScope,
+    ) -> Result<Option<OperationId>, ControlError> {
+        let mut input = FormaPlanInput { scope, ..FormaPlanInput::new(desired) };
+        input.cascade.following = made_from.iter().map(|row| row.id.clone()).collect();
+        input.sources.add(made_from);
+        self.planner.load(p, &mut input).await?;
+        let planned = self.planner.plan_desired(p, input, Command::Policy).await?;
+        let (prepared, checks) = self.planner.prepare(p, planned, Vec::new()).await?;
+        let request =
+            AssessRequest { clearance: p, options: &RequestOptions::default(), intent: Intent::Run };
+        let assessed = self.pipeline.assessor.assess(prepared, request, &checks).await?;
+        Ok(show_or_start(&self.pipeline, assessed, OperationKind::Update).await?.operation)
+    }
+}
+
+/// Makes the plan remove the values that have appeared in the properties which a reconciled forma omitted.
+fn own_unset_properties(resources: &mut [ResourceDesired], rows: &[Row]) {
+    let has_unset = |row: &&Row| row.current.as_ref().is_some_and(|object| !object.unset.is_empty());
+    let watched: BTreeSet<_> = rows.iter().filter(has_unset).map(|row| &row.id).collect();
+    for resource in resources {
+        if resource.handling.follows.as_ref().is_some_and(|row| watched.contains(row)) {
+            resource.handling.ownership = Some(Ownership::Full);
+        }
+    }
+}
+
+/// The desired state of a stack, rebuilt from its rows. It is a patch, so it deletes nothing.
+fn as_declared(project: &ProjectId, stack: &StackRecord, resources: Vec<ResourceDesired>) -> Desired {
+    let stack = StackDesired {
+        id: stack.id.clone(),
+        key: StackKey::new(project.clone(), stack.doc.label.as_str()),
+        mode: Mode::Patch,
+        ownership: Ownership::DeclaredOnly,
+        matching: Matching::TypeLabelTarget,
+        on_failure: OnFailure::Continue,
+        resources,
+        outputs: indexmap::IndexMap::new(),
+        metadata: None,
+        gained: GainedSafeguard::default(),
+    };
+    Desired { project: project.clone(), stacks: vec![stack], source_map: Arc::default() }
+}

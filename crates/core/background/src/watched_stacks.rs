@@ -1,0 +1,94 @@
+//! The stacks and formations that syncs and drift reports cover.
+
+use formwork_access::authorise;
+use formwork_access::stacks::{PLAN, stack_request};
+use formwork_control_core::error::ControlError;
+use formwork_control_core::query::Query;
+use formwork_control_core::records::damaged::reported;
+use formwork_control_core::services::Services;
+use formwork_core_model::{ProjectId, StackId};
+use formwork_deploy::effects::Effect;
+use formwork_forma_model::is_forma_stack;
+use formwork_identity::Principal;
+use formwork_stacks::forma::FormaStacks;
+use formwork_stacks::forma::stacks::StackRecord;
+use formwork_stacks::formation::{FormationRecord, live_formations, live_in};
+use formwork_stacks::selection::{covers_formation, covers_stack};
+use formwork_store_core::Reader;
+use std::sync::Arc;
+
+/// The id and name of a stack or formation whose objects are to be read.
+pub struct StackRef {
+    pub id: StackId,
+    pub name: String,
+}
+
+impl StackRef {
+    /// The action that must be authorised before the stack's objects are read.
+    pub fn effect(&self) -> Effect {
+        if is_forma_stack(&self.id) {
+            Effect::Stack(self.name.clone())
+        } else {
+            Effect::Formation(Some(self.id.clone()))
+        }
+    }
+}
+
+/// Lists the stacks of both front ends that syncs and drift reports cover.
+pub struct WatchedStacks {
+    stacks: Arc<FormaStacks>,
+    reader: Arc<dyn Reader>,
+}
+
+impl WatchedStacks {
+    pub fn new(services: &Services, stacks: &Arc<FormaStacks>) -> Self {
+        Self { stacks: stacks.clone(), reader: services.reader.clone() }
+    }
+
+    /// The forma stacks and formations of a project that the principal may plan.
+    pub async fn looked_at(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        query: &Query,
+    ) -> Result<Vec<StackRef>, ControlError> {
+        let stacks = self.stacks.stack_records(project, query, "stack").await?;
+        let mut formations = live_formations(&*self.reader, project).await?;
+        formations.retain(|formation| query.allows("stack", &formation.doc.name));
+        plannable(p, project, stacks, formations, &query.only("stack").unwrap_or_default())
+    }
+
+    /// The same for background work, which logs a damaged record and goes on with the others.
+    pub async fn readable(&self, p: &Principal, project: &ProjectId) -> Result<Vec<StackRef>, ControlError> {
+        let stacks = self.stacks.readable_stacks(project).await?;
+        let objects = self.reader.objects(&live_in(project)).await?.items;
+        let formations = objects.into_iter().map(FormationRecord::decode).filter_map(reported).collect();
+        plannable(p, project, stacks, formations, &[])
+    }
+}
+
+/// Keeps the stacks and formations that the principal may plan and that the request's selection covers.
+fn plannable(
+    p: &Principal,
+    project: &ProjectId,
+    stacks: Vec<StackRecord>,
+    formations: Vec<FormationRecord>,
+    in_query: &[&str],
+) -> Result<Vec<StackRef>, ControlError> {
+    let mut found = Vec::new();
+    for stack in stacks {
+        if authorise::may(p, &stack_request(PLAN, project, &stack.doc.label))
+            && covers_stack(p, &stack.doc, in_query)?
+        {
+            found.push(StackRef { id: stack.id, name: stack.doc.label });
+        }
+    }
+    for formation in formations {
+        if authorise::may(p, &formation.access_request("formations:PlanFormation"))
+            && covers_formation(p, &formation, in_query)?
+        {
+            found.push(StackRef { id: formation.id, name: formation.doc.name });
+        }
+    }
+    Ok(found)
+}

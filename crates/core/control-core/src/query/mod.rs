@@ -1,0 +1,131 @@
+//! The query language of inventories and commands, such as `stack:site -type:AWS::* label:"my bucket"`.
+//!
+//! This module is pure. It parses a string into a [`Query`] or one located error, and tests records against a
+//! query.
+//!
+//! ```text
+//! query  = { term }                              in any order, separated by white space
+//! term   = [ "+" | "-" ] field ":" value
+//! value  = '"' { any | "\" any } '"'             a literal value
+//!        | { any but white space | "\" any }     an unescaped `*` matches any string
+//! ```
+//!
+//! Terms for the same field are alternatives, every field must match, and a `-` term must not match.
+
+mod fields;
+mod parse;
+mod pattern;
+mod rows;
+
+#[cfg(test)]
+mod tests;
+
+pub use fields::{COMMANDS, DESTROYABLE, POLICIES, RESOURCES, STACKS, TARGETS};
+pub use rows::SearchableRow;
+
+use crate::error::ControlError;
+use fields::Vocabulary;
+use pattern::Pattern;
+use std::borrow::Cow;
+
+/// A parsed query. The empty query matches every record.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Query {
+    terms: Vec<Term>,
+}
+
+/// One condition.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Term {
+    field: &'static str,
+    sign: Sign,
+    pattern: Pattern,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Sign {
+    Wanted,
+    Excluded,
+}
+
+/// A record that a query can be tested against.
+pub trait Searchable {
+    /// The values of a field; empty if the record has none.
+    fn values(&self, field: &str) -> Vec<Cow<'_, str>>;
+}
+
+impl Query {
+    /// Parses a query.
+    ///
+    /// # Errors
+    /// `VALIDATION_FAILED` with the position of the first error.
+    pub fn parse(text: &str, vocabulary: &'static Vocabulary) -> Result<Self, ControlError> {
+        parse::parse(text, vocabulary).map_err(|error| error.of(text))
+    }
+
+    /// Parses an optional query. A missing one matches every record.
+    ///
+    /// # Errors
+    /// The same as for [`parse`](Self::parse).
+    pub fn maybe(text: Option<&str>, vocabulary: &'static Vocabulary) -> Result<Self, ControlError> {
+        text.map_or_else(|| Ok(Self::default()), |text| Self::parse(text, vocabulary))
+    }
+
+    /// Whether the query has no terms.
+    pub fn is_empty(&self) -> bool {
+        self.terms.is_empty()
+    }
+
+    /// Whether a record matches.
+    pub fn passes(&self, record: &impl Searchable) -> bool {
+        let mut seen: Vec<&'static str> = Vec::new();
+        self.terms.iter().all(|term| {
+            if seen.contains(&term.field) {
+                return true;
+            }
+            seen.push(term.field);
+            let values = record.values(term.field);
+            self.passes_by(term.field, &values.iter().map(|value| &**value).collect::<Vec<_>>())
+        })
+    }
+
+    /// Whether a record with this value in this field could match, whatever its other fields are.
+    pub fn allows(&self, field: &str, value: &str) -> bool {
+        self.passes_by(field, &[value])
+    }
+
+    /// Whether the values of one field match one of its wanted terms, if it has any, and none of its excluded ones.
+    fn passes_by(&self, field: &str, values: &[&str]) -> bool {
+        let matches = |term: &Term| values.iter().any(|value| term.pattern.matches(value));
+        let of = |sign| self.terms.iter().filter(move |term| term.field == field && term.sign == sign);
+        let mut wanted = of(Sign::Wanted).peekable();
+        (wanted.peek().is_none() || wanted.any(matches)) && !of(Sign::Excluded).any(matches)
+    }
+
+    /// The exact values that a field can have in a matching record; `None` if the query does not limit it to a
+    /// list.
+    pub fn only(&self, field: &str) -> Option<Vec<&str>> {
+        let wanted: Vec<&Term> =
+            self.terms.iter().filter(|term| term.field == field && term.sign == Sign::Wanted).collect();
+        if wanted.is_empty() {
+            return None;
+        }
+        wanted.into_iter().map(|term| term.pattern.exactly()).collect()
+    }
+
+    /// Replaces the exact value `word` with `meaning` in a field's terms, as for `client:me`.
+    #[must_use]
+    pub fn meaning(mut self, field: &str, word: &str, meaning: &str) -> Self {
+        for term in self.terms.iter_mut().filter(|term| term.field == field) {
+            if term.pattern.exactly() == Some(word) {
+                term.pattern = Pattern::exact(meaning);
+            }
+        }
+        self
+    }
+}
+
+/// A Boolean as it is written in queries.
+pub fn truth(value: bool) -> Cow<'static, str> {
+    Cow::Borrowed(if value { "true" } else { "false" })
+}

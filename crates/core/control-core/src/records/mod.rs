@@ -1,0 +1,5 @@
+//! Helpers for the records that use cases keep in the store.
+
+pub mod damaged;
+pub mod ids;
+pub mod writes;

@@ -1,0 +1,4 @@
+//! The values that many requests carry.
+
+pub mod environment;
+pub mod input;

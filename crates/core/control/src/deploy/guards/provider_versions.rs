@@ -1,9 +1,0 @@
-//! Checks that the versions of a plan's providers are installed, and that none is older than the one that wrote its
-//! state.
-
-use crate::ControlError;
-use crate::deploy::{Assessment, GuardContext};
-
-pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Result<(), ControlError> {
-    context.assessor.versions.check_plan(context.prepared).await
-}

@@ -1,0 +1,82 @@
+//! The stacks and formations of a project that require approval. They are kept by name, so a requirement outlives a
+//! destroy.
+
+use super::PlaceRecord;
+use formwork_control_core::error::ControlError;
+use formwork_core_model::ProjectId;
+use formwork_store_core::{ObjectWrite, Original, Reader, Record};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The approval that a change of a stack needs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Requirement {
+    /// Whether the owner of the submitting credential may approve.
+    pub allow_self: bool,
+    /// The number of people who must approve. In a request, `None` keeps the present number; otherwise it is 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub approvers: Option<u32>,
+}
+
+impl Requirement {
+    /// The number of people who must approve.
+    pub fn approvers(self) -> u32 {
+        self.approvers.unwrap_or(1)
+    }
+
+    /// Sets the number of approvers. 1 is stored as `None`, so that equal requirements compare as equal.
+    #[must_use]
+    pub fn with_approvers(self, approvers: u32) -> Self {
+        Self { approvers: (approvers > 1).then_some(approvers), ..self }
+    }
+
+    /// Combines two requirements, taking the stricter value of each setting.
+    pub(crate) fn and(self, other: Self) -> Self {
+        let both = Self { allow_self: self.allow_self && other.allow_self, approvers: None };
+        both.with_approvers(self.approvers().max(other.approvers()))
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+struct RequirementsDoc {
+    stacks: BTreeMap<String, Requirement>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    places: BTreeMap<String, PlaceRecord>,
+}
+
+impl Record for RequirementsDoc {
+    const TYPE: &'static str = "approval_requirements";
+}
+
+/// The one record of a project's requirements.
+pub struct Requirements {
+    project: ProjectId,
+    /// `None` until it is first written.
+    original: Option<Original>,
+    pub stacks: BTreeMap<String, Requirement>,
+    /// The facts about the places of those stacks, by their names.
+    pub(crate) places: BTreeMap<String, PlaceRecord>,
+}
+
+impl Requirements {
+    /// The id of a project's record.
+    pub(crate) fn id(project: &ProjectId) -> String {
+        format!("approvals_{project}")
+    }
+
+    /// Reads a project's requirements. A project without a record has none.
+    pub async fn load(reader: &dyn Reader, project: &ProjectId) -> Result<Self, ControlError> {
+        let record = RequirementsDoc::load(reader, &Self::id(project)).await?;
+        let (doc, original) = record.map(|record| (record.doc, record.original)).unzip();
+        let (stacks, places) = doc.map(|doc| (doc.stacks, doc.places)).unwrap_or_default();
+        Ok(Self { project: project.clone(), original, stacks, places })
+    }
+
+    /// The write that stores them. It fails if they have changed since they were read.
+    pub fn write(&self) -> ObjectWrite {
+        let mut places = self.places.clone();
+        places.retain(|name, _| self.stacks.contains_key(name));
+        let doc = RequirementsDoc { stacks: self.stacks.clone(), places };
+        doc.write(&Self::id(&self.project), Some(&self.project), self.original.as_ref())
+    }
+}

@@ -1,0 +1,200 @@
+//! Finds the changes that were made outside Formwork and that a plan would overwrite.
+//!
+//! Users see such drift by planning, so it is not an error here. The guard `drift` refuses to start the plan without a
+//! flag.
+
+use super::attempts::Attempts;
+use crate::assess::prepared::PreparedPlan;
+use crate::describe::drift::{DriftChange, DriftFound, ResourceDrift};
+use crate::stages::Assessor;
+use formwork_control_core::error::ControlError;
+use formwork_core_model::{
+    Action, Catalog as _, Certainty, DeletionPolicy, IntentKind, Json, Label, Observation, Patch, PatchOp,
+    Path, Plan, Planned, Row, RowId, RowRef, StackId, Step, Stored, StoredLeaf, TypeName, Unabsorbed,
+    digest_of, same,
+};
+use formwork_planner::{changed_secrets, unabsorbed};
+use std::collections::BTreeMap;
+
+/// The stack, type and label of a resource.
+pub type ResourceKey = (StackId, TypeName, Label);
+
+/// The resource that a step is for.
+pub fn key_of(step: &Step) -> ResourceKey {
+    (step.stack.clone(), step.type_name.clone(), step.label.clone())
+}
+
+/// The label of one of a plan's stacks.
+pub fn stack_name<'p>(plan: &'p Plan, stack: &StackId) -> &'p str {
+    plan.stacks.iter().find(|planned| planned.id == *stack).map_or("", |planned| &planned.key.name)
+}
+
+/// Drift that a plan would overwrite.
+#[derive(Clone, Debug)]
+pub struct Overwrite {
+    /// The resource, as the plan names it.
+    pub resource: ResourceKey,
+    pub drift: ResourceDrift,
+    /// Whether a part of it is outside the declaration, so that nothing in the source asks for its loss.
+    pub(crate) is_undeclared: bool,
+}
+
+impl Assessor {
+    /// The drift that a plan would overwrite. Drift is left out if nothing of it would be lost: the plan leaves the
+    /// object alone, the declaration agrees with the live value, or the change is Formwork's own.
+    pub(crate) async fn overwrites(&self, prepared: &PreparedPlan) -> Result<Vec<Overwrite>, ControlError> {
+        let attempts = self.attempts(prepared).await?;
+        // For each row, the steps that write its object.
+        let mut effects: BTreeMap<&RowId, Vec<&Step>> = BTreeMap::new();
+        let recreated = super::relabelled::recreated(prepared);
+        for step in &prepared.plan.steps {
+            if let RowRef::Existing(row) = &step.row
+                && (writes(step) || recreated.contains(&step.id))
+            {
+                effects.entry(row).or_default().push(step);
+            }
+        }
+        let mut found = Vec::new();
+        for row in &prepared.rows {
+            let (Some(steps), Some(seen)) = (effects.get(&row.id), prepared.observed.get(&row.id)) else {
+                continue;
+            };
+            // Values that other resources of the stack have put in the object are not drift.
+            let row = &*self.describer.without_shared_values(row, seen, &prepared.rows);
+            if let Some(overwrite) = self.overwrite(row, seen, steps, &attempts)
+                && !self.is_own_gap(row, seen, &overwrite.drift).await?
+            {
+                found.push(overwrite);
+            }
+        }
+        Ok(found)
+    }
+
+    /// The part of an object's drift that these steps overwrite, if any.
+    fn overwrite(
+        &self,
+        row: &Row,
+        seen: &Observation,
+        steps: &[&Step],
+        attempts: &Attempts,
+    ) -> Option<Overwrite> {
+        // The other steps of a replacement only make room for it.
+        let replacing = steps.iter().position(|step| step.action == Action::Replace);
+        let steps = replacing.map_or(steps, |at| &steps[at..=at]);
+        let first = steps.first()?;
+        // Changes that the resource ignores are not drift.
+        let seen = &*self.describer.without_changes_ignored_by(first, row, seen);
+        let undeclared: Vec<_> =
+            self.describer.reverted(first, row, seen).into_iter().map(|property| property.name).collect();
+        let mut drift = self.describer.row_drift(row, seen, &undeclared)?;
+        let mut is_undeclared = false;
+        match &mut drift.found {
+            DriftFound::Gone if is_expected_to_be_gone(row) => return None,
+            DriftFound::Changed(_) if leaves_object_behind(first, !undeclared.is_empty()) => return None,
+            DriftFound::Changed(changes) => {
+                let is_group = self.catalog.is_group(&first.type_name);
+                let is_reverted = |change: &DriftChange| {
+                    is_group || undeclared.iter().any(|name| Path::of([name]) == change.path)
+                };
+                let is_lost = |change: &DriftChange| {
+                    steps.iter().any(|step| !self.keeps_live_value(step, row, seen, change))
+                };
+                let is_own = |change: &DriftChange| {
+                    is_own_change(row, seen, &change.path)
+                        || self.is_attempted(row, seen, &change.path, attempts)
+                };
+                changes.retain(|change| !is_own(change) && (is_reverted(change) || is_lost(change)));
+                if changes.is_empty() {
+                    return None;
+                }
+                is_undeclared = changes.iter().any(is_reverted);
+            }
+            DriftFound::Gone | DriftFound::Unreadable(_) => {}
+        }
+        Some(Overwrite { resource: key_of(first), drift, is_undeclared })
+    }
+
+    /// Whether a live value of an unready object may be that of a write which failed to become ready.
+    fn is_attempted(&self, row: &Row, seen: &Observation, path: &Path, attempts: &Attempts) -> bool {
+        let (true, Some(object), Observation::Present { properties, .. }) =
+            (row.is_unready(), &row.current, seen)
+        else {
+            return false;
+        };
+        let (Some(sent), Some(rules)) = (attempts.get(&row.id), self.catalog.get(&object.type_name)) else {
+            return true;
+        };
+        // An attempt explains the live value if its own value was secret or unknown, or does not differ.
+        let explains = |after: &Planned| {
+            let open = unabsorbed(rules.schema(), rules.capabilities(), object, properties, after);
+            after.at(path).is_some_and(|value| value.as_plain().is_none())
+                || open.iter().all(|property| Path::of([&property.name]) != *path)
+        };
+        sent.iter().any(explains)
+    }
+
+    /// Whether a step keeps a drifted property's live value. False if that cannot be determined, as for a secret.
+    fn keeps_live_value(&self, step: &Step, row: &Row, seen: &Observation, change: &DriftChange) -> bool {
+        let (Action::Update | Action::Replace, Some(after)) = (&step.action, &step.after) else {
+            return false;
+        };
+        if let (Some(object), Observation::Present { properties, .. }) = (&row.current, seen)
+            && let Some(rules) = self.catalog.get(&object.type_name)
+            && let Some(secret) = changed_secrets(rules.schema(), object, properties)
+                .iter()
+                .find(|secret| secret.path == change.path)
+        {
+            return crate::describe::drift::keeps_secret(step, properties, secret);
+        }
+        let Some(declared) = after.at(&change.path) else {
+            return change.is.as_ref().is_none_or(Json::is_null) || leaves_to_provider(step, &change.path);
+        };
+        // A property that once held a secret is observed only as a digest, even if it is now plain.
+        if let (Some(declared), Observation::Present { properties, .. }) = (declared.as_plain(), seen)
+            && let Some(Stored::Leaf(StoredLeaf::Digest(digest))) = properties.at(&change.path)
+        {
+            return digest == digest_of(&self.key, declared);
+        }
+        let Some(Unabsorbed::Changed(open)) = self.describer.unabsorbed(step, row, seen) else { return true };
+        open.iter().all(|property| Path::of([&property.name]) != change.path)
+    }
+}
+
+/// Whether an update leaves a property that is no longer declared as it is.
+fn leaves_to_provider(step: &Step, path: &Path) -> bool {
+    step.action == Action::Update
+        && final_patch(step).is_some_and(|patch| patch.iter().all(|change| !path.contains(&change.path)))
+}
+
+/// The property changes of a step, if they are already known at plan time.
+fn final_patch(step: &Step) -> Option<&[PatchOp]> {
+    if let Patch::Final(patch) = &step.patch { Some(patch) } else { None }
+}
+
+/// Whether a step overwrites the object of its row.
+fn writes(step: &Step) -> bool {
+    matches!(step.action, Action::Create | Action::Update | Action::Replace | Action::Delete { .. })
+}
+
+/// Whether an interrupted operation was deleting the object, or it is the remains of a failed create.
+fn is_expected_to_be_gone(row: &Row) -> bool {
+    row.intent.as_ref().is_some_and(|intent| intent.kind == IntentKind::Delete)
+        || row.current.as_ref().is_some_and(|object| object.certainty == Certainty::Tainted)
+}
+
+/// Whether a replacement retains the old object with its drift, and the drift is not what causes it.
+fn leaves_object_behind(step: &Step, has_undeclared_drift: bool) -> bool {
+    step.action == Action::Replace
+        && step.deletion_policy == DeletionPolicy::Retain
+        && !has_undeclared_drift
+        && final_patch(step)
+            .is_some_and(|patch| patch.iter().all(|operation| !(operation.drift && operation.immutable)))
+}
+
+/// Whether a live value is the one that an interrupted update sent.
+fn is_own_change(row: &Row, seen: &Observation, path: &Path) -> bool {
+    let (Some(intent), Observation::Present { properties, .. }) = (&row.intent, seen) else { return false };
+    let [sent, live] =
+        [&intent.sent, properties].map(|value| value.at(path).unwrap_or_default().comparable());
+    intent.kind == IntentKind::Update && same(&sent, &live)
+}

@@ -1,0 +1,92 @@
+//! Plans in rounds when providers must be consulted: the planner returns its questions, the engine asks them in
+//! parallel, and the planner runs again. Each round settles at least one more resource, and a plan without changes
+//! needs only one.
+//!
+//! A provider's answer is an *opinion*. Reading a row's object may be *deferred* until a round shows that the plan
+//! needs it.
+
+pub(crate) mod provider_checks;
+pub(crate) mod provider_validation;
+pub(crate) mod shown_reads;
+
+use crate::consult::shown_reads::TargetRead;
+use crate::effects::Clearance;
+use crate::refresh::{DeferredReads, NextStep};
+use crate::stages::Consultant;
+use formwork_control_core::error::ControlError;
+use formwork_core_model::{Diagnostics, RowId};
+use formwork_engine::{AskRequest, FreshPrivate};
+use formwork_planner::{Opinions, PlanOutput, PlanRequest, Round, plan_with};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The providers' answers during one planning.
+#[derive(Debug, Default)]
+pub struct Consultation {
+    pub opinions: Opinions,
+    /// The private bytes that came with observations, imports and data sources.
+    pub fresh: Arc<FreshPrivate>,
+    pub deferred: DeferredReads,
+    target_reads: Vec<TargetRead>,
+}
+
+/// The result of a consultation.
+pub enum Consulted {
+    /// The plan, or the planner's errors.
+    Done(Box<Result<PlanOutput, Diagnostics>>),
+    /// These rows cannot be trusted. The caller [takes](Consultation::take_deferred) and reads them, and consults
+    /// again.
+    NeedsReads(BTreeSet<RowId>),
+}
+
+impl Consultant {
+    /// Plans until no question is open, or a deferred read is needed.
+    ///
+    /// # Errors
+    /// `RATE_LIMITED`.
+    pub async fn consult(
+        &self,
+        clearance: &Clearance,
+        request: &PlanRequest<'_>,
+        consultation: &mut Consultation,
+    ) -> Result<Consulted, ControlError> {
+        loop {
+            let Round { mut result, mut questions } = plan_with(request, &consultation.opinions);
+            if let NextStep::Read(rows) = consultation.after_round(request, &result, &mut questions) {
+                return Ok(Consulted::NeedsReads(rows));
+            }
+            if questions.is_empty() {
+                if let Ok(PlanOutput { plan, secrets, warnings, .. }) = &mut result {
+                    warnings.extend(formwork_platform::models::ignored_temperatures(request.desired));
+                    // The run needs the providers' private data from these reads.
+                    consultation.fresh.hand_over(plan, secrets);
+                }
+                return Ok(Consulted::Done(Box::new(result)));
+            }
+            drop(result);
+            // Asking starts providers on the server's machine, so check first that the caller may use these targets.
+            self.host
+                .check_host_for_questions(clearance, &request.desired.project, &questions, request.rows)
+                .await?;
+            let asked = AskRequest {
+                project: &request.desired.project,
+                actor: &clearance.actor,
+                trace: clearance.trace.as_deref(),
+                questions: &questions,
+                desired: Some(request.desired),
+                rows: request.rows,
+                types: request.catalog,
+                fresh: &consultation.fresh,
+            };
+            let answers =
+                self.handler_limits.enter(&clearance.owner)?.read_batch(self.engine.ask(asked)).await;
+            consultation.opinions.answers.extend(answers);
+            // Remember the reads of data sources that targets refer to, so that an approved plan can reuse them.
+            for question in &questions {
+                let Some(opinion) = consultation.opinions.answers.get(&question.key) else { continue };
+                let read = TargetRead::of(request.desired, question, opinion, &consultation.fresh);
+                consultation.target_reads.extend(read);
+            }
+        }
+    }
+}

@@ -1,0 +1,61 @@
+//! The rules about stacks that differ between front ends, as the deploy pipeline needs them.
+//!
+//! There are two front ends. The stacks of a forma share the targets of their project. A formation is one stack, with
+//! targets of its own.
+
+use async_trait::async_trait;
+use formwork_control_core::error::ControlError;
+use formwork_control_core::request::environment::EnvironmentName;
+use formwork_core_model::{Json, Plan, PlannedStack, ProjectId, StackId};
+use formwork_store_core::Reader;
+use std::collections::BTreeMap;
+
+/// Questions about any stack of a project, whichever front end created it.
+#[async_trait]
+pub trait StackConventions: Sync {
+    /// Whether a stack uses the shared targets of its project instead of declaring its own.
+    fn shares_targets(&self, stack: &StackId) -> bool;
+
+    /// Whether a planned stack gets its name only when its plan is applied.
+    fn is_unnamed(&self, stack: &PlannedStack) -> bool;
+
+    /// The stacks of a project that use its shared targets.
+    async fn stacks_sharing_targets(
+        &self,
+        reader: &dyn Reader,
+        project: &ProjectId,
+    ) -> Result<Vec<StackId>, ControlError>;
+
+    /// The environments of those stacks, as far as they have one.
+    async fn stack_environments(
+        &self,
+        reader: &dyn Reader,
+        project: &ProjectId,
+    ) -> Result<BTreeMap<StackId, EnvironmentName>, ControlError>;
+
+    /// The names of all stacks of a project, formations included.
+    async fn stack_names(
+        &self,
+        reader: &dyn Reader,
+        project: &ProjectId,
+    ) -> Result<BTreeMap<StackId, String>, ControlError>;
+
+    /// The id of the stack that a reference from another stack names.
+    fn stack_id(&self, project: &ProjectId, name: &str) -> StackId;
+
+    /// The stacks that use a shared policy which a plan changes, by name.
+    async fn stacks_with_changed_policies(
+        &self,
+        reader: &dyn Reader,
+        plan: &Plan,
+    ) -> Result<Vec<String>, ControlError>;
+
+    /// The old and the new name of each stack that a plan renames.
+    fn renamed_stacks(&self, plan: &Plan) -> Vec<(String, String)>;
+
+    /// The part of a row's metadata that its author wrote.
+    fn shown_metadata(&self, stack: &StackId, metadata: &Json) -> Option<Json>;
+
+    /// The values that a row's old and new metadata declare in different ways, as people read them.
+    fn changed_forms(&self, stack: &StackId, metadata: [Option<&Json>; 2]) -> [Option<Json>; 2];
+}

@@ -1,0 +1,8 @@
+//! Turns a plan and its observations into the changes and the drift that users see.
+
+pub mod attributes;
+pub mod changes;
+pub mod details;
+pub mod drift;
+pub mod known_drift;
+pub(crate) mod reverted;

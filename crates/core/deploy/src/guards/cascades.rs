@@ -1,0 +1,122 @@
+//! Warns of the changes outside the stacks and targets that a request names, and refuses them without
+//! `--on-dependents cascade`.
+
+use crate::assess::GuardContext;
+use crate::assess::assessment::{Assessment, RefusalKind};
+use crate::assess::overwrite::stack_name;
+use formwork_control_core::error::ControlError;
+use formwork_core_model::{
+    Action, Diagnostic, DiagnosticCode, Json, Path, RowId, StackId, Step, WireCode, is_target_stack,
+};
+use std::collections::BTreeSet;
+
+/// The stacks and targets that a request names. A change to any other is a cascade.
+#[derive(Debug, Default)]
+pub struct RequestScope {
+    pub stacks: BTreeSet<StackId>,
+    pub targets: BTreeSet<String>,
+    /// The rows that use a generated value. Binding a property to a generator asks for its updates.
+    pub followers: BTreeSet<RowId>,
+}
+
+/// A change outside a request's scope.
+pub struct CascadedChange<'a> {
+    /// The label of its stack.
+    pub stack: &'a str,
+    step: &'a Step,
+}
+
+pub(super) async fn check(
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<(), ControlError> {
+    let cascaded = context.cascaded();
+    if cascaded.is_empty() {
+        return Ok(());
+    }
+    assessment.warn([warning(&cascaded)]);
+    if !context.options.cascade {
+        assessment.refuse(RefusalKind::NeedsFlag, refusal(&cascaded));
+    }
+    Ok(())
+}
+
+impl GuardContext<'_> {
+    /// The plan's changes outside the request's scope.
+    pub fn cascaded(&self) -> Vec<CascadedChange<'_>> {
+        let Some(scope) = &self.prepared.scope else { return Vec::new() };
+        let is_change = |step: &&Step| {
+            !matches!(step.action, Action::NoOp | Action::Read | Action::Delete { replacing: true })
+        };
+        let outside = self.plan.steps.iter().filter(is_change).filter(|step| !scope.has(step));
+        outside.map(|step| CascadedChange { stack: stack_name(self.plan, &step.stack), step }).collect()
+    }
+}
+
+impl RequestScope {
+    /// Whether the request asks for a step, so that it is not a cascade.
+    fn has(&self, step: &Step) -> bool {
+        let follows_generator = matches!(step.action, Action::Update | Action::Record | Action::Resolve)
+            && step.row.existing().is_some_and(|row| self.followers.contains(row));
+        self.stacks.contains(&step.stack)
+            || is_target_stack(&step.stack) && self.targets.contains(step.label.as_str())
+            || follows_generator
+    }
+}
+
+impl CascadedChange<'_> {
+    fn describe(&self) -> String {
+        let Step { action, type_name, label, .. } = self.step;
+        format!("{} `{}/{type_name}/{label}`", action.name(), self.stack)
+    }
+
+    fn to_json(&self) -> Json {
+        let Step { action, type_name, label, .. } = self.step;
+        serde_json::json!({ "stack": self.stack, "type": type_name, "label": label, "action": action.name() })
+    }
+}
+
+fn refusal(cascaded: &[CascadedChange<'_>]) -> ControlError {
+    let listed: Vec<Json> = cascaded.iter().map(CascadedChange::to_json).collect();
+    let remedy = match count_destructive(cascaded) {
+        0 => "Change them too with --on-dependents cascade.".to_owned(),
+        count => format!(
+            "With --on-dependents cascade, {count} of them would be deleted or replaced, and lose their data. To keep \
+             them, first apply their stacks without the references."
+        ),
+    };
+    let message = format!("{} {remedy}", summary(cascaded));
+    ControlError::new(WireCode::StillReferenced, message)
+        .with_meta(serde_json::json!({ "dependents": listed }))
+}
+
+/// A warning that lists the cascaded changes.
+fn warning(cascaded: &[CascadedChange<'_>]) -> Diagnostic {
+    let warning = Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::root(), summary(cascaded));
+    let mut warning = warning.hint(match count_destructive(cascaded) {
+        0 => "applying this requires `--on-dependents cascade`".to_owned(),
+        count => format!(
+            "applying this requires `--on-dependents cascade`, which deletes or replaces {count} of them with their data"
+        ),
+    });
+    warning.notes = cascaded.iter().map(CascadedChange::describe).collect();
+    warning
+}
+
+/// How many of the changes lose an object.
+fn count_destructive(cascaded: &[CascadedChange<'_>]) -> usize {
+    let loses_object = |change: &&CascadedChange<'_>| {
+        matches!(change.step.action, Action::Delete { replacing: false } | Action::Replace)
+    };
+    cascaded.iter().filter(loses_object).count()
+}
+
+fn summary(cascaded: &[CascadedChange<'_>]) -> String {
+    let named: Vec<String> = cascaded.iter().take(10).map(CascadedChange::describe).collect();
+    let more = if cascaded.len() > named.len() { ", …" } else { "" };
+    format!(
+        "{} resource(s) in stacks outside the forma would also change: {}{more}.",
+        cascaded.len(),
+        named.join(", ")
+    )
+}

@@ -1,0 +1,79 @@
+//! Refuses a plan that would overwrite drift, unless its request allows that.
+
+mod process_state;
+
+use crate::assess::GuardContext;
+use crate::assess::assessment::{Assessment, Intent, RefusalKind};
+use crate::assess::overwrite::{Overwrite, ResourceKey};
+use crate::describe::drift::DriftFound;
+use crate::start::outdated;
+use formwork_control_core::error::ControlError;
+use formwork_core_model::{Diagnostic, DiagnosticCode, Path, is_target_stack};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The drift that a request may overwrite without a plain `--force`.
+#[derive(Debug, Default)]
+pub struct OverwriteConsent {
+    /// Whether the request is a patch, which sets exactly what it declares, whatever the live value is.
+    pub is_patch: bool,
+    /// The resources of `--force=LABEL`.
+    pub forced: BTreeSet<ResourceKey>,
+    /// The resources of `--replace`, which may be created again if they were deleted.
+    pub replaced: BTreeSet<ResourceKey>,
+}
+
+pub(super) async fn check(
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<(), ControlError> {
+    let Some(consent) = &context.prepared.overwrite_consent else { return Ok(()) };
+    let overwrites = context.overwrites().await?;
+    let causes = process_state::warnings(&context.assessor.catalog, context.prepared, &overwrites);
+    if !overwrites.is_empty() && !context.options.force {
+        let unforced: Vec<&Overwrite> =
+            overwrites.iter().filter(|overwrite| !consent.allows(overwrite)).collect();
+        if unforced.is_empty() {
+            let message = format!("This plan overwrites the drift of {} resource(s)", overwrites.len());
+            assessment.warn([Diagnostic::warning(DiagnosticCode::Drifted, Path::of(["Force"]), message)]);
+        } else {
+            // What looks like drift may be the work of another operation. A run can wait for that one, and plan again.
+            if context.intent == Intent::Run {
+                check_no_concurrent_operation(context).await?;
+            }
+            let mut error = context.front_end.drift_error(context, &unforced);
+            for cause in &causes {
+                error.message = format!("{} {}.", error.message, cause.message);
+            }
+            assessment.refuse(RefusalKind::NeedsFlag, error);
+        }
+    }
+    assessment.warn(causes);
+    assessment.drift = overwrites.into_iter().map(|overwrite| overwrite.drift).collect();
+    Ok(())
+}
+
+impl OverwriteConsent {
+    fn allows(&self, overwrite: &Overwrite) -> bool {
+        let is_patched = self.is_patch && !overwrite.is_undeclared;
+        let is_recreated =
+            matches!(overwrite.drift.found, DriftFound::Gone) && self.replaced.contains(&overwrite.resource);
+        is_patched || is_recreated || self.forced.contains(&overwrite.resource)
+    }
+}
+
+/// Fails if another operation has run since the rows were read.
+///
+/// # Errors
+/// `OPERATION_IN_PROGRESS` if it still runs, `PLAN_OUTDATED` if it has ended.
+async fn check_no_concurrent_operation(context: &GuardContext<'_>) -> Result<(), ControlError> {
+    let GuardContext { plan, prepared, clearance, assessor, .. } = *context;
+    let planned: BTreeMap<_, _> = prepared.rows.iter().map(|row| (&row.id, row.generation)).collect();
+    assessor.locks.ensure_unlocked(clearance, plan, &prepared.rows).await?;
+    for stack in plan.stacks.iter().filter(|stack| !is_target_stack(&stack.id)) {
+        let rows = assessor.reader.rows(&stack.id).await?;
+        if rows.iter().any(|row| planned.get(&row.id).is_some_and(|before| *before != row.generation)) {
+            return Err(outdated("A stack"));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,12 @@
+//! Adds the warnings of planning, and runs the checks that only one command has.
+
+use crate::assess::GuardContext;
+use crate::assess::assessment::Assessment;
+use formwork_control_core::error::ControlError;
+
+pub(super) async fn check(
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<(), ControlError> {
+    context.front_end.check_request(context, assessment).await
+}

@@ -1,0 +1,10 @@
+//! Checks that the versions of a plan's providers are installed, and that none is older than the one that wrote its
+//! state.
+
+use crate::assess::GuardContext;
+use crate::assess::assessment::Assessment;
+use formwork_control_core::error::ControlError;
+
+pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Result<(), ControlError> {
+    context.assessor.versions.check_plan(context.prepared).await
+}

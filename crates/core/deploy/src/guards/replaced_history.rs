@@ -1,0 +1,53 @@
+//! Refuses a replacement that would delete the history of a built-in platform object. For example, changing one
+//! property of an agent's session must not delete the session's messages.
+
+use crate::assess::GuardContext;
+use crate::assess::assessment::Assessment;
+use formwork_control_core::error::ControlError;
+use formwork_core_model::{
+    Action, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Path, RowRef, Step,
+};
+
+/// Rejects a plan that replaces one of the platform's objects and so deletes its history.
+///
+/// # Errors
+/// `VALIDATION_FAILED`, with one diagnostic for each such object.
+pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Result<(), ControlError> {
+    let GuardContext { prepared, assessor, .. } = *context;
+    let mut found = Vec::new();
+    let steps: Vec<&Step> = prepared.plan.steps.iter().filter(|step| deletes_replaced(step)).collect();
+    for step in steps {
+        let RowRef::Existing(id) = &step.row else { continue };
+        let row = prepared.rows.iter().find(|row| row.id == *id);
+        let Some(object) = row.and_then(|row| row.current.as_ref()) else { continue };
+        let project = &prepared.plan.project;
+        let id = object.native_id.as_str();
+        if let Some(history) =
+            assessor.deletion_rules.history_of(&*assessor.store, project, &object.type_name, id).await?
+        {
+            let label = &step.label;
+            let type_name = &object.type_name;
+            let message = format!(
+                "Replacing `{label}` would delete the {type_name} '{id}' with {history}. Undo the change. To \
+                 start anew, remove the resource from the source and deploy, then declare it again."
+            );
+            found.push(Diagnostic::error(DiagnosticCode::ImmutableProperty, Path::root(), message));
+        }
+    }
+    if found.is_empty() {
+        return Ok(());
+    }
+    Err(ControlError::validation("A replacement would delete history. Nothing was changed.")
+        .with_diagnostics(found))
+}
+
+/// Whether a step deletes an object that this plan replaces.
+/// An unconditional cleanup is of an object that an earlier operation replaced.
+fn deletes_replaced(step: &Step) -> bool {
+    let deletes = match step.action {
+        Action::Delete { replacing } => replacing,
+        Action::Cleanup { .. } => step.when != Condition::Always,
+        _ => false,
+    };
+    deletes && step.deletion_policy != DeletionPolicy::Retain && !matches!(step.when, Condition::Collided(_))
+}

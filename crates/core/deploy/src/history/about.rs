@@ -1,0 +1,128 @@
+//! Who started an operation, from where, and why.
+
+use crate::approval::ReviewRecord;
+use crate::assess::prepared::PreparedPlan;
+use formwork_control_core::error::ControlError;
+use formwork_core_model::{Action, Condition, EditRole, Json, OperationId, OperationKind, is_target_stack};
+use formwork_identity::{ClientReport, Principal};
+use formwork_store_core::Reader;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The circumstances of an operation.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Provenance {
+    /// The name of the user who owns the credential. For a data directory's own token, the client's account.
+    pub person: Option<String>,
+    /// The client's report. For a plan that was saved, the source is that of the client which planned it.
+    pub report: ClientReport,
+    /// The client's own project and environment, if the report has those of a saved plan in their place.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub started_in: Option<StartedIn>,
+    /// The variables of the forma or the template, with secrets masked.
+    pub variables: BTreeMap<String, Json>,
+    /// The review that it applies.
+    pub review_id: Option<String>,
+    /// The person who approved that review.
+    pub approved_by: Option<String>,
+    /// The reason that was given for applying it without the approval that a stack requires.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub emergency: Option<String>,
+    /// The operation that it rolls back to.
+    pub rollback_to: Option<OperationId>,
+    /// The generator that it rotates, as `STACK/LABEL`, if it does nothing else.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rotates: Option<String>,
+    /// The number of planned changes of resources, by action.
+    pub changes: BTreeMap<String, usize>,
+}
+
+/// The project and the environment that a command has selected.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct StartedIn {
+    /// The project's id.
+    pub project: Option<String>,
+    /// The environment's name.
+    pub environment: Option<String>,
+}
+
+impl Provenance {
+    /// Collects the circumstances from the caller's client, the plan and the review that it applies, if any.
+    pub(super) fn of(
+        person: Option<String>,
+        principal: &Principal,
+        prepared: &PreparedPlan,
+        review: Option<&ReviewRecord>,
+    ) -> Self {
+        let notes = &prepared.notes;
+        let mut report = principal.via.report.as_deref().cloned().unwrap_or_default();
+        let own = StartedIn { project: report.project.clone(), environment: report.environment.clone() };
+        // For a review or a saved plan, describe the source as the planning client reported it.
+        if let Some(source) = review.map(|review| &review.doc.report).or(notes.planned_from.as_ref()) {
+            let host = report.host;
+            let account = report.account;
+            let mcp_client = report.mcp_client;
+            let message = report.message.or_else(|| source.message.clone());
+            // The operation runs with the credentials of the client that applies it, so that one's project comes first.
+            let project = report.project.or_else(|| source.project.clone());
+            let environment = report.environment.or_else(|| source.environment.clone());
+            report =
+                ClientReport { host, account, message, mcp_client, project, environment, ..source.clone() };
+        }
+        let is_own = own.project == report.project && own.environment == report.environment;
+        Self {
+            person,
+            report,
+            started_in: (!is_own).then_some(own),
+            variables: notes.variables.clone(),
+            review_id: review.map(|review| review.id.clone()),
+            approved_by: review.and_then(|review| review.doc.approver_names()),
+            emergency: None,
+            rollback_to: notes.rollback_to.clone(),
+            rotates: notes.rotates.clone(),
+            changes: Self::count(&prepared.plan),
+        }
+    }
+
+    /// The number of changes of resources in a plan, by action.
+    pub fn count(plan: &formwork_core_model::Plan) -> BTreeMap<String, usize> {
+        let mut counts = BTreeMap::new();
+        for step in &plan.steps {
+            // These steps are part of another change, or change no object.
+            let is_part = matches!(step.when, Condition::Collided(_))
+                || matches!(
+                    step.action,
+                    Action::Delete { replacing: true }
+                        | Action::Cleanup { .. }
+                        | Action::Read
+                        | Action::Record
+                        | Action::Resolve
+                        | Action::Edit { role: EditRole::Gives | EditRole::Leaves | EditRole::Follows }
+                        | Action::NoOp
+                );
+            if !is_part && !is_target_stack(&step.stack) {
+                // A state edit counts as it does for a whole resource.
+                let name = match step.action {
+                    Action::Edit { .. } if plan.kind == OperationKind::Delete => "forget",
+                    Action::Edit { .. } => "rename",
+                    _ => step.action.name(),
+                };
+                *counts.entry(name).or_insert(0) += 1;
+            }
+        }
+        counts.into_iter().map(|(action, count)| (action.to_owned(), count)).collect()
+    }
+}
+
+/// The name of the person, service account or sign-on rule behind a request.
+pub async fn person_of(reader: &dyn Reader, principal: &Principal) -> Result<Option<String>, ControlError> {
+    let doc = reader.object(principal.owner.as_str()).await?.map(|object| object.doc).unwrap_or_default();
+    let name = if principal.via.is_job {
+        doc["username"].as_str().or(doc["name"].as_str())
+    } else {
+        doc["username"].as_str()
+    };
+    Ok(name.map(str::to_owned).or_else(|| principal.via.report.as_ref()?.account.clone()))
+}

@@ -1,0 +1,80 @@
+//! Finds the rows of an object or a target, and the cluster, server or account that a target leads to.
+
+pub mod displacement;
+pub(crate) mod endpoints;
+pub mod place_records;
+pub mod places;
+pub mod roots;
+pub mod scopes;
+
+use crate::stages::Locator;
+use formwork_control_core::error::ControlError;
+use formwork_core_model::{Catalog as _, NativeId, ProjectId, Row, TARGET_TYPE, TypeName};
+use formwork_engine::{ObserveRequest, Share};
+use formwork_identity::Principal;
+use formwork_store_core::OwnedObject;
+
+impl Locator {
+    /// Builds the request to read rows whose targets are among `all`.
+    pub fn observing(
+        &self,
+        principal: &Principal,
+        project: &ProjectId,
+        rows: Vec<Row>,
+        all: &[Row],
+        share: Share,
+    ) -> ObserveRequest {
+        ObserveRequest {
+            project: project.clone(),
+            actor: principal.actor.clone(),
+            trace: principal.trace.clone(),
+            rows,
+            targets: all.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).cloned().collect(),
+            types: self.catalog.clone(),
+            share,
+        }
+    }
+
+    /// Whether the type of a row supports reads. An unknown type counts as readable, so that the read reports
+    /// it.
+    pub fn can_be_read(&self, row: &Row) -> bool {
+        self.catalog
+            .get(&row.type_name)
+            .is_none_or(|rules| rules.capabilities().read && !rules.abilities().data_source)
+    }
+
+    /// Whether a row holds the values of a data source, and has no object that could drift.
+    pub fn is_data_source(&self, row: &Row) -> bool {
+        self.catalog.get(&row.type_name).is_some_and(|rules| rules.abilities().data_source)
+    }
+
+    /// The rows of all stacks that are deployed to a shared target.
+    pub async fn rows_at(&self, project: &ProjectId, target: &Row) -> Result<Vec<Row>, ControlError> {
+        let is_there = |row: &Row| row.target().is_some_and(|name| name.as_str() == target.label.as_str());
+        let mut rows = Vec::new();
+        for stack in self.conventions.stacks_sharing_targets(&*self.reader, project).await? {
+            rows.extend(self.reader.rows(&stack).await?.into_iter().filter(is_there));
+        }
+        Ok(rows)
+    }
+
+    /// The rows of the stacks that share a project's targets.
+    pub async fn rows_of(&self, project: &ProjectId) -> Result<Vec<Row>, ControlError> {
+        let mut rows = Vec::new();
+        for stack in self.conventions.stacks_sharing_targets(&*self.reader, project).await? {
+            rows.extend(self.reader.rows(&stack).await?);
+        }
+        Ok(rows)
+    }
+
+    /// The rows of all stacks that manage an object.
+    pub async fn owners(&self, type_name: &TypeName, native_id: &NativeId) -> Result<Vec<Row>, ControlError> {
+        let object = OwnedObject { native_id: native_id.clone(), type_name: type_name.clone() };
+        let mut owners = Vec::new();
+        for row in self.reader.owners(&object).await? {
+            // The index also has rows that only claimed the object and may never have adopted it.
+            owners.extend(self.reader.row(&row).await?.filter(|row| row.has(type_name, native_id)));
+        }
+        Ok(owners)
+    }
+}

@@ -1,0 +1,7 @@
+//! Keeps a value secret across applies, whatever their sources mark.
+
+pub mod clear_credentials;
+pub mod former_secrets;
+pub mod kept_secrecy;
+pub mod kept_write_only;
+pub mod later_secrets;

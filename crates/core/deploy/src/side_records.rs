@@ -1,0 +1,98 @@
+//! The records that a run keeps beside the rows: the places of its targets, the resources left behind there, its reads
+//! and its versions of providers.
+//!
+//! They are written in one transaction, which is the operation's first if there is one. A target's new place without its
+//! displaced resources would let another environment's destroy run there.
+
+use crate::assess::assessment::GuardFacts;
+use crate::assess::prepared::PreparedPlan;
+use crate::refresh::read_log::Beginning;
+use crate::stages::Starter;
+use formwork_control_core::error::ControlError;
+use formwork_control_core::records::writes::write_all;
+use formwork_core_model::{Json, StackId};
+use formwork_store_core::{DomainError, DomainTx, ObjectWrite};
+
+/// The writes to the side records of one plan.
+pub(crate) struct SideRecords {
+    /// Those that later guards depend on.
+    places: Vec<ObjectWrite>,
+    /// Those that only save later work, each with its stack. Any apply of the stack writes them again.
+    notes: Vec<(StackId, ObjectWrite)>,
+}
+
+impl Starter {
+    /// Gathers the side records of a plan. `beginning` is its operation, unless it needs none.
+    pub(crate) async fn side_records(
+        &self,
+        prepared: &PreparedPlan,
+        facts: &GuardFacts,
+        beginning: Option<Beginning<'_>>,
+    ) -> Result<SideRecords, ControlError> {
+        let plan = &prepared.plan;
+        let minted = beginning.map_or(&[][..], |beginning| beginning.minted);
+        let mut places = self.stranded_writes(prepared, &facts.places).await?;
+        places.extend(self.locator.place_writes(plan, &prepared.rows, &facts.places, minted).await?);
+        for (target, record) in &facts.displacements {
+            places.extend(record.writes(&plan.project, target));
+        }
+        let mut notes = self.read_log_writes(prepared, beginning).await?;
+        for (stack, write) in self.versions.writes(prepared).await? {
+            // Another operation that is running takes its versions from the record.
+            if beginning.is_some() || self.reader.lease(&stack).await?.is_none() {
+                notes.push((stack, write));
+            }
+        }
+        Ok(SideRecords { places, notes })
+    }
+
+    /// Stores the side records of a plan that needs no operation, and so holds no lock.
+    pub(crate) async fn commit_without_operation(&self, records: SideRecords) -> Result<(), ControlError> {
+        let SideRecords { places, notes } = records;
+        let has_only_notes = places.is_empty();
+        if has_only_notes && notes.is_empty() {
+            return Ok(());
+        }
+        let job = Box::new(move |tx: &mut dyn DomainTx| {
+            write_all(tx, places)?;
+            for (stack, write) in notes {
+                // The stack may have been destroyed meanwhile. A record that has changed is newer, and stays.
+                if tx.get(stack.as_str())?.is_some() && is_current(tx, &write)? {
+                    write.apply(tx)?;
+                }
+            }
+            Ok(Json::Null)
+        });
+        match self.locator.store.domain(None, None, job).await {
+            Err(error) if has_only_notes => {
+                tracing::debug!(%error, "the reads and versions of an apply without changes were not recorded");
+                Ok(())
+            }
+            result => Ok(result.map(drop)?),
+        }
+    }
+}
+
+impl SideRecords {
+    /// All writes, for the transaction that begins an operation.
+    pub(crate) fn into_writes(self) -> impl Iterator<Item = ObjectWrite> {
+        self.places.into_iter().chain(self.notes.into_iter().map(|(_, write)| write))
+    }
+}
+
+/// Whether the stored record is the one that a write was made from.
+fn is_current(tx: &mut dyn DomainTx, write: &ObjectWrite) -> Result<bool, DomainError> {
+    let Some((id, expected)) = expected_version(write) else { return Ok(true) };
+    Ok(tx.get(id)?.map(|object| object.version) == expected)
+}
+
+/// The id of the record that a write depends on, with its expected version: `None` if it must not exist.
+pub(crate) fn expected_version(write: &ObjectWrite) -> Option<(&str, Option<u64>)> {
+    match write {
+        ObjectWrite::Insert(object) => Some((&object.id, None)),
+        ObjectWrite::Update(change) if change.expected_version.is_some() => {
+            Some((&change.id, change.expected_version))
+        }
+        ObjectWrite::Update(_) | ObjectWrite::Delete { .. } => None,
+    }
+}

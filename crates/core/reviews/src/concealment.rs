@@ -1,0 +1,132 @@
+//! Masks, in the plan of a closed review, the values that have become secret since.
+//!
+//! A review keeps its plan as the API sent it. An open one is shown whole, since any operation on its stacks closes it.
+
+use crate::Reviews;
+use formwork_control_core::error::ControlError;
+use formwork_core_model::{Json, Path, Segment, StackId, mask, target_stack};
+use formwork_deploy::approval::ReviewRecord;
+use formwork_deploy::secrets::later_secrets::{LaterSecrets, Moment};
+use formwork_forma_model::stack_id;
+use formwork_stacks::forma::secret_output_names;
+use serde_json::json;
+
+/// The members that hold the whole properties of a resource.
+const PROPERTIES: [&str; 2] = ["desired", "current"];
+/// The members that hold a value of the property that their object names.
+const VALUES: [&str; 5] = ["before", "after", "value", "was", "is"];
+/// The first number for a secret among the values of a changed property. The plan's own numbers count from 0.
+const FIRST_SECRET: usize = 1_000_000;
+
+/// A value in a plan.
+struct ShownValue<'a> {
+    value: &'a mut Json,
+    /// Its path among its resource's properties.
+    at: Path,
+    /// The paths of that resource's secrets.
+    places: Vec<Path>,
+    /// Whether it is a side of a changed property, in which equal secrets have equal numbers.
+    is_numbered: bool,
+}
+
+impl Reviews {
+    /// Masks the outputs and the properties in a review's stored plan that have become secret since its submission.
+    pub(crate) async fn conceal_later_secrets(
+        &self,
+        record: &ReviewRecord,
+        plan: &mut Json,
+    ) -> Result<(), ControlError> {
+        let ReviewRecord { project, doc, .. } = record;
+        let mut stacks: Vec<StackId> = match &doc.formation {
+            Some(formation) => vec![formation.clone()],
+            None => {
+                doc.stacks.iter().map(|name| stack_id(project, name)).chain([target_stack(project)]).collect()
+            }
+        };
+        // A new formation gets its id when it is deployed.
+        if let Some(operation) = &doc.operation {
+            stacks
+                .extend(self.reader.operation(operation).await?.into_iter().flat_map(|record| record.stacks));
+        }
+        let outputs = secret_output_names(&*self.reader, &stacks).await?;
+        let settings = plan.pointer_mut("/plan/settings").and_then(Json::as_array_mut);
+        for setting in settings.into_iter().flatten().filter(|setting| setting["kind"] == "output") {
+            if outputs.iter().any(|name| setting["name"] == *name) {
+                for side in ["before", "after"] {
+                    if let Some(value) = setting.get_mut(side) {
+                        *value = json!({ "$secret": null });
+                    }
+                }
+            }
+        }
+        let mut secrets =
+            self.secrets.since(&stacks, Moment { operation: None, at: record.created_at }).await?;
+        if !secrets.is_empty() {
+            conceal(plan, &mut secrets);
+        }
+        Ok(())
+    }
+}
+
+/// Masks the secrets in a rendered plan: the property values first, then any copies in other strings.
+fn conceal(plan: &mut Json, secrets: &mut LaterSecrets) {
+    let mut values = Vec::new();
+    collect(plan, &[], secrets, &mut values);
+    for shown in &values {
+        secrets.learn(shown.value, &shown.at, &shown.places);
+    }
+    let mut numbered: Vec<Json> = Vec::new();
+    for ShownValue { value, at, places, is_numbered } in values {
+        secrets.conceal(value, &at, &places, &mut |secret| {
+            if !is_numbered {
+                return mask();
+            }
+            let number = numbered.iter().position(|known| known == secret).unwrap_or_else(|| {
+                numbered.push(secret.clone());
+                numbered.len() - 1
+            });
+            json!({ "$secret": FIRST_SECRET + number })
+        });
+    }
+    secrets.redact_all(plan);
+}
+
+/// Finds the values of properties in a part of a plan. `places` are the paths of the secrets of the resource that it is
+/// about.
+fn collect<'a>(part: &'a mut Json, places: &[Path], secrets: &LaterSecrets, found: &mut Vec<ShownValue<'a>>) {
+    let own = part["logical_id"].as_str().map(|label| secrets.of_label(None, label));
+    let places = own.as_deref().unwrap_or(places);
+    let name = part["name"].as_str().map(|name| Path::of([name]));
+    let property = name.clone().or_else(|| property_path(&part["path"]));
+    match part {
+        Json::Array(items) => items.iter_mut().for_each(|item| collect(item, places, secrets, found)),
+        Json::Object(members) => {
+            // The known parts of a text are its literals.
+            if name.as_ref().is_some_and(|name| places.iter().any(|place| name.contains(place))) {
+                members.shift_remove("partial_texts");
+            }
+            for (key, value) in members {
+                let at = match &property {
+                    Some(at) if VALUES.contains(&key.as_str()) => at.clone(),
+                    _ if PROPERTIES.contains(&key.as_str()) => Path::root(),
+                    _ => {
+                        collect(value, places, secrets, found);
+                        continue;
+                    }
+                };
+                found.push(ShownValue { value, at, places: places.to_vec(), is_numbered: name.is_some() });
+            }
+        }
+        _ => {}
+    }
+}
+
+/// A path as drift has it: as a list of segments, or as a JSON pointer.
+fn property_path(path: &Json) -> Option<Path> {
+    let Some(pointer) = path.as_str() else { return serde_json::from_value(path.clone()).ok() };
+    let segment = |text: &str| match text.parse() {
+        Ok(index) => Segment::Index(index),
+        Err(_) => Segment::Key(text.replace("~1", "/").replace("~0", "~").into()),
+    };
+    Some(pointer.split('/').skip(1).map(segment).collect())
+}

@@ -1,0 +1,315 @@
+//! Approves, rejects and applies reviews.
+
+use crate::requirements::MAX_APPROVERS;
+use crate::{Review, Reviews, sees, view};
+use formwork_access::authorise::{self, Permit};
+use formwork_access::stacks::{APPROVE, stack_request};
+use formwork_control_core::error::ControlError;
+use formwork_control_core::services::notifier::described;
+use formwork_core_model::{Json, PlanHash, WireCode};
+use formwork_deploy::approval::{Decision, Requirements, ReviewRecord, ReviewStatus, may_name};
+use formwork_deploy::options::RequestOptions;
+use formwork_identity::Principal;
+use formwork_platform::work::Event;
+use formwork_store_core::{ObjectWrite, Original};
+use futures_util::future::BoxFuture;
+
+/// The most characters of a comment.
+const MAX_COMMENT: usize = 2000;
+/// How often an apply starts while other requests rewrite its review.
+const APPLY_ATTEMPTS: usize = 3;
+
+/// Checks that a principal may approve a review.
+pub(crate) fn may_approve(
+    principal: &Principal,
+    record: &ReviewRecord,
+    required: &Requirements,
+) -> Result<(), ControlError> {
+    check_approve_permission(principal, record)?;
+    let forbidden = |message: &str| Err(ControlError::new(WireCode::Forbidden, message));
+    if principal.via.login_id.is_none() || principal.via.is_job {
+        return forbidden(
+            "Only a person who is signed in can approve, not a key or a token. Run `formwork login`.",
+        );
+    }
+    if let Some(objection) = record.doc.objection(principal, record.doc.requirement(required), None) {
+        return forbidden(&objection);
+    }
+    let has_approved = record.doc.approvals.iter().any(|approval| approval.by.owner == principal.owner);
+    if has_approved && record.doc.status == ReviewStatus::Pending {
+        return Err(ControlError::validation(format!(
+            "You have already approved this review. It needs {} more from other people.",
+            record.doc.missing_approvals()
+        )));
+    }
+    Ok(())
+}
+
+/// Checks that a principal has the permission to approve on each stack that a review affects.
+fn check_approve_permission(principal: &Principal, record: &ReviewRecord) -> Result<(), ControlError> {
+    for name in &record.doc.affected {
+        let is_known = record.doc.stacks.contains(name) || may_name(principal, &record.project, name);
+        authorise::check_allowed(principal, &stack_request(APPROVE, &record.project, name)).map_err(|mut error| {
+            // Do not name a stack that the caller may not know of.
+            if !is_known {
+                error.message = format!(
+                    "Forbidden: this needs `{APPROVE}` on a stack that uses a target or a policy of the plan."
+                );
+                error.meta = None;
+            }
+            error
+        })?;
+    }
+    Ok(())
+}
+
+/// The verdict of one person.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ReviewVerdict {
+    Approved,
+    Rejected,
+    /// The submitter has rejected it.
+    Withdrawn,
+}
+
+/// Repeats a decision whose review another request has changed meanwhile, so that approvals at the same time all count.
+async fn retry_on_conflict<F>(attempt: impl Fn() -> F) -> Result<Review, ControlError>
+where
+    F: Future<Output = Result<Review, ControlError>>,
+{
+    // Each conflict is another approver's success.
+    for _ in 0..MAX_APPROVERS {
+        match attempt().await {
+            Err(error) if error.code == WireCode::VersionConflict => {}
+            decided => return decided,
+        }
+    }
+    attempt().await
+}
+
+impl Reviews {
+    /// Approves a pending review, which stays so until it has enough approvals. With `plan_hash`, only if that is its
+    /// plan.
+    ///
+    /// # Errors
+    /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, `PLAN_OUTDATED`; `VALIDATION_FAILED` if it is already decided, or the caller
+    /// has already approved it.
+    pub fn approve<'a>(
+        &'a self,
+        principal: &'a Principal,
+        id: &'a str,
+        comment: Option<String>,
+        plan_hash: Option<PlanHash>,
+    ) -> BoxFuture<'a, Result<Review, ControlError>> {
+        Box::pin(retry_on_conflict(move || self.approve_once(principal, id, comment.clone(), plan_hash)))
+    }
+
+    /// One attempt at [`approve`](Self::approve).
+    async fn approve_once(
+        &self,
+        principal: &Principal,
+        id: &str,
+        comment: Option<String>,
+        plan_hash: Option<PlanHash>,
+    ) -> Result<Review, ControlError> {
+        let record = self.record(principal, id).await?;
+        may_approve(principal, &record, &Requirements::load(&*self.reader, &record.project).await?)?;
+        if record.doc.status != ReviewStatus::Pending {
+            return Err(record.wrong_status());
+        }
+        if plan_hash.is_some_and(|hash| hash != record.doc.plan_hash) {
+            return Err(ControlError::new(
+                WireCode::PlanOutdated,
+                "The review has another plan than `plan_hash`.",
+            ));
+        }
+        self.decide(principal, record, ReviewVerdict::Approved, comment).await
+    }
+
+    /// Rejects an open review. Its submitter may do that too, to withdraw it.
+    ///
+    /// # Errors
+    /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`; `PLAN_OUTDATED` or `VALIDATION_FAILED` if it is closed.
+    pub fn reject<'a>(
+        &'a self,
+        principal: &'a Principal,
+        id: &'a str,
+        comment: Option<String>,
+    ) -> BoxFuture<'a, Result<Review, ControlError>> {
+        Box::pin(retry_on_conflict(move || self.reject_once(principal, id, comment.clone())))
+    }
+
+    /// One attempt at [`reject`](Self::reject).
+    async fn reject_once(
+        &self,
+        principal: &Principal,
+        id: &str,
+        comment: Option<String>,
+    ) -> Result<Review, ControlError> {
+        let record = self.record(principal, id).await?;
+        let submitter = &record.doc.submitter;
+        let verdict = if principal.actor == submitter.actor || principal.actor == submitter.owner {
+            ReviewVerdict::Withdrawn
+        } else {
+            check_approve_permission(principal, &record)?;
+            ReviewVerdict::Rejected
+        };
+        if !record.doc.status.is_open() {
+            return Err(record.wrong_status());
+        }
+        self.decide(principal, record, verdict, comment).await
+    }
+
+    /// Stores one person's verdict, with its audit records and webhook deliveries.
+    async fn decide(
+        &self,
+        principal: &Principal,
+        mut record: ReviewRecord,
+        verdict: ReviewVerdict,
+        comment: Option<String>,
+    ) -> Result<Review, ControlError> {
+        if comment.as_ref().is_some_and(|comment| comment.chars().count() > MAX_COMMENT) {
+            return Err(ControlError::validation(format!(
+                "`comment` is longer than {MAX_COMMENT} characters"
+            )));
+        }
+        let required = Requirements::load(&*self.reader, &record.project).await?;
+        let decision = Decision { by: self.participant(principal).await?, at: self.clock.now(), comment };
+        let mut detail = serde_json::json!({ "review": "rejected", "plan_hash": record.doc.plan_hash });
+        if verdict == ReviewVerdict::Approved {
+            detail["review"] = "approved".into();
+            record.doc.approvals.push(decision.clone());
+            self.pipeline.approvals.tally(&mut record, &required).await?;
+            // A login has the claims of its own sign-in, and an approval is counted with those of the last one.
+            if record.doc.approvals.last().is_none_or(|last| last.by.owner != principal.owner) {
+                let message =
+                    "Your last sign-in does not allow you to approve this review. Run `formwork login`.";
+                return Err(ControlError::new(WireCode::Forbidden, message));
+            }
+        } else {
+            record.doc.status = ReviewStatus::Rejected;
+            record.doc.decision = Some(decision.clone());
+        }
+        if verdict == ReviewVerdict::Withdrawn {
+            detail["withdrawn"] = true.into();
+        }
+        let mut writes = record.writes();
+        writes.extend(self.announce_verdict(&record, &required, verdict, &decision).await?);
+        let audit = record.doc.affected.iter().map(|name| {
+            let judged = self.authoriser.decision_record(
+                principal,
+                &stack_request(APPROVE, &record.project, name),
+                &record.id,
+            );
+            Permit::implied(judged).record(&record.id, detail.clone())
+        });
+        self.commit(writes, audit.collect()).await?;
+        self.get(principal, &record.id).await
+    }
+
+    /// The writes that queue the webhook deliveries of an approval or a rejection. The comment is left out, since it
+    /// may quote a property's value.
+    async fn announce_verdict(
+        &self,
+        record: &ReviewRecord,
+        required: &Requirements,
+        verdict: ReviewVerdict,
+        decision: &Decision,
+    ) -> Result<Vec<ObjectWrite>, ControlError> {
+        let approvals = record.doc.approvals.len();
+        let approvals_required = record.doc.approvals_required.unwrap_or(1);
+        let opening = match verdict {
+            ReviewVerdict::Approved if approvals_required > 1 => {
+                format!("Approved ({approvals} of {approvals_required})")
+            }
+            ReviewVerdict::Approved => "Approved".to_owned(),
+            ReviewVerdict::Rejected => "Rejected".to_owned(),
+            ReviewVerdict::Withdrawn => "Withdrawn".to_owned(),
+        };
+        let event = Event {
+            project: &record.project,
+            name: if verdict == ReviewVerdict::Approved {
+                "stacks.review.approved"
+            } else {
+                "stacks.review.rejected"
+            },
+            resource_type: "review",
+            resource_id: &record.id,
+            data: &Json::Null,
+        };
+        let person = &decision.by.name;
+        let audience = self.notifier.audience(event, decision.at).await?;
+        Ok(audience.writes(|subscriber| {
+            if !sees(subscriber, record) {
+                return None;
+            }
+            let Review { command, stacks, changes, status, .. } = view(subscriber, record.clone(), required);
+            Some(serde_json::json!({
+                "summary": format!("{opening} by {person}: {}", described(&command, &stacks, &changes)),
+                "command": command,
+                "stacks": stacks,
+                "changes": changes,
+                "person": person,
+                "status": status,
+                "approvals": approvals,
+                "approvals_required": approvals_required,
+            }))
+        }))
+    }
+
+    /// Starts the plan of an approved review. That needs the permissions of its command. If one of its objects has
+    /// changed, it becomes outdated and nothing starts. A dry run makes the same checks, and leaves the review as it
+    /// is.
+    ///
+    /// # Errors
+    /// `RESOURCE_NOT_FOUND`; `APPROVAL_REQUIRED` if it is pending; `PLAN_OUTDATED` if it is applied or outdated; and
+    /// those of its command.
+    pub fn apply<'a>(
+        &'a self,
+        principal: &'a Principal,
+        id: &'a str,
+        options: &'a RequestOptions,
+    ) -> BoxFuture<'a, Result<Review, ControlError>> {
+        Box::pin(async move {
+            let options = RequestOptions { review_id: Some(id.to_owned()), ..options.for_saved_plan() };
+            let mut record = self.record(principal, id).await?;
+            if !options.dry_run {
+                self.pipeline.approvals.audit_if_pending(principal, &record).await?;
+            }
+            self.check_applicable(&record).await?;
+            let mut attempts = 1;
+            let error = loop {
+                let started = match self.request_of(id).await {
+                    Ok(request) => self.run(principal, &record, request, options.clone()).await,
+                    Err(error) => Err(error),
+                };
+                let Err(error) = started else { return self.get(principal, id).await };
+                let version = record.original.as_ref().map(Original::version);
+                // Another request may have applied or superseded it, which explains any error of this one.
+                record = self.record(principal, id).await?;
+                self.check_applicable(&record).await?;
+                if record.original.as_ref().map(Original::version) == version {
+                    break error;
+                }
+                // The submission of an equal plan rewrites the record, which fails the start and leaves the plan good.
+                if attempts == APPLY_ATTEMPTS {
+                    let message = "Other requests keep changing the review. Nothing was changed. Try again.";
+                    return Err(ControlError::new(WireCode::VersionConflict, message));
+                }
+                attempts += 1;
+            };
+            // These errors would recur with this plan, so the review is closed as outdated.
+            let is_final = matches!(
+                error.code,
+                WireCode::PlanOutdated | WireCode::Drifted | WireCode::SecretNotDecryptable
+            );
+            if options.dry_run || !is_final {
+                return Err(error);
+            }
+            record.doc.status = ReviewStatus::Outdated;
+            record.doc.reason = Some(error.message);
+            self.commit(record.writes(), Vec::new()).await?;
+            Err(record.wrong_status())
+        })
+    }
+}

@@ -1,0 +1,354 @@
+//! The changes that can be reviewed: how each is planned, kept and run.
+//!
+//! The plan of a forma or a template is saved and run as it is. The other commands are run again with the approved
+//! hash, so they fail unless they come to the same plan.
+
+use crate::Reviews;
+use formwork_access::authorise;
+use formwork_control_core::error::ControlError;
+use formwork_control_core::request::environment::EnvironmentName;
+use formwork_core_model::{Json, OperationId, PlanHash, ProjectId, StackId, WireCode};
+use formwork_deploy::approval::{Requirement, ReviewRecord};
+use formwork_deploy::assess::assessment::Intent;
+use formwork_deploy::options::RequestOptions;
+use formwork_identity::Principal;
+use formwork_stacks::forma::destroy::saved_destroy::SavedDestroy;
+use formwork_stacks::forma::stacks::settings::SettingChange;
+use formwork_stacks::forma::state::ForgetResources;
+use formwork_stacks::forma::state::state_move::MoveResource;
+use formwork_stacks::forma::{
+    ApplyForma, ApplyPlanFile, DestroyForma, Origin, PlannedForma, RollBack, Rotate,
+};
+use formwork_stacks::formation::PlanFormation;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+/// A change to submit for review. Its own `simulate` is ignored.
+#[derive(Clone, Debug)]
+pub enum Proposal {
+    /// The apply of a forma.
+    Apply(ApplyForma),
+    /// A destroy.
+    Destroy(DestroyForma),
+    /// `state mv`.
+    Move(MoveResource),
+    /// `state rm`.
+    Forget(ForgetResources),
+    /// A rollback.
+    RollBack(RollBack),
+    /// The rotation of a generated secret.
+    Rotate(Rotate),
+    /// The deploy of a template.
+    Deploy {
+        /// The request to plan it.
+        plan: PlanFormation,
+        /// The name, for a new formation.
+        name: Option<String>,
+    },
+    /// The deletion of a formation.
+    DeleteFormation {
+        /// The formation.
+        id: StackId,
+        /// The options.
+        options: RequestOptions,
+    },
+    /// Lifts or weakens a stack's requirement of approval.
+    Lift {
+        /// The project.
+        project_id: Option<ProjectId>,
+        /// The name of the stack or formation.
+        stack: String,
+        /// The parts to relax, if the requirement remains.
+        remaining: Option<Requirement>,
+    },
+}
+
+/// The encrypted part of a review.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Request {
+    PlanFile(String),
+    Destroy(SavedDestroy),
+    Move { source: String, destination: String, origin: Origin },
+    Forget { resources: Vec<String>, origin: Origin },
+    RollBack(SavedRollBack),
+    Rotate { generator: String, is_scheduled: bool, force: bool, origin: Origin },
+    SavedPlan { name: Option<String>, inputs: Json },
+    DeleteFormation { id: StackId, take_over: bool, environment: Option<EnvironmentName> },
+    Lift { stack: String, from: Requirement, to: Option<Requirement> },
+}
+
+/// A [`RollBack`] in its stored form.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct SavedRollBack {
+    project_id: Option<ProjectId>,
+    stack: String,
+    to: OperationId,
+    exclude: Vec<String>,
+    force: bool,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    force_resources: Vec<String>,
+    cascade: bool,
+    /// Always true, and never read. Release 0.2.0 requires the member.
+    simulate: bool,
+    plan_hash: Option<PlanHash>,
+    origin: Origin,
+}
+
+impl SavedRollBack {
+    fn of(request: RollBack) -> Self {
+        let RollBack { project_id, stack, to, exclude, force: force_resources, options, .. } = request;
+        let RequestOptions { force, cascade, plan_hash, .. } = options;
+        Self {
+            project_id,
+            stack,
+            to,
+            exclude,
+            force,
+            force_resources,
+            cascade,
+            simulate: true,
+            plan_hash,
+            origin: Origin::of(&options),
+        }
+    }
+
+    /// The request that runs it, with the `options` of the one who does.
+    fn into_request(self, project: &ProjectId, options: RequestOptions) -> RollBack {
+        let Self { stack, to, exclude, force, force_resources, cascade, origin, .. } = self;
+        let options = RequestOptions { force, cascade, ..origin.restored(options) };
+        RollBack {
+            project_id: Some(project.clone()),
+            stack,
+            to,
+            exclude,
+            force: force_resources,
+            simulate: false,
+            options,
+        }
+    }
+}
+
+/// A planned proposal.
+pub(crate) struct Proposed {
+    pub(crate) planned: PlannedForma,
+    pub(crate) request: Request,
+    /// For a template: its formation, or `*` for a new one.
+    pub(crate) formation: Option<StackId>,
+}
+
+impl Request {
+    /// The command that it stands for.
+    pub(crate) fn command(&self) -> &'static str {
+        match self {
+            Self::PlanFile(_) | Self::SavedPlan { .. } => "apply",
+            Self::Destroy(_) | Self::DeleteFormation { .. } => "destroy",
+            Self::Move { .. } => "state mv",
+            Self::Forget { .. } => "state rm",
+            Self::RollBack(_) => "rollback",
+            Self::Rotate { .. } => "rotate",
+            Self::Lift { .. } => crate::rivals::LIFT,
+        }
+    }
+}
+
+impl Reviews {
+    /// Plans a proposal, with the permissions of its command's preview.
+    pub(crate) async fn propose(
+        &self,
+        principal: &Principal,
+        proposal: Proposal,
+    ) -> Result<Proposed, ControlError> {
+        let (planned, request) = match proposal {
+            Proposal::Apply(request) => {
+                let (planned, text) = self.formae.seal_plan_for(principal, &request, Intent::Review).await?;
+                // A rejection stops a review, so the plan has its file.
+                let text =
+                    text.ok_or_else(|| ControlError::new(WireCode::InternalError, "The plan has no file."))?;
+                (planned, Request::PlanFile(text))
+            }
+            Proposal::Destroy(request) => {
+                let planned = self.formae.destroy_once(principal, &request, Intent::Review).await?.planned;
+                (planned, Request::Destroy(SavedDestroy::of(request, self.pipeline.versions.saved())))
+            }
+            Proposal::Move(request) => {
+                let planned = self.state.move_for(principal, &request, Intent::Review).await?.planned;
+                let MoveResource { source, destination, options, .. } = request;
+                (planned, Request::Move { source, destination, origin: Origin::of(&options) })
+            }
+            Proposal::Forget(request) => {
+                let planned = self.state.forget_for(principal, &request, Intent::Review).await?.planned;
+                (
+                    planned,
+                    Request::Forget { resources: request.resources, origin: Origin::of(&request.options) },
+                )
+            }
+            Proposal::RollBack(request) => {
+                let planned = self.formae.roll_back_once(principal, &request, Intent::Review).await?.planned;
+                (planned, Request::RollBack(SavedRollBack::of(request)))
+            }
+            Proposal::Rotate(request) => {
+                let planned = self.formae.rotate_once(principal, &request, Intent::Review).await?.planned;
+                let Rotate { generator, is_scheduled, options, .. } = request;
+                (
+                    planned,
+                    Request::Rotate {
+                        generator,
+                        is_scheduled,
+                        force: options.force,
+                        origin: Origin::of(&options),
+                    },
+                )
+            }
+            Proposal::Deploy { plan, name } => return self.propose_deploy(principal, plan, name).await,
+            Proposal::DeleteFormation { id, options } => {
+                let shown = self.formations.show_deletion(principal, &id, &options, Intent::Review).await?;
+                let RequestOptions { take_over, environment, .. } = options;
+                let request = Request::DeleteFormation { id: id.clone(), take_over, environment };
+                return Ok(Proposed { planned: shown.into(), request, formation: Some(id) });
+            }
+            Proposal::Lift { project_id, stack, remaining } => {
+                self.propose_lift(
+                    principal,
+                    &authorise::project_of(principal, project_id.as_ref())?,
+                    stack,
+                    remaining,
+                )
+                .await?
+            }
+        };
+        Ok(Proposed { planned, request, formation: None })
+    }
+
+    /// Plans the deploy of a template to a new or an existing formation, with the changes of its outputs and metadata.
+    async fn propose_deploy(
+        &self,
+        principal: &Principal,
+        plan: PlanFormation,
+        name: Option<String>,
+    ) -> Result<Proposed, ControlError> {
+        let formation = plan.formation_id.clone();
+        let name = match (&formation, name) {
+            (Some(id), _) => self.formation_records.get(principal, id).await?.doc.name,
+            (None, Some(name)) => name,
+            (None, None) => return Err(ControlError::validation("Missing required field(s): name")),
+        };
+        formwork_control_core::request::input::check_name(&name)?;
+        let new_name = formation.is_none().then(|| name.clone());
+        let mut planned =
+            PlannedForma::from(self.formations.plan_for_review(principal, plan, new_name.as_deref()).await?);
+        let inputs = self.formations.saved_inputs(principal, planned.hash).await?;
+        let [old, new] = self.formations.saved_templates(principal, &inputs).await?;
+        planned.settings.extend(template_settings(&name, &old, &new));
+        let request = Request::SavedPlan { name: new_name, inputs };
+        Ok(Proposed { planned, request, formation: Some(formation.unwrap_or_else(|| "*".into())) })
+    }
+
+    /// Starts the operation of an approved request. The options name the review.
+    pub(crate) async fn run(
+        &self,
+        principal: &Principal,
+        record: &ReviewRecord,
+        request: Request,
+        options: RequestOptions,
+    ) -> Result<(), ControlError> {
+        let project = &record.project;
+        let hash = record.doc.plan_hash;
+        let project_id = Some(project.clone());
+        let mut options = RequestOptions { plan_hash: Some(hash), ..options };
+        // These commands take no decisions when they are run directly either.
+        if matches!(request, Request::Move { .. } | Request::Forget { .. } | Request::SavedPlan { .. }) {
+            options.decisions.clear();
+        }
+        match request {
+            Request::PlanFile(text) => {
+                self.formae
+                    .apply_plan_file(principal, ApplyPlanFile { project_id, text, simulate: false, options })
+                    .await?;
+            }
+            Request::Destroy(saved) => {
+                self.pipeline.versions.restore(saved.versions.as_ref()).await?;
+                self.formae
+                    .destroy(principal, &saved.into_request(project, options).ok_or_else(unreadable)?)
+                    .await?;
+            }
+            Request::Move { source, destination, origin } => {
+                let request = MoveResource {
+                    project_id,
+                    source,
+                    destination,
+                    simulate: false,
+                    options: origin.restored(options),
+                };
+                self.state.move_resource(principal, &request).await?;
+            }
+            Request::Forget { resources, origin } => {
+                let request = ForgetResources {
+                    project_id,
+                    resources,
+                    simulate: false,
+                    options: origin.restored(options),
+                };
+                self.state.forget_resources(principal, &request).await?;
+            }
+            Request::RollBack(saved) => {
+                self.formae.roll_back(principal, &saved.into_request(project, options)).await?;
+            }
+            Request::Rotate { generator, is_scheduled, force, origin } => {
+                let options = RequestOptions { force, ..origin.restored(options) };
+                self.formae
+                    .rotate(
+                        principal,
+                        &Rotate { project_id, generator, is_scheduled, simulate: false, options },
+                    )
+                    .await?;
+            }
+            Request::SavedPlan { name, inputs } => {
+                // Pruning and newer plans can delete it.
+                self.reader.saved_plan(&hash).await?.ok_or_else(unreadable)?;
+                self.formations
+                    .apply_plan_with(principal, hash, name.as_deref(), &options, Some(inputs))
+                    .await?;
+            }
+            Request::DeleteFormation { id, take_over, environment } => {
+                self.formations
+                    .delete(principal, &id, &RequestOptions { take_over, environment, ..options })
+                    .await?;
+            }
+            Request::Lift { stack, from, to } => {
+                self.lift(principal, record.clone(), &stack, from, to, options.dry_run).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The error for a stored request that this release or this instance key cannot open.
+pub(crate) fn unreadable() -> ControlError {
+    ControlError::new(WireCode::PlanOutdated, "Its plan can no longer be read. Submit the plan again.")
+}
+
+/// The outputs and metadata that differ between two templates of a formation, as they declare them.
+fn template_settings(formation: &str, old: &Json, new: &Json) -> Vec<SettingChange> {
+    let mut changes = Vec::new();
+    for (kind, section) in [("output", "outputs"), ("metadata", "metadata")] {
+        let sections = [&old[section], &new[section]];
+        let objects = sections.into_iter().filter_map(Json::as_object);
+        let keys: BTreeSet<&String> = objects.flat_map(serde_json::Map::keys).collect();
+        for key in keys {
+            let [before, after] = sections.map(|members| members.get(key).cloned());
+            if before != after {
+                changes.push(SettingChange {
+                    kind: kind.to_owned(),
+                    stack: Some(formation.to_owned()),
+                    name: key.clone(),
+                    before,
+                    after,
+                    effect: None,
+                    place: None,
+                });
+            }
+        }
+    }
+    changes
+}

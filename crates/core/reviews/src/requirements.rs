@@ -1,0 +1,270 @@
+//! Makes a stack require approval, and *lifts* (removes or weakens) that requirement. Only a lift needs a review.
+
+use crate::Reviews;
+use crate::proposal::Request;
+use formwork_access::stacks::{APPLY, APPROVE, PLAN, stack_request};
+use formwork_access::{authorise, projects};
+use formwork_control_core::error::ControlError;
+use formwork_core_model::{ErrorCode, Json, OperationKind, PLAN_FORMAT, Plan, ProjectId, WireCode};
+use formwork_deploy::approval::{
+    RefusedChange, Requirement, Requirements, ReviewRecord, ReviewStatus, may_name,
+};
+use formwork_identity::Principal;
+use formwork_stacks::forma::PlannedForma;
+use formwork_stacks::forma::stacks::settings::SettingChange;
+use futures_util::future::BoxFuture;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// The most approvers that a stack can require.
+pub(crate) const MAX_APPROVERS: u32 = 10;
+/// The most targets, and the most stacks, that a warning names. It must fit into a header.
+const MAX_NAMED: usize = 5;
+
+/// The number of approvers that a request states, or else the present one.
+fn approvers_of(asked: Requirement, present: Option<Requirement>) -> Result<u32, ControlError> {
+    match asked.approvers {
+        None => Ok(present.map_or(1, Requirement::approvers)),
+        Some(approvers @ 1..=MAX_APPROVERS) => Ok(approvers),
+        Some(_) => Err(ControlError::validation(format!("`approvers` must be from 1 to {MAX_APPROVERS}"))),
+    }
+}
+
+/// The requirement that remains of `from` when a lift relaxes only its parts in `asked`.
+fn relaxed(stack: &str, from: Requirement, asked: Requirement) -> Result<Requirement, ControlError> {
+    let approvers = approvers_of(asked, Some(from))?;
+    if approvers > from.approvers() {
+        return Err(ControlError::validation(format!(
+            "Raising the number of approvers needs no review. Run `formwork review require --stack {} --approvers {approvers}`.",
+            formwork_rules::shell_word(stack)
+        )));
+    }
+    Ok(Requirement { allow_self: from.allow_self || asked.allow_self, ..from }.with_approvers(approvers))
+}
+
+/// Describes a requirement as a JSON string, such as "by 2 other people".
+fn in_words(requirement: Requirement) -> Json {
+    match (requirement.approvers(), requirement.allow_self) {
+        (1, true) => "by a person".into(),
+        (1, false) => "by another person".into(),
+        (approvers, true) => format!("by {approvers} people").into(),
+        (approvers, false) => format!("by {approvers} other people").into(),
+    }
+}
+
+/// The effect of a lift, as the words before the name of its stack.
+fn effect_of(from: Requirement, to: Option<Requirement>) -> String {
+    let Some(to) = to else { return "allows changes without approval to".to_owned() };
+    if to.approvers() == from.approvers() {
+        return "allows self-approval for".to_owned();
+    }
+    let also = if to.allow_self == from.allow_self { "" } else { "allows self-approval and " };
+    format!("{also}lowers the approvers from {} to {} for", from.approvers(), to.approvers())
+}
+
+/// The first few of some names, and the number of the others.
+fn few_names<'a>(names: impl ExactSizeIterator<Item = &'a String>) -> String {
+    let others = names.len().saturating_sub(MAX_NAMED);
+    let named: Vec<String> = names.take(MAX_NAMED).map(|name| format!("`{name}`")).collect();
+    let more = if others == 0 { String::new() } else { format!(" and {others} more") };
+    named.join(", ") + &more
+}
+
+/// The warning about targets that a guarded stack shares with these unguarded ones, if there are any.
+fn sharing_warning(
+    principal: &Principal,
+    project: &ProjectId,
+    shared: &BTreeMap<String, BTreeSet<String>>,
+) -> Option<String> {
+    let targets = match shared.len() {
+        0 => return None,
+        1 => format!("The target {} is", few_names(shared.keys())),
+        _ => format!("The targets {} are", few_names(shared.keys())),
+    };
+    let stacks: BTreeSet<&String> = shared.values().flatten().collect();
+    let (known, hidden): (Vec<&String>, Vec<&String>) =
+        stacks.into_iter().partition(|name| may_name(principal, project, name));
+    let mut sharers = Vec::new();
+    if !known.is_empty() {
+        sharers.push(few_names(known.into_iter()));
+    }
+    if !hidden.is_empty() {
+        sharers.push("a stack that you may not list".to_owned());
+    }
+    Some(format!(
+        "{targets} shared with {}, so other stacks can make changes there without approval. Run \
+         `formwork review require --stack NAME` for each stack there, or move its resources to another place.",
+        sharers.join(" and ")
+    ))
+}
+
+impl Reviews {
+    /// The stacks and formations that require approval, by name.
+    ///
+    /// # Errors
+    /// `API_KEY_PROJECT_SCOPE`, `RESOURCE_NOT_FOUND`.
+    pub fn requirements<'a>(
+        &'a self,
+        principal: &'a Principal,
+        project: Option<&'a ProjectId>,
+    ) -> BoxFuture<'a, Result<BTreeMap<String, Requirement>, ControlError>> {
+        Box::pin(async move {
+            let project = authorise::project_of(principal, project)?;
+            projects::check_project_known(&*self.reader, principal, &project).await?;
+            let mut stacks = Requirements::load(&*self.reader, &project).await?.stacks;
+            stacks.retain(|name, _| may_name(principal, &project, name));
+            Ok(stacks)
+        })
+    }
+
+    /// Makes an existing stack or formation require approval, or tightens its requirement. Returns a warning if it
+    /// shares a target, which it then does not guard, or if too few users could approve.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `RESOURCE_NOT_FOUND`; `APPROVAL_REQUIRED` if that would weaken its requirement.
+    pub fn require<'a>(
+        &'a self,
+        principal: &'a Principal,
+        project: Option<&'a ProjectId>,
+        stack: &'a str,
+        requirement: Requirement,
+    ) -> BoxFuture<'a, Result<Option<String>, ControlError>> {
+        Box::pin(async move {
+            let project = self.authoriser.project_to_write(principal, project, APPROVE).await?;
+            let permit =
+                self.authoriser.permit(principal, &stack_request(APPROVE, &project, stack), stack).await?;
+            let mut required = Requirements::load(&*self.reader, &project).await?;
+            let approvers = approvers_of(requirement, required.stacks.get(stack).copied())?;
+            let requirement = requirement.with_approvers(approvers);
+            match required.stacks.insert(stack.to_owned(), requirement) {
+                Some(old) if approvers < old.approvers() => {
+                    let message = format!(
+                        "Lowering the number of approvers needs approval. Run `formwork review lift --stack {} --approvers {approvers}`.",
+                        formwork_rules::shell_word(stack)
+                    );
+                    return Err(self.refuse_weakening(principal, &project, stack, message).await?);
+                }
+                Some(old) if requirement.allow_self && !old.allow_self => {
+                    let message = format!(
+                        "Allowing self-approval needs approval. Run `formwork review lift --stack {} --allow-self`.",
+                        formwork_rules::shell_word(stack)
+                    );
+                    return Err(self.refuse_weakening(principal, &project, stack, message).await?);
+                }
+                // A misspelled name would protect nothing.
+                None if !self.pipeline.approvals.has_stack(&project, stack).await? => {
+                    return Err(ControlError::not_found("Stack or formation", stack));
+                }
+                _ => {}
+            }
+            let audit = permit.record(stack, serde_json::json!({ "requires_approval": requirement }));
+            let is_short =
+                approvers > 1 && !self.pipeline.approvals.has_approvers(&project, stack, approvers).await?;
+            self.commit(vec![required.write()], vec![audit]).await?;
+            // The requirement is stored, so the request has succeeded in any case.
+            let sharing = match self.pipeline.approvals.shared_targets_of(&project, &required, stack).await {
+                Ok(shared) => sharing_warning(principal, &project, &shared),
+                Err(_) => Some(format!(
+                    "Cannot tell whether `{stack}` shares a target, which it would not guard. Run this again."
+                )),
+            };
+            let shortage = is_short.then(|| {
+                format!(
+                    "Fewer than {approvers} users can approve `{stack}`, so neither a change nor `formwork review lift` \
+                     can be approved yet. Give more people `{APPROVE}` on it."
+                )
+            });
+            Ok(match (shortage, sharing) {
+                (Some(shortage), Some(sharing)) => Some(format!("{shortage} {sharing}")),
+                (shortage, sharing) => shortage.or(sharing),
+            })
+        })
+    }
+
+    /// The audited error for a request that would weaken a requirement.
+    async fn refuse_weakening(
+        &self,
+        principal: &Principal,
+        project: &ProjectId,
+        stack: &str,
+        message: String,
+    ) -> Result<ControlError, ControlError> {
+        let stacks = BTreeSet::from([stack.to_owned()]);
+        let refused = RefusedChange { project, action: APPROVE, stacks: &stacks, subjects: vec![stack] };
+        self.pipeline.approvals.audit_refusal(principal, refused).await?;
+        Ok(ControlError::of(ErrorCode::ApprovalRequired, message))
+    }
+
+    /// Plans the lift of a requirement, as a plan without steps whose only change is that setting.
+    pub(crate) async fn propose_lift(
+        &self,
+        principal: &Principal,
+        project: &ProjectId,
+        stack: String,
+        to: Option<Requirement>,
+    ) -> Result<(PlannedForma, Request), ControlError> {
+        if !authorise::may(principal, &stack_request(APPROVE, project, &stack)) {
+            authorise::check_allowed(principal, &stack_request(PLAN, project, &stack))?;
+        }
+        let required = Requirements::load(&*self.reader, project).await?;
+        let Some(from) = required.stacks.get(&stack).copied() else {
+            return Err(ControlError::validation(format!("`{stack}` does not require approval.")));
+        };
+        let to = to.map(|asked| relaxed(&stack, from, asked)).transpose()?;
+        let effect = effect_of(from, to);
+        let setting = SettingChange {
+            kind: "approval".to_owned(),
+            stack: Some(stack.clone()),
+            name: String::new(),
+            before: Some(in_words(from)),
+            after: to.map(in_words),
+            effect: Some(format!("{effect} {stack}")),
+            place: None,
+        };
+        let plan = Plan {
+            format: PLAN_FORMAT,
+            kind: OperationKind::Update,
+            project: project.clone(),
+            stacks: Vec::new(),
+            steps: Vec::new(),
+            bases: Vec::new(),
+            types: BTreeMap::new(),
+            restore: None,
+        };
+        let hash = plan.hash();
+        let settings = if to == Some(from) { Vec::new() } else { vec![setting] };
+        let planned = PlannedForma { settings, ..PlannedForma::past(Arc::new(plan), hash, Vec::new()) };
+        Ok((planned, Request::Lift { stack, from, to }))
+    }
+
+    /// Applies the approved review that lifts a requirement.
+    pub(crate) async fn lift(
+        &self,
+        principal: &Principal,
+        mut record: ReviewRecord,
+        stack: &str,
+        from: Requirement,
+        to: Option<Requirement>,
+        dry_run: bool,
+    ) -> Result<(), ControlError> {
+        let may_approve = authorise::may(principal, &stack_request(APPROVE, &record.project, stack));
+        let action = if may_approve { APPROVE } else { APPLY };
+        let permit =
+            self.authoriser.permit(principal, &stack_request(action, &record.project, stack), stack).await?;
+        let mut required = Requirements::load(&*self.reader, &record.project).await?;
+        self.pipeline.approvals.tally(&mut record, &required).await?;
+        record.check_approved()?;
+        if required.stacks.remove(stack) != Some(from) {
+            let message = "The requirement has changed since it was submitted. Submit it again.";
+            return Err(ControlError::new(WireCode::PlanOutdated, message));
+        }
+        if dry_run {
+            return Ok(());
+        }
+        required.stacks.extend(to.map(|to| (stack.to_owned(), to)));
+        record.doc.status = ReviewStatus::Applied;
+        let audit =
+            permit.record(stack, serde_json::json!({ "requires_approval": to, "review_id": record.id }));
+        self.commit([record.writes(), vec![required.write()]].concat(), vec![audit]).await
+    }
+}

@@ -1,0 +1,80 @@
+//! A destroy that is kept for later, in a plan file or a review.
+//!
+//! It is planned again when it runs, and fails unless it comes to the saved hash. So it notices a new dependent.
+
+use crate::forma::stacks::origin::Origin;
+use crate::forma::{DestroyForma, DestroySelector};
+use formwork_core_model::{Json, ProjectId};
+use formwork_deploy::options::RequestOptions;
+use formwork_engine::versions::SavedVersions;
+use formwork_forma_model::wire::{self, Places};
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// The request of a saved destroy.
+#[derive(Serialize, Deserialize)]
+pub struct SavedDestroy {
+    what: SavedSelector,
+    cascade: bool,
+    origin: Origin,
+    /// The versions of providers that it was planned with, and must be planned with again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub versions: Option<SavedVersions>,
+}
+
+impl SavedDestroy {
+    pub fn of(request: DestroyForma, versions: Option<SavedVersions>) -> Self {
+        Self {
+            versions,
+            what: SavedSelector::of(request.what),
+            cascade: request.options.cascade,
+            origin: Origin::of(&request.options),
+        }
+    }
+
+    /// The request that runs it, with the `options` of the one who does. `None` if this release cannot read its forma.
+    pub fn into_request(self, project: &ProjectId, options: RequestOptions) -> Option<DestroyForma> {
+        Some(DestroyForma {
+            project_id: Some(project.clone()),
+            what: self.what.into_selector(project)?,
+            simulate: false,
+            options: RequestOptions { cascade: self.cascade, ..self.origin.restored(options) },
+        })
+    }
+}
+
+/// A [`DestroySelector`] in its stored form. A forma may hold secrets, so it must be encrypted.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum SavedSelector {
+    Declared { forma: Json, places: Json },
+    Found(String),
+    Stack(String),
+}
+
+impl SavedSelector {
+    fn of(selector: DestroySelector) -> Self {
+        match selector {
+            DestroySelector::Declared(forma) => {
+                Self::Declared { forma: wire::write(&forma), places: Places::of(&forma.source_map).to_json() }
+            }
+            DestroySelector::Found(query) => Self::Found(query),
+            DestroySelector::Stack(label) => Self::Stack(label),
+        }
+    }
+
+    /// `None` if this release cannot read the forma.
+    fn into_selector(self, project: &ProjectId) -> Option<DestroySelector> {
+        Some(match self {
+            Self::Declared { forma, places } => {
+                let mut forma = wire::from_json(forma, project).ok()?;
+                let map =
+                    serde_json::from_value::<Places>(places).ok().and_then(|places| places.into_map().ok());
+                forma.source_map = Arc::new(map.unwrap_or_default());
+                DestroySelector::Declared(Arc::new(forma))
+            }
+            Self::Found(query) => DestroySelector::Found(query),
+            Self::Stack(label) => DestroySelector::Stack(label),
+        })
+    }
+}

@@ -1,0 +1,70 @@
+//! Follows the values of generators through the declarations.
+
+use super::keepers::kept_paths;
+use super::{key_of_resource, key_of_row, references, referent};
+use crate::forma::plan::FormaPlanInput;
+use formwork_core_model::generator::{draws_again, is_generator, lifetime_millis};
+use formwork_core_model::{Desired, Expr, Label, Path, Plan, Ref, RefPath, StackId};
+use formwork_deploy::assess::overwrite::{ResourceKey, key_of};
+use std::collections::BTreeMap;
+
+/// The paths at which each resource has a value that rotates, with its generator.
+pub(super) type Rotating = BTreeMap<ResourceKey, BTreeMap<Path, Label>>;
+
+/// The places of the values of the generators that have a schedule.
+pub(super) fn scheduled(input: &FormaPlanInput) -> Rotating {
+    let mut generators = BTreeMap::new();
+    for row in input.rows.iter().filter(|row| is_generator(&row.type_name)) {
+        if row.current.as_ref().is_some_and(|object| lifetime_millis(&object.sent).is_some()) {
+            generators.insert(key_of_row(row), row.label.clone());
+        }
+    }
+    for stack in &input.desired.stacks {
+        for resource in stack.resources.iter().filter(|resource| is_generator(&resource.type_name)) {
+            // A declaration overrides the stored schedule.
+            generators.remove(&key_of_resource(&stack.id, resource));
+            if lifetime_millis(&resource.properties).is_some() {
+                generators.insert(key_of_resource(&stack.id, resource), resource.label.clone());
+            }
+        }
+    }
+    follow(&input.desired, generators)
+}
+
+/// The places of the values of the generators that draw again in a plan.
+pub(super) fn drawn(input: &FormaPlanInput, plan: &Plan) -> Rotating {
+    let drawing = plan.steps.iter().filter(|step| draws_again(step));
+    follow(&input.desired, drawing.map(|step| (key_of(step), step.label.clone())).collect())
+}
+
+/// The places of the values of some generators. Each generator has them at its root.
+fn follow(desired: &Desired, generators: BTreeMap<ResourceKey, Label>) -> Rotating {
+    let at_root = |(key, label)| (key, BTreeMap::from([(Path::root(), label)]));
+    let mut rotating: Rotating = generators.into_iter().map(at_root).collect();
+    // Propagate along references until no further path is reached.
+    let mut has_grown = !rotating.is_empty();
+    while std::mem::take(&mut has_grown) {
+        for stack in &desired.stacks {
+            for resource in &stack.resources {
+                resource.properties.for_each_leaf(&mut |path, leaf| {
+                    let bound = references(&Expr::Leaf(leaf.clone()));
+                    let generator =
+                        bound.iter().find_map(|reference| generator_of(&rotating, &stack.id, reference));
+                    let Some(generator) = generator else { return };
+                    if !kept_paths(resource).iter().any(|kept| kept.contains(path)) {
+                        let paths = rotating.entry(key_of_resource(&stack.id, resource)).or_default();
+                        has_grown |= paths.insert(path.clone(), generator).is_none();
+                    }
+                });
+            }
+        }
+    }
+    rotating
+}
+
+/// The generator whose value a reference in a stack gives.
+pub(super) fn generator_of(rotating: &Rotating, within: &StackId, reference: &Ref) -> Option<Label> {
+    let RefPath::Property(asked) = &reference.path else { return None };
+    let mut paths = rotating.get(&referent(within, reference)?)?.iter();
+    Some(paths.find(|(own, _)| own.contains(asked) || asked.contains(own))?.1.clone())
+}

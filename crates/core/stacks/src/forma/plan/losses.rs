@@ -1,0 +1,67 @@
+//! The steps of a plan that can lose data, and the steps that may have caused them.
+
+use formwork_core_model::{Action, Plan, RowRef, Step, TARGET_TYPE};
+use formwork_deploy::describe::changes::PlanChange;
+use formwork_deploy::describe::details::ShownAction;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The steps of the changes that can lose data. An update counts if its plugin warns about it, as for one that drops a
+/// column.
+pub(in crate::forma) fn destroying_steps<'p>(plan: &'p Plan, changes: &[PlanChange]) -> Vec<&'p Step> {
+    let destroying = changes.iter().filter(|change| {
+        let details = &change.details;
+        details.destroys() || details.shown_action == ShownAction::Update && !details.warnings.is_empty()
+    });
+    destroying.flat_map(|change| &change.details.steps).filter_map(|id| plan.step(*id)).collect()
+}
+
+/// Whether a step is that of a data source.
+pub(in crate::forma) fn is_data_source(plan: &Plan, step: &Step) -> bool {
+    plan.types.get(&step.type_name).is_some_and(|pinned| pinned.abilities.data_source)
+}
+
+/// The steps that can pass a new value on: those that change something, and those of data sources.
+pub(in crate::forma) struct ValueSources<'p> {
+    by_row: BTreeMap<&'p RowRef, Vec<&'p Step>>,
+    /// The rows of the targets among them, by label.
+    targets: BTreeMap<&'p str, &'p RowRef>,
+}
+
+impl<'p> ValueSources<'p> {
+    pub(in crate::forma) fn of(plan: &'p Plan) -> Self {
+        let mut sources = Self { by_row: BTreeMap::new(), targets: BTreeMap::new() };
+        for step in plan.steps.iter().filter(|step| step.action != Action::NoOp || is_data_source(plan, step))
+        {
+            sources.by_row.entry(&step.row).or_default().push(step);
+            if step.type_name.as_str() == TARGET_TYPE {
+                sources.targets.insert(step.label.as_str(), &step.row);
+            }
+        }
+        sources
+    }
+
+    /// The steps of these rows, and of all rows that pass values to them, directly or not.
+    pub(in crate::forma) fn behind(&self, mut open: Vec<&'p RowRef>) -> Vec<&'p Step> {
+        let mut seen = BTreeSet::new();
+        let mut steps = Vec::new();
+        while let Some(row) = open.pop() {
+            if !seen.insert(row) {
+                continue;
+            }
+            for step in self.by_row.get(row).into_iter().flatten().copied() {
+                steps.push(step);
+                // A resource that is not declared takes no value from anywhere.
+                if !is_removal(step) {
+                    open.extend(&step.references);
+                    open.extend(self.targets.get(step.target.name.as_str()).copied());
+                }
+            }
+        }
+        steps
+    }
+}
+
+/// Whether a step removes its resource, and does not replace it.
+pub(in crate::forma) fn is_removal(step: &Step) -> bool {
+    matches!(step.action, Action::Delete { replacing: false } | Action::Forget)
+}

@@ -1,0 +1,579 @@
+//! Plan files: a plan that is applied later, exactly as it was shown.
+//!
+//! The plan itself is readable. Its secrets and the other inputs for starting it are encrypted with the
+//! instance key and bound to the digest of the rest of the file, so a file that was edited, damaged or created
+//! by another instance is rejected.
+//!
+//! To *confirm* a part of a stack is to record that an apply without changes has found it to match its source.
+
+use super::Formae;
+use super::destroy::saved_destroy::SavedDestroy;
+use super::lookups::SavedRead;
+use super::stacks::NamedStack;
+use super::stacks::origin::{Origin, Owners};
+use super::start::{labels_of, show_or_start};
+use crate::forma::{AppliedForma, ApplyForma, DestroyForma, PlannedForma};
+use formwork_access::stacks::{APPLY, DESTROY};
+use formwork_control_core::error::ControlError;
+use formwork_core_model::{
+    ErrorCode, Json, Mode, Observation, OperationKind, PLAN_FORMAT, Plan, PlanHash, ProjectId, Row, RowId,
+    RowRef, RowState, Sealed, Secret, SecretSlots, SlotId, StackId, Timestamp, WireCode, canonical_bytes,
+    is_target_stack, read_stored, sha256_hex,
+};
+use formwork_deploy::assess::assessment::Intent;
+use formwork_deploy::assess::prepared::PreparedPlan;
+use formwork_deploy::assess::{AssessRequest, FrontEndWarnings, Preview};
+use formwork_deploy::confirmations::{LatestConfirmations, PartsByStack};
+use formwork_deploy::describe::changes::{PlanChange, StoredSettings};
+use formwork_deploy::effects::{Effects, Purpose};
+use formwork_deploy::guards::modules::ModuleDecisions;
+use formwork_deploy::history::Notes;
+use formwork_deploy::locate::displacement::TargetConsent;
+use formwork_deploy::locate::places::Arrivals;
+use formwork_deploy::options::{RequestOptions, SavedAt};
+use formwork_engine::progress::{self, Phase};
+use formwork_engine::versions::SavedVersions;
+use formwork_identity::Principal;
+use formwork_secret::KeyId;
+use formwork_store_core::{ObjectChange, ObjectWrite};
+use futures_util::future::BoxFuture;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The version of the file format.
+const FORMAT: u64 = 1;
+/// The version of a file with lookups, which a release that would not show them refuses.
+const FORMAT_WITH_LOOKUPS: u64 = 2;
+/// The version of the file of a destroy, which a release that would run it as an apply refuses.
+const FORMAT_OF_DESTROY: u64 = 3;
+/// The version of the file of an apply with a restore, which a release that would run it without one refuses.
+const FORMAT_WITH_RESTORE: u64 = 4;
+/// The member that identifies a plan file and holds its format version.
+const MARK: &str = "formwork_plan";
+/// The member with the secrets to send. Each is encrypted separately, so no plaintext buffer holds them all.
+const SLOTS: &str = "sealed_secrets";
+/// The member with the encrypted [`SealedPart`].
+const REST: &str = "sealed_rest";
+
+/// A request to apply a plan file.
+#[derive(Clone, Debug)]
+pub struct ApplyPlanFile {
+    /// The project. By default, the one in the file.
+    pub project_id: Option<ProjectId>,
+    /// The file's contents.
+    pub text: String,
+    /// Whether only to show the plan.
+    pub simulate: bool,
+    /// The options. Those that shape a plan were settled when it was made, and are ignored.
+    pub options: RequestOptions,
+}
+
+/// The part of a plan file that is not encrypted.
+#[derive(Serialize, Deserialize)]
+struct PublicPart {
+    formwork_plan: u64,
+    instance: KeyId,
+    project_id: ProjectId,
+    created_at: Timestamp,
+    mode: Mode,
+    force: bool,
+    plan_hash: PlanHash,
+    plan: Plan,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    lookups: Vec<formwork_forma_model::Lookup>,
+}
+
+/// The encrypted inputs for starting the plan, other than its secrets.
+#[derive(Default, Serialize, Deserialize)]
+struct SealedPart {
+    /// The stacks whose rows it needs.
+    stacks: BTreeSet<StackId>,
+    /// The rows that it uses and does not change, with their revisions at planning time.
+    used: BTreeMap<RowId, u64>,
+    /// The writes to the records of stacks and policies.
+    records: Vec<ObjectWrite>,
+    /// The live state at planning time.
+    observed: Vec<Observation>,
+    /// The resources that it has not read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    refresh: Option<formwork_deploy::refresh::RefreshReport>,
+    /// Whether its author was allowed to ask providers with a target's new settings.
+    #[serde(default)]
+    may_connect: bool,
+    /// The versions of all providers at planning time, since a call of a module pins none.
+    #[serde(default)]
+    provider_versions: String,
+    /// The choice among the installed versions, which it runs with.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    versions: Option<SavedVersions>,
+    /// The owners of its stacks at planning time.
+    #[serde(default)]
+    owners: Option<Owners>,
+    /// The origin of its request. Another environment may have come to use a target that it changes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    origin: Option<Origin>,
+    /// The places that it was made for, where they were not the recorded ones.
+    #[serde(default)]
+    places: Arrivals,
+    #[serde(default)]
+    target_consent: TargetConsent,
+    /// The strings that can be shown in part.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    partial_texts: Vec<formwork_planner::PartialText>,
+    /// The providers' defaults for its new objects.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    provider_values: Vec<formwork_planner::ProviderValue>,
+    /// The extent to which rules checked it when it was made.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    rule_checks: Option<formwork_deploy::rules::RuleChecks>,
+    /// The effects of its request, which are authorised again for whoever applies it.
+    #[serde(default)]
+    effects: Effects,
+    #[serde(default)]
+    notes: Notes,
+    /// The changes that record its file on stacks which it leaves as they are.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    file_changes: Vec<ObjectChange>,
+    /// The number of the project's latest operation when planning began.
+    #[serde(default)]
+    after_operation: Option<u64>,
+    /// The latest confirmations of the stacks that it changes.
+    #[serde(default)]
+    confirmations: LatestConfirmations,
+    /// If it changes nothing: the parts of stacks that applying it confirms.
+    #[serde(default)]
+    confirms: PartsByStack,
+    /// The reads of data sources that it repeats.
+    #[serde(default)]
+    reads: Vec<SavedRead>,
+    /// The request of a destroy, which needs no other members but `after_operation` and `confirmations`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    destroy: Option<SavedDestroy>,
+}
+
+/// A plan file after it was authenticated and decrypted.
+struct PlanFile {
+    public: PublicPart,
+    secrets: SecretSlots,
+    rest: SealedPart,
+}
+
+/// The changes of a plan file, for a comparison.
+pub(super) struct SavedChanges {
+    pub(super) plan: Plan,
+    /// The writes to the records of stacks and policies.
+    pub(super) records: Vec<ObjectWrite>,
+    /// Whether its author was allowed to ask providers with a target's new settings.
+    pub(super) may_connect: bool,
+}
+
+impl Formae {
+    /// Plans a forma and returns the contents of a plan file for [`apply_plan_file`](Self::apply_plan_file). Nothing
+    /// is changed.
+    ///
+    /// A plan that a guard has rejected gets no file: the checks that need the forma are not repeated when it is applied.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `VALIDATION_FAILED`, `DRIFTED` for a plan that an apply would reject.
+    pub fn seal_plan<'a>(
+        &'a self,
+        p: &'a Principal,
+        request: &'a ApplyForma,
+    ) -> BoxFuture<'a, Result<(PlannedForma, Option<String>), ControlError>> {
+        Box::pin(self.seal_plan_for(p, request, Intent::Save))
+    }
+
+    /// [`seal_plan`](Self::seal_plan), for a file or for a review.
+    pub fn seal_plan_for<'a>(
+        &'a self,
+        p: &'a Principal,
+        request: &'a ApplyForma,
+        intent: Intent,
+    ) -> BoxFuture<'a, Result<(PlannedForma, Option<String>), ControlError>> {
+        Box::pin(async move {
+            let project = formwork_access::authorise::project_of(p, request.project_id.as_ref())?;
+            let p = &self.planner.authorise(p, &project, Purpose::Plan, &request.forma).await?;
+            let after_operation = Some(SavedAt::latest_operation(&*self.reader, &project).await?);
+            let Preview { shown, prepared, places } =
+                self.assess_forma(p, &project, request, intent).await?.preview()?;
+            if !ModuleDecisions::are_all_planned(&prepared, &request.options.decisions) {
+                return Err(ControlError::validation(
+                    "A saved plan cannot include decisions about `unknown_outcomes`: give them when you apply it.",
+                ));
+            }
+            let planned = PlannedForma { lookups: request.forma.lookups.clone(), ..shown.into() };
+            if planned.is_rejected {
+                return Ok((planned, None));
+            }
+            let stacks = self.stacks.stacks_labelled(&project, &labels_of(&prepared.plan)).await?;
+            let file_changes = self.file_changes(&project, request, &planned.warnings).await?;
+            let confirmations = self.confirmations_before(&prepared.plan, &planned.changes).await?;
+            let reads = self.reads_to_repeat(p, request, &prepared.plan, &planned.changes).await?;
+            let confirms = if prepared.plan.is_no_op() {
+                super::stacks::confirmed_parts::of(request, &prepared.plan)
+            } else {
+                PartsByStack::new()
+            };
+            let public = PublicPart {
+                formwork_plan: format_of(request),
+                lookups: request.forma.lookups.clone(),
+                instance: self.key.id(),
+                project_id: project,
+                created_at: self.clock.now(),
+                mode: request.mode,
+                force: request.options.force,
+                plan_hash: prepared.hash,
+                plan: Plan::clone(&prepared.plan),
+            };
+            let rest = SealedPart {
+                stacks: prepared
+                    .rows
+                    .iter()
+                    .map(|row| row.stack.clone())
+                    .chain(own_stacks(&prepared.plan))
+                    .collect(),
+                used: used(&prepared.plan, &prepared.rows),
+                records: prepared.records,
+                observed: prepared.observed.into_values().collect(),
+                refresh: prepared.refresh,
+                may_connect: prepared.may_connect,
+                provider_versions: self.catalog.provider_versions(),
+                versions: self.pipeline.versions.saved(),
+                owners: Owners::of(&request.origin(), NamedStack::docs(&stacks)),
+                origin: Some(request.origin()),
+                places: places.arrivals(),
+                target_consent: prepared.target_consent,
+                partial_texts: prepared.partial_texts,
+                provider_values: prepared.provider_values,
+                rule_checks: planned.rule_checks,
+                effects: p.effects(),
+                notes: prepared.notes,
+                file_changes,
+                after_operation,
+                confirmations,
+                confirms,
+                reads,
+                destroy: None,
+            };
+            let text = self.seal_parts(public, &prepared.secrets, &rest)?;
+            Ok((planned, Some(text)))
+        })
+    }
+
+    /// Plans a destroy and returns the contents of a plan file, as [`seal_plan`](Self::seal_plan) does.
+    ///
+    /// # Errors
+    /// As [`destroy`](Self::destroy).
+    pub fn seal_destroy<'a>(
+        &'a self,
+        p: &'a Principal,
+        request: DestroyForma,
+    ) -> BoxFuture<'a, Result<(PlannedForma, Option<String>), ControlError>> {
+        Box::pin(async move {
+            let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), DESTROY).await?;
+            let after_operation = Some(SavedAt::latest_operation(&*self.reader, &project).await?);
+            let planned = self.destroy_once(p, &request, Intent::Save).await?.planned;
+            if planned.is_rejected {
+                return Ok((planned, None));
+            }
+            let public = PublicPart {
+                formwork_plan: FORMAT_OF_DESTROY,
+                lookups: Vec::new(),
+                instance: self.key.id(),
+                project_id: planned.plan.project.clone(),
+                created_at: self.clock.now(),
+                mode: Mode::Reconcile,
+                force: false,
+                plan_hash: planned.hash,
+                plan: Plan::clone(&planned.plan),
+            };
+            let destroy = Some(SavedDestroy::of(request, self.pipeline.versions.saved()));
+            let confirmations = self.confirmations_before(&planned.plan, &planned.changes).await?;
+            let rest = SealedPart {
+                after_operation,
+                confirmations,
+                destroy,
+                rule_checks: planned.rule_checks,
+                ..SealedPart::default()
+            };
+            Ok((planned, Some(self.seal_parts(public, &SecretSlots::new(), &rest)?)))
+        })
+    }
+
+    /// The latest confirmations of the parts that a plan changes. A later one makes the saved plan outdated.
+    async fn confirmations_before(
+        &self,
+        plan: &Plan,
+        changes: &[PlanChange],
+    ) -> Result<LatestConfirmations, ControlError> {
+        let assessor = &self.pipeline.assessor;
+        assessor.latest_confirmations(&plan.project, &assessor.changed_parts(plan, changes)).await
+    }
+
+    /// Writes the text of a plan file: the public part, then each secret and the rest, encrypted.
+    fn seal_parts(
+        &self,
+        public: PublicPart,
+        secrets: &SecretSlots,
+        rest: &SealedPart,
+    ) -> Result<String, ControlError> {
+        let mut document = serde_json::to_value(public).map_err(|_| unwritable())?;
+        let seal =
+            |under: &Json, slot: &str, value: &[u8]| self.key.seal(&associated_data(under, slot), value);
+        let slots = secrets.iter().map(|(slot, secret)| {
+            (slot.clone(), seal(&document, slot.as_str(), secret.expose().to_string().as_bytes()))
+        });
+        let slots: Vec<(SlotId, Sealed)> = slots.collect();
+        document[SLOTS] = serde_json::to_value(slots).map_err(|_| unwritable())?;
+        // Bound to everything written so far, so that removing a secret is detected too.
+        let rest = serde_json::to_vec(rest).map_err(|_| unwritable())?;
+        document[REST] = Json::from(seal(&document, REST, &rest).as_str());
+        Ok(format!("{document:#}\n"))
+    }
+
+    /// Applies a plan file exactly as it was planned.
+    ///
+    /// # Errors
+    /// `VALIDATION_FAILED` for a file that is not a plan, was damaged or edited, or belongs to another project;
+    /// `SECRET_NOT_DECRYPTABLE` for one from another instance; `PLAN_OUTDATED` if the state has changed since
+    /// planning; `FORBIDDEN`, `OPERATION_IN_PROGRESS`.
+    pub fn apply_plan_file<'a>(
+        &'a self,
+        p: &'a Principal,
+        request: ApplyPlanFile,
+    ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
+        Box::pin(async move {
+            let PlanFile { public, secrets, rest } = self.decode_plan_file(&request.text)?;
+            if let Some(named) = request.project_id.filter(|named| *named != public.project_id) {
+                let message =
+                    format!("The plan belongs to the project '{}', not to '{named}'.", public.project_id);
+                return Err(ControlError::validation(message));
+            }
+            let options = RequestOptions {
+                saved_at: Some(SavedAt::of(rest.after_operation, public.created_at)),
+                saved_confirmations: rest.confirmations,
+                dry_run: request.simulate || request.options.dry_run,
+                ..request.options.for_saved_plan()
+            };
+            // A saved destroy is planned again, and must come to the same hash.
+            if let Some(saved) = rest.destroy {
+                self.pipeline.versions.restore(saved.versions.as_ref()).await?;
+                let options = RequestOptions { plan_hash: Some(public.plan_hash), ..options };
+                let destroy =
+                    saved.into_request(&public.project_id, options).ok_or_else(of_another_version)?;
+                return self.destroy(p, &DestroyForma { simulate: request.simulate, ..destroy }).await;
+            }
+            let project = self.authoriser.project_to_write(p, Some(&public.project_id), APPLY).await?;
+            let labels = labels_of(&public.plan);
+            let purpose = if request.simulate { Purpose::Plan } else { Purpose::Apply };
+            let p = &self
+                .pipeline
+                .authoriser
+                .authorise(p, &project, purpose, Effects::on_stacks(labels.clone()))
+                .await?;
+            // Whoever applies the file needs all permissions that its plan needed.
+            p.authorise(rest.effects).await?;
+            self.pipeline.versions.restore_plan(&public.plan, rest.versions, &rest.provider_versions).await?;
+            let mut records = rest.records;
+            self.stacks.sign_policies(p, &project, &mut records).await?;
+            self.projects.check_project_exists(&project).await?;
+            // Reject the plan if anything that it was based on has changed: owners, targets, rows or lookups.
+            if let Some(owners) = &rest.owners {
+                owners.check_unchanged(&NamedStack::docs(
+                    &self.stacks.stacks_labelled(&project, &labels).await?,
+                ))?;
+            }
+            if let Some(origin) = &rest.origin {
+                self.stacks.check_shared_targets(p, origin, &public.plan).await?;
+            }
+            let mut rows = Vec::new();
+            for stack in &rest.stacks {
+                rows.extend(progress::during(Phase::LoadingState, self.reader.rows(stack)).await?);
+            }
+            check_rows_unchanged(&public.plan, &rest.used, &rows)?;
+            self.check_lookups_unchanged(&public.plan, &public.lookups).await?;
+            self.check_answers_unchanged(p, &project, &rest.reads, request.simulate).await?;
+            let mut prepared = PreparedPlan {
+                secrets,
+                observed: rest.observed.into_iter().map(|seen| (seen.row().clone(), seen)).collect(),
+                refresh: rest.refresh,
+                may_connect: rest.may_connect,
+                saved_provider_versions: Some(rest.provider_versions),
+                partial_texts: rest.partial_texts,
+                provider_values: rest.provider_values,
+                records,
+                notes: rest.notes,
+                known_places: rest.places.into(),
+                target_consent: rest.target_consent,
+                ..PreparedPlan::new(public.plan.into(), public.plan_hash, rows)
+            };
+            let intent = Intent::of_simulation(request.simulate);
+            // If the plan asks for a restore after a failure, prepare what that needs.
+            Box::pin(self.restorer.arm(p, &mut prepared, &options, intent)).await?;
+            let request = AssessRequest { clearance: p, options: &options, intent };
+            let assessed =
+                self.pipeline.assessor.assess(prepared, request, &FrontEndWarnings(Vec::new())).await?;
+            let mut applied = show_or_start(&self.pipeline, assessed, OperationKind::Update).await?;
+            self.restorer.attend_started(&applied);
+            if !options.dry_run {
+                if applied.operation.is_none() {
+                    self.pipeline.assessor.confirm(&project, rest.confirms).await?;
+                }
+                self.record_files(&project, rest.file_changes).await;
+            }
+            applied.planned.lookups = public.lookups;
+            Ok(applied)
+        })
+    }
+
+    /// Shows a plan file whatever the state is now, without calling a provider.
+    ///
+    /// # Errors
+    /// As [`apply_plan_file`](Self::apply_plan_file), except `PLAN_OUTDATED`.
+    pub fn show_plan_file<'a>(
+        &'a self,
+        p: &'a Principal,
+        text: &'a str,
+    ) -> BoxFuture<'a, Result<PlannedForma, ControlError>> {
+        Box::pin(async move {
+            let PlanFile { public, rest, .. } = self.decode_plan_file(text)?;
+            let project = formwork_access::authorise::project_of(p, Some(&public.project_id))?;
+            let stacks = Effects::on_stacks(labels_of(&public.plan));
+            self.pipeline
+                .authoriser
+                .authorise(p, &project, Purpose::Plan, stacks)
+                .await?
+                .authorise(rest.effects)
+                .await?;
+            let changes = self.pipeline.describer.past_changes(&public.plan, &StoredSettings::default());
+            let planned = PlannedForma::past(public.plan.into(), public.plan_hash, changes);
+            Ok(PlannedForma {
+                lookups: public.lookups,
+                refresh: rest.refresh,
+                rule_checks: rest.rule_checks,
+                ..planned
+            })
+        })
+    }
+
+    /// Opens a plan file, and returns the parts that a comparison with a new plan needs.
+    pub(super) fn saved_changes(&self, text: &str) -> Result<SavedChanges, ControlError> {
+        let PlanFile { public, rest, .. } = self.decode_plan_file(text)?;
+        Ok(SavedChanges { plan: public.plan, records: rest.records, may_connect: rest.may_connect })
+    }
+
+    /// Parses a plan file, checks its version, instance and integrity, and decrypts its secret parts.
+    fn decode_plan_file(&self, text: &str) -> Result<PlanFile, ControlError> {
+        let mut document: Json = read_stored(text).map_err(|_| refused("it is not a Formwork plan"))?;
+        let format = document[MARK].as_u64();
+        match format {
+            Some(FORMAT | FORMAT_WITH_LOOKUPS | FORMAT_OF_DESTROY | FORMAT_WITH_RESTORE) => {}
+            Some(_) => return Err(of_another_version()),
+            None => return Err(refused("it is not a Formwork plan")),
+        }
+        let edited = || refused("it was damaged or edited; plan again");
+        let instance: KeyId = serde_json::from_value(document["instance"].clone()).map_err(|_| edited())?;
+        if instance != self.key.id() {
+            return Err(ControlError::of(
+                ErrorCode::PlanFromAnotherInstance,
+                "The plan file was made by another instance: only the instance that made a plan can apply \
+                 it. If the instance key was rotated, plan again.",
+            ));
+        }
+        // Remove the parts in reverse order of writing, since each is bound to the document without it.
+        let rest = document.as_object_mut().and_then(|members| members.shift_remove(REST));
+        let rest: Sealed = serde_json::from_value(rest.unwrap_or_default()).map_err(|_| edited())?;
+        let rest = self.key.open_own(&associated_data(&document, REST), &rest).map_err(|_| edited())?;
+        let slots = document.as_object_mut().and_then(|members| members.shift_remove(SLOTS));
+        let slots: Vec<(SlotId, Sealed)> =
+            serde_json::from_value(slots.unwrap_or_default()).map_err(|_| edited())?;
+        let mut secrets = SecretSlots::new();
+        for (slot, sealed) in &slots {
+            let opened = self
+                .key
+                .open_own(&associated_data(&document, slot.as_str()), sealed)
+                .map_err(|_| edited())?;
+            let secret = serde_json::from_slice(opened.expose()).map_err(|_| edited())?;
+            secrets.insert(slot.clone(), Secret::new(secret));
+        }
+        let rest: SealedPart = serde_json::from_slice(rest.expose()).map_err(|_| of_another_version())?;
+        let public: PublicPart = serde_json::from_value(document).map_err(|_| of_another_version())?;
+        if public.plan.format != PLAN_FORMAT {
+            return Err(of_another_version());
+        }
+        // Documents with the same canonical digest may still hold different plans.
+        if public.plan.hash() != public.plan_hash {
+            return Err(edited());
+        }
+        Ok(PlanFile { public, secrets, rest })
+    }
+}
+
+/// The oldest file format that can express a request.
+fn format_of(request: &ApplyForma) -> u64 {
+    if request.options.restores {
+        FORMAT_WITH_RESTORE
+    } else if request.forma.lookups.is_empty() {
+        FORMAT
+    } else {
+        FORMAT_WITH_LOOKUPS
+    }
+}
+
+fn refused(why: &str) -> ControlError {
+    ControlError::validation(format!("The plan file can't be used: {why}."))
+}
+
+fn of_another_version() -> ControlError {
+    refused("it was made by another version of Formwork; plan again")
+}
+
+fn unwritable() -> ControlError {
+    ControlError::new(WireCode::InternalError, "The plan can't be written.")
+}
+
+/// The associated data of an encrypted part: the digest of the file as written before it, and the part's name.
+fn associated_data(before: &Json, place: &str) -> Vec<u8> {
+    format!("plan-file:{}:{place}", sha256_hex(&canonical_bytes(before))).into_bytes()
+}
+
+fn own_stacks(plan: &Plan) -> impl Iterator<Item = StackId> {
+    plan.stacks.iter().map(|stack| stack.id.clone())
+}
+
+/// The revisions of the rows that a plan uses: those that its steps refer to, and their targets.
+fn used(plan: &Plan, rows: &[Row]) -> BTreeMap<RowId, u64> {
+    let mut ids: BTreeSet<&RowId> = BTreeSet::new();
+    let mut targets: BTreeSet<&str> = BTreeSet::new();
+    for step in &plan.steps {
+        targets.insert(step.target.name.as_str());
+        ids.extend(step.references.iter().filter_map(RowRef::existing));
+    }
+    let is_used = |row: &&Row| {
+        ids.contains(&row.id) || (is_target_stack(&row.stack) && targets.contains(row.label.as_str()))
+    };
+    rows.iter().filter(is_used).map(|row| (row.id.clone(), row.revision)).collect()
+}
+
+/// Rejects a plan if a row that it changes or uses has changed since planning.
+fn check_rows_unchanged(plan: &Plan, used: &BTreeMap<RowId, u64>, rows: &[Row]) -> Result<(), ControlError> {
+    let states = |stack: &StackId| {
+        let of_stack = rows.iter().filter(|row| row.stack == *stack);
+        let state =
+            |row: &Row| RowState { id: row.id.clone(), label: row.label.clone(), revision: row.revision };
+        Ok::<_, ControlError>(of_stack.map(state).collect())
+    };
+    if let Some(step) = plan.first_moved(states)? {
+        return Err(ControlError::moved(step, plan));
+    }
+    for (id, revision) in used {
+        let row = rows.iter().find(|row| row.id == *id);
+        if row.is_none_or(|row| row.revision != *revision) {
+            let label = row.map_or(id.as_str(), |row| row.label.as_str());
+            let message =
+                format!("`{label}`, which the plan uses, changed since the plan was made. Plan again.");
+            return Err(ControlError::new(WireCode::PlanOutdated, message));
+        }
+    }
+    Ok(())
+}

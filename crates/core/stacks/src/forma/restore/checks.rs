@@ -1,0 +1,114 @@
+//! The checks that are specific to a restore. No user reviews its plan, so it refuses changes of which an apply would
+//! only warn.
+
+use super::change::RestoreAction;
+use super::refusals::{refuse, refuse_as, refuse_with};
+use super::survey::{Survey, UNCONFIRMED};
+use super::{RestoreDeletes, limits};
+use crate::forma::plan::FormaPlanInput;
+use formwork_control_core::error::ControlError;
+use formwork_control_core::types::catalog::TypeCatalog;
+use formwork_core_model::group::{GroupChanges, InnerAction};
+use formwork_core_model::{
+    Action, Diagnostic, DiagnosticCode, ErrorCode, Observation, Path, Plan, RowId, Step,
+};
+use formwork_deploy::assess::GuardContext;
+use formwork_deploy::assess::assessment::{Assessment, Intent};
+use formwork_deploy::assess::overwrite::key_of;
+
+impl Survey {
+    /// Refuses the resources whose drift the restore would overwrite, and deletes of objects with unmanaged contents.
+    pub(in crate::forma) async fn check_nothing_lost(
+        &self,
+        context: &GuardContext<'_>,
+        assessment: &Assessment,
+    ) -> Result<(), ControlError> {
+        let overwrites = context.overwrites().await?;
+        let mut reasons = Vec::new();
+        for step in &context.plan.steps {
+            let Some(change) = step.row.existing().and_then(|row| self.changes.get(row)) else { continue };
+            let row = &change.now;
+            // A failed write may have left its values behind, which look like drift. The drift check recognises them
+            // only for an object that never became ready.
+            let may_be_own = change.has_failed && !row.is_unready() && change.reinstatement().is_none();
+            if !may_be_own && overwrites.iter().any(|overwrite| overwrite.resource == key_of(step)) {
+                reasons.push((row.id.clone(), "it was changed outside Formwork meanwhile".to_owned()));
+            }
+        }
+        refuse(reasons)?;
+        let deletes = context.plan.steps.iter().filter(|step| step.deletes_object());
+        let deleted: Vec<Path> = deletes.map(|step| Path::of(["resources", step.label.as_str()])).collect();
+        let contents = assessment.warnings(Intent::Run).filter(|warning| {
+            warning.precise_code == Some(ErrorCode::UnmanagedContents) && deleted.contains(&warning.path)
+        });
+        let refusals = contents.map(|warning| {
+            Diagnostic::error(DiagnosticCode::InvalidValue, warning.path.clone(), warning.message.clone())
+        });
+        refuse_with(refusals.collect())
+    }
+
+    /// Refuses the resources that could not be read. If their target is to be returned, that stays first: the apply may have
+    /// replaced credentials which have ended since.
+    pub(super) fn check_all_read(&self, input: &FormaPlanInput) -> Result<(), ControlError> {
+        let mut reasons = Vec::new();
+        for (row, seen) in &input.observed {
+            let Observation::Failed { message, .. } = seen else { continue };
+            let Some(change) = self.changes.get(row) else { continue };
+            let name = change.now.target().map_or("", |name| name.as_str());
+            let target = (self.changes.values()).find(|other| {
+                other.is_target()
+                    && other.intended == RestoreAction::Return
+                    && other.now.label.as_str() == name
+            });
+            reasons.push(match target {
+                Some(target) => {
+                    (target.now.id.clone(), "its earlier settings do not reach its resources".to_owned())
+                }
+                None => (row.clone(), format!("it could not be read: {message}")),
+            });
+        }
+        refuse_as(DiagnosticCode::UnreadableResource, reasons)
+    }
+
+    /// Refuses each step that would delete an object which the apply has not created.
+    pub(super) fn check_harmless(&self, plan: &Plan, catalog: &TypeCatalog) -> Result<(), ControlError> {
+        let mut reasons: Vec<(RowId, String)> = Vec::new();
+        for step in plan.steps.iter().filter(|step| step.action.has_effect() || step.action == Action::Forget)
+        {
+            let Some(row) = step.row.existing() else { continue };
+            reasons.extend(self.harm(plan, step, catalog).map(|reason| (row.clone(), reason)));
+        }
+        refuse(reasons)
+    }
+
+    /// The reason why a step of the restore is unsafe, if it is.
+    fn harm(&self, plan: &Plan, step: &Step, catalog: &TypeCatalog) -> Option<String> {
+        let change = step.row.existing().and_then(|row| self.changes.get(row));
+        let Some(change) = change.filter(|change| !change.is_staying()) else {
+            return Some(format!("the restore would also have to change `{}`", step.label));
+        };
+        if self.deletes == RestoreDeletes::Withheld
+            && (limits::destroys(plan, step) || !limits::losses(plan, step, catalog).is_empty())
+        {
+            return Some(UNCONFIRMED.to_owned());
+        }
+        if change.intended != RestoreAction::Return {
+            return None;
+        }
+        if matches!(step.action, Action::Replace | Action::Delete { .. }) && !change.has_lost_object() {
+            return Some(
+                "only a replacement would undo its change, and that would delete its data".to_owned(),
+            );
+        }
+        // In a group, such as a module call, the restore may delete only inner objects that the apply has
+        // created.
+        let applied = change.write.and_then(|step| GroupChanges::of(&self.plan, self.plan.step(step)?));
+        let is_new = |address: &str| {
+            applied.iter().flat_map(|group| &group.objects).any(|object| {
+                object.address == address && (object.action.deletes() || object.action == InnerAction::Create)
+            })
+        };
+        let older = GroupChanges::of(plan, step)?.deleted().find(|address| !is_new(address))?;
+        Some(format!("its return would delete `{older}`, which the apply has not created"))
+    }
+}

@@ -1,0 +1,221 @@
+//! The steps of an apply that a restore cannot undo.
+//!
+//! The plan of the apply warns of each such step.
+
+use super::defaults::{Overridden, overridden};
+use crate::forma::state::from_rows::by_id;
+use formwork_control_core::types::catalog::TypeCatalog;
+use formwork_core_model::group::{GroupChanges, InnerAction};
+use formwork_core_model::restore::LastSteps;
+use formwork_core_model::{
+    Action, Catalog as _, Certainty, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode,
+    IntentKind, Json, Metadata, Patch, Path, Plan, Row, RowRef, Step, StepId, TARGET_TYPE, Tree, stricter,
+};
+use formwork_deploy::assess::overwrite::stack_name;
+use formwork_deploy::assess::prepared::PreparedPlan;
+use formwork_engine_core::may_lose_part;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A warning for each step that cannot be undone. `lost_secrets` has the paths of the secrets that cannot be returned.
+pub(super) fn warnings(
+    prepared: &PreparedPlan,
+    catalog: &TypeCatalog,
+    lost_secrets: &BTreeMap<StepId, Vec<Path>>,
+) -> Vec<Diagnostic> {
+    let plan = &*prepared.plan;
+    let rows = by_id(&prepared.rows);
+    // The last steps, such as deletes, run only once all others have succeeded, so no restore follows
+    // them.
+    let last = LastSteps::of(plan);
+    let adoptions = plan.steps.iter().filter(|step| matches!(step.action, Action::Adopt { .. }));
+    let adopted: BTreeSet<&RowRef> = adoptions.map(|step| &step.row).collect();
+    let mut warnings = Vec::new();
+    for step in plan.steps.iter().filter(|step| !last.contains(step) && !is_data_source(plan, step)) {
+        let mut reasons = Vec::from_iter(limit(plan, step, adopted.contains(&step.row)));
+        reasons.extend(runs(plan, step));
+        reasons.extend(losses(plan, step, catalog));
+        if let Some(row) = step.row.existing().and_then(|id| rows.get(id)) {
+            reasons.extend(limit_of_row(step, row, catalog));
+            reasons.extend(lost_drift(step, row));
+            if let (Some(object), Some(rules)) = (&row.current, catalog.get(&step.type_name)) {
+                reasons.extend(
+                    overridden(step, object, rules.schema()).iter().filter_map(Overridden::remainder),
+                );
+            }
+        }
+        reasons.extend(lost_secrets.get(&step.id).into_iter().flatten().map(|path| {
+            format!("the present value of the secret `{path}` cannot be read, so it could not be sent again")
+        }));
+        if reasons.is_empty() {
+            continue;
+        }
+        let action = match step.action {
+            Action::Replace | Action::Delete { replacing: true } | Action::Cleanup { .. } => "replacement",
+            Action::Forget => "removal",
+            Action::Record => "update",
+            _ => step.action.name(),
+        };
+        let message = format!(
+            "A restore cannot undo the {action} of `{}` in stack `{}`: {}",
+            step.label,
+            stack_name(plan, &step.stack),
+            reasons.join("; ")
+        );
+        let path = Path::of(["resources", step.label.as_str()]);
+        let warning = Diagnostic::warning(DiagnosticCode::InvalidValue, path, message);
+        warnings.push(warning.refined(ErrorCode::CannotBeUndone).at(step.place.clone()));
+    }
+    warnings
+}
+
+/// Why a restore cannot return to the state before a step that does not wait for the others.
+fn limit(plan: &Plan, step: &Step, is_adopted: bool) -> Option<String> {
+    let reason = match (&step.action, step.deletion_policy) {
+        (Action::Replace, _) if step.type_name.as_str() == TARGET_TYPE => {
+            "a restore leaves a replaced target and its resources as they are"
+        }
+        _ if step.type_name.as_str() == TARGET_TYPE => return None,
+        _ if formwork_core_model::generator::draws_again(step) => "it keeps its new value",
+        (Action::Delete { replacing: true }, _) if matches!(step.when, Condition::Collided(_)) => {
+            "if the new object cannot exist beside the old one, that is deleted first, with its data"
+        }
+        (Action::Delete { replacing: true }, _) => {
+            "the old object is deleted first; a restore creates it again, without its data"
+        }
+        (Action::Delete { .. }, _) => {
+            "it cannot wait for the other steps; a restore creates the object again, without its data"
+        }
+        (Action::Cleanup { .. }, _) => "the old object cannot wait for the other steps",
+        (Action::Forget, DeletionPolicy::Retain) => "it leaves the state before the other steps have ended",
+        (Action::Create, DeletionPolicy::Protect) => "it is protected, so a restore keeps it",
+        (Action::Create, DeletionPolicy::Retain) => "it is retained, so a restore keeps it",
+        (Action::Replace, DeletionPolicy::Retain) if !matches!(step.when, Condition::Collided(_)) => {
+            "it is retained, so a restore does not delete the new object"
+        }
+        (Action::Update, _) if is_adopted => "an adopted object has no earlier declaration",
+        (Action::Create | Action::Update, _) if adopts_inner_objects(plan, step) => {
+            "it imports objects, which a restore must not delete"
+        }
+        (Action::Update, _) => {
+            let Patch::Final(patch) = &step.patch else { return None };
+            let fixed = patch.iter().find(|change| change.immutable && !plan.is_group(&step.type_name))?;
+            return Some(format!("`{}` may not change back without a replacement", fixed.path));
+        }
+        _ => return None,
+    };
+    Some(reason.to_owned())
+}
+
+/// Why a restore cannot return a row to the state that it has before a step.
+fn limit_of_row(step: &Step, row: &Row, catalog: &TypeCatalog) -> Option<String> {
+    if step.action == Action::Resolve
+        && row.intent.as_ref().is_some_and(|intent| intent.kind == IntentKind::Create)
+    {
+        return Some("an earlier operation may have created the object, so a restore keeps it".to_owned());
+    }
+    let object = row.current.as_ref()?;
+    if !matches!(step.action, Action::Update | Action::Replace | Action::Record | Action::Rename { .. }) {
+        return None;
+    }
+    if object.certainty == Certainty::Tainted {
+        return Some("its earlier object was never complete".to_owned());
+    }
+    if gains_safeguard(row, step.deletion_policy, &step.metadata) {
+        return Some("its new safeguard stays, since only an edit of the source lifts one".to_owned());
+    }
+    // `name` is the property that allows an update of this type to drop data.
+    let name = catalog.hints().loss_consent(&step.type_name)?;
+    let stays_allowed =
+        is_set(&object.sent, name) && step.after.as_ref().is_some_and(|after| is_set(after, name));
+    (step.action == Action::Update && !stays_allowed && may_change_parts(step))
+        .then(|| format!("without `{name}`, a restore drops nothing that it adds, such as a column"))
+}
+
+/// Whether an update may change a list or a mapping, such as a table's columns, and not only single values.
+fn may_change_parts(step: &Step) -> bool {
+    let Patch::Final(changes) = &step.patch else { return true };
+    changes.iter().any(|change| {
+        change.path.segments().len() > 1
+            || change
+                .after
+                .as_ref()
+                .is_some_and(|after| matches!(after.masked(), Json::Array(_) | Json::Object(_)))
+    })
+}
+
+/// Why a restore does not bring back a change from outside that a step overwrites.
+fn lost_drift(step: &Step, row: &Row) -> Option<String> {
+    let object = row.current.as_ref().filter(|object| object.certainty == Certainty::Certain)?;
+    match (&step.action, &step.patch) {
+        (Action::Create, _) if object.type_name == step.type_name => {
+            Some("it was deleted outside Formwork, and a restore keeps the new object".to_owned())
+        }
+        (Action::Update, Patch::Final(changes)) => {
+            let path = &changes.iter().find(|change| change.drift)?.path;
+            Some(format!("`{path}` was changed outside Formwork, and a restore returns to the declaration"))
+        }
+        _ => None,
+    }
+}
+
+/// Whether a resource with this policy and these options is better guarded than its earlier row.
+pub(super) fn gains_safeguard(earlier: &Row, policy: DeletionPolicy, metadata: &Metadata) -> bool {
+    let Some(object) = &earlier.current else { return false };
+    let ignored = &earlier.declared_metadata().lifecycle().ignore_changes;
+    stricter(object.deletion_policy, policy) != object.deletion_policy
+        || metadata.lifecycle().ignore_changes.iter().any(|path| !ignored.contains(path))
+}
+
+/// The jobs that a step runs besides its change, as clauses.
+pub(super) fn runs(plan: &Plan, step: &Step) -> Vec<String> {
+    let hooks = step.hooks.iter().flat_map(|hooks| &hooks.run);
+    let mut runs: Vec<String> =
+        hooks.map(|hook| format!("it runs the {} hook `{}`", hook.event, hook.name)).collect();
+    for object in GroupChanges::of(plan, step).iter().flat_map(|group| &group.objects) {
+        if object.action == InnerAction::Invoke {
+            runs.push(format!("it runs `{}`", object.address));
+        }
+    }
+    runs
+}
+
+/// The data that an update deletes inside its object, as clauses.
+pub(super) fn losses(plan: &Plan, step: &Step, catalog: &TypeCatalog) -> Vec<String> {
+    if step.action != Action::Update {
+        return Vec::new();
+    }
+    if let Some(group) = GroupChanges::of(plan, step) {
+        return group
+            .deleted()
+            .map(|address| format!("it deletes `{address}` at once, with its data"))
+            .collect();
+    }
+    let Some(name) = catalog.hints().loss_consent(&step.type_name) else { return Vec::new() };
+    let removes_part = match &step.patch {
+        Patch::Final(changes) => changes.iter().any(|change| {
+            change.before.as_ref().is_some_and(|before| may_lose_part(before, change.after.as_ref()))
+        }),
+        Patch::None | Patch::AtRuntime => true,
+    };
+    let is_allowed = step.after.as_ref().is_some_and(|after| is_set(after, name));
+    if removes_part && is_allowed { vec![format!("`{name}` lets it drop data")] } else { Vec::new() }
+}
+
+/// Whether a property has a value other than null and false.
+fn is_set<L: Clone>(properties: &Tree<L>, name: &str) -> bool {
+    !matches!(properties.at(&Path::of([name])), None | Some(Tree::Plain(Json::Null | Json::Bool(false))))
+}
+
+/// Whether a step deletes an object, or one in a group.
+pub(super) fn destroys(plan: &Plan, step: &Step) -> bool {
+    step.deletes_object() && !matches!(step.when, Condition::Collided(_))
+        || GroupChanges::of(plan, step).is_some_and(|group| group.deleted().next().is_some())
+}
+
+fn adopts_inner_objects(plan: &Plan, step: &Step) -> bool {
+    GroupChanges::of(plan, step).is_some_and(|group| group.adopted().next().is_some())
+}
+
+fn is_data_source(plan: &Plan, step: &Step) -> bool {
+    plan.types.get(&step.type_name).is_some_and(|pinned| pinned.abilities.data_source)
+}

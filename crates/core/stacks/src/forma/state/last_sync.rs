@@ -1,0 +1,199 @@
+//! Compares a forma with the stored state and with what the last sync found. No provider is called, and no plan comes of it.
+
+use crate::forma::Formae;
+use crate::forma::plan::FormaPlanInput;
+use formwork_access::authorise;
+use formwork_control_core::error::ControlError;
+use formwork_core_model::{
+    Action, Certainty, DeletionPolicy, Json, Mode, Observation, OnFailure, Patch, Path, Plan, ProjectId, Row,
+    RowId, RowRef, Step, TypeName, Unabsorbed, is_target_stack, target_stack,
+};
+use formwork_deploy::describe::changes::PlanChange;
+use formwork_deploy::describe::known_drift::KnownDrift;
+use formwork_deploy::effects::Purpose;
+use formwork_forma_model::{DesireRequest, Forma, desired};
+use formwork_identity::Principal;
+use formwork_planner::{Opinions, Question, Round, plan_with};
+use futures_util::future::BoxFuture;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A declared resource that has drifted, or that an apply would replace.
+#[derive(Clone, Debug)]
+pub struct Divergence {
+    /// Its stack.
+    pub stack: String,
+    /// Its type.
+    pub type_name: TypeName,
+    /// Its label.
+    pub label: String,
+    /// Its declared properties, secrets masked.
+    pub declared: Json,
+    /// The drift that the declaration does not contain.
+    pub drift: Option<Unabsorbed>,
+    /// The create-only properties that change.
+    pub replaced_by: Vec<Path>,
+    /// Whether an apply would refuse to replace it.
+    pub is_protected: bool,
+}
+
+impl Formae {
+    /// The resources of a forma that had drifted at the last sync, and those that their schemas say an apply would replace.
+    /// Requires permission to plan, which shows the same data.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`; `VALIDATION_FAILED` if the forma cannot be planned.
+    pub fn divergences<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: Option<&'a ProjectId>,
+        forma: &'a Forma,
+    ) -> BoxFuture<'a, Result<Vec<Divergence>, ControlError>> {
+        Box::pin(async move {
+            let project = authorise::project_of(p, project)?;
+            let p = self.planner.authorise(p, &project, Purpose::Plan, forma).await?;
+            let request = DesireRequest {
+                project: &project,
+                mode: Mode::Reconcile,
+                on_failure: OnFailure::Continue,
+                catalog: &*self.catalog,
+            };
+            let mut input = FormaPlanInput::new(desired(forma, &request));
+            let targets = self.reader.rows(&target_stack(&project)).await?;
+            p.authorise_declared(&input.desired, &targets).await?;
+            crate::forma::secrets::secret_settings::seal(&mut input.desired, forma, &targets);
+            (input.rows, input.known) = self.planner.stored_rows(&input).await?;
+            // Authorise again, since the loaded rows show what the references lead to.
+            p.authorise_declared(&input.desired, &input.rows).await?;
+            // Use the last sync's observations in place of reads.
+            for stack in input.desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id)) {
+                let known = KnownDrift::load(&*self.reader, &stack.id).await?;
+                let rows = input.rows.iter().filter(|row| row.stack == stack.id);
+                input.observed.extend(rows.filter_map(|row| Some((row.id.clone(), recorded(row, &known)?))));
+            }
+            let protected = lift_safeguards(&mut input);
+            let Round { result, questions } = plan_with(&input.request(&self.planner), &Opinions::default());
+            let plan = result.map_err(|found| crate::forma::plan::safeguards::unplannable(&found))?.plan;
+            let changes = self.pipeline.describer.unchecked_changes(&plan, &input.rows, &input.observed);
+            let has_drifted =
+                |step: &&Step| matches!(&step.row, RowRef::Existing(id) if input.observed.contains_key(id));
+            let drifted = plan.steps.iter().filter(has_drifted).collect();
+            let comparison =
+                Comparison { formae: self, plan: &plan, input: &input, questions, drifted, protected };
+            Ok(changes.into_iter().filter_map(|change| comparison.divergence(change)).collect())
+        })
+    }
+}
+
+/// The last sync's observation of an object, if it had drifted.
+fn recorded(row: &Row, known: &KnownDrift) -> Option<Observation> {
+    let object = row.current.as_ref()?;
+    let native_id = object.native_id.clone();
+    if known.gone_since(row).is_some() {
+        return Some(Observation::Gone { row: row.id.clone(), native_id });
+    }
+    object.drifted_since.as_ref()?;
+    let (properties, at) = object.observed.clone()?;
+    Some(Observation::Present { row: row.id.clone(), native_id, properties, at })
+}
+
+/// Removes deletion protection, which would fail the plan, and imports, which would need a read. It returns the rows that were protected.
+fn lift_safeguards(input: &mut FormaPlanInput) -> BTreeSet<RowId> {
+    let lift = |policy: &mut DeletionPolicy| {
+        let is_protected = *policy == DeletionPolicy::Protect;
+        if is_protected {
+            *policy = DeletionPolicy::Delete;
+        }
+        is_protected
+    };
+    for resource in input.desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources) {
+        resource.import = None;
+        lift(&mut resource.deletion_policy);
+    }
+    let mut protected = BTreeSet::new();
+    for row in &mut input.rows {
+        if row.current.as_mut().is_some_and(|object| lift(&mut object.deletion_policy)) {
+            protected.insert(row.id.clone());
+        }
+    }
+    protected
+}
+
+/// A plan made without providers, from which divergences are read.
+struct Comparison<'a> {
+    formae: &'a Formae,
+    plan: &'a Plan,
+    input: &'a FormaPlanInput,
+    /// The unanswered questions to providers. The planner assumes that those resources stay as they are.
+    questions: Vec<Question>,
+    /// The steps of the objects that have drifted.
+    drifted: Vec<&'a Step>,
+    protected: BTreeSet<RowId>,
+}
+
+impl Comparison<'_> {
+    /// A planned change as a divergence; `None` unless it is an existing resource that has drifted or would be
+    /// replaced.
+    fn divergence(&self, change: PlanChange) -> Option<Divergence> {
+        let is_for_change = |step: &&Step| {
+            (&step.stack, &step.type_name, step.label.as_str())
+                == (&change.stack, &change.resource_type, change.logical_id.as_str())
+        };
+        // A change that does nothing names no step.
+        let named = change.details.steps.first().and_then(|id| self.plan.step(*id));
+        let step = named.or_else(|| self.drifted.iter().copied().find(is_for_change))?;
+        let stack =
+            self.plan.stacks.iter().find(|stack| stack.id == step.stack && !is_target_stack(&stack.id))?;
+        let id = step.row.existing()?;
+        let replaced_by: Vec<Path> = if change.action == "replace" {
+            let properties = change.details.properties.iter().flatten();
+            properties.flat_map(|property| property.forces_replacement.clone()).collect()
+        } else {
+            Vec::new()
+        };
+        if replaced_by.is_empty() && !self.input.observed.contains_key(id) {
+            return None;
+        }
+        let row = self.input.rows.iter().find(|row| row.id == *id)?;
+        // A half-created object is replaced whatever its declaration says.
+        let is_tainted = row.current.as_ref().is_some_and(|object| object.certainty == Certainty::Tainted);
+        let replaced_by = if is_tainted { Vec::new() } else { replaced_by };
+        let (declared, drift) = match self.without_provider(step, row, &self.input.observed) {
+            Some(found) => found,
+            None => (change.diff?.desired, change.drift),
+        };
+        (drift.is_some() || !replaced_by.is_empty()).then(|| Divergence {
+            stack: stack.key.name.to_string(),
+            type_name: change.resource_type,
+            label: change.logical_id,
+            declared,
+            drift,
+            replaced_by,
+            is_protected: self.protected.contains(id),
+        })
+    }
+
+    /// The declaration and the drift of a resource whose provider would have been asked, by the generic rule.
+    fn without_provider(
+        &self,
+        step: &Step,
+        row: &Row,
+        observed: &BTreeMap<RowId, Observation>,
+    ) -> Option<(Json, Option<Unabsorbed>)> {
+        if step.action.has_effect() {
+            return None;
+        }
+        let seen = observed.get(&row.id)?;
+        let is_about = |question: &&Question| {
+            (&question.stack, &question.type_name, &question.label)
+                == (&step.stack, &step.type_name, &step.label)
+        };
+        let declared = &self.questions.iter().find(is_about)?.properties.planned;
+        let update = Step {
+            action: Action::Update,
+            after: Some(declared.clone()),
+            patch: Patch::None,
+            ..step.clone()
+        };
+        Some((declared.masked(), self.formae.pipeline.describer.unabsorbed(&update, row, seen)))
+    }
+}
