@@ -12,8 +12,8 @@ use formwork_control_core::records::damaged::reported;
 use formwork_control_core::services::Services;
 use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::{
-    Failure, Generation, Json, NativeId, Path, ProjectId, Row, RowId, Stored, TargetName, Timestamp,
-    TypeName, WireCode, target_stack,
+    Failure, Generation, Json, NativeId, ProjectId, Row, RowId, TargetName, Timestamp, TypeName, WireCode,
+    target_stack,
 };
 use formwork_deploy::effects::{Effect, Effects, Purpose};
 use formwork_deploy::locate::roots::Root;
@@ -131,7 +131,8 @@ impl Discovery {
             ReapedTargets::among(&rows).check_none_of(target.map(TargetName::from).as_ref())?;
             let wanted = |row: &&Row| {
                 row.current.is_some()
-                    && target.map_or_else(|| is_discoverable(row), |name| name == row.label.as_str())
+                    && target
+                        .map_or_else(|| row.as_target().is_discoverable(), |name| name == row.label.as_str())
             };
             let targets: Vec<&Row> = rows.iter().filter(wanted).collect();
             if let Some(name) = target
@@ -173,7 +174,9 @@ impl Discovery {
                     tracing::warn!(%project, error = &error as &dyn std::error::Error, "discovery failed");
                     Vec::new()
                 });
-                targets.retain(|row| row.current.is_some() && is_discoverable(row) && !row.is_reaped());
+                targets.retain(|row| {
+                    row.current.is_some() && row.as_target().is_discoverable() && !row.is_reaped()
+                });
                 for target in targets {
                     // A changed target has a new generation, and so no timer: it is scanned soon.
                     let key = (target.id.clone(), target.generation);
@@ -351,12 +354,6 @@ impl Discovery {
         self.store.domain(None, None, job).await?;
         Ok(())
     }
-}
-
-/// Whether resources are discovered at a target.
-fn is_discoverable(target: &Row) -> bool {
-    let setting = target.current.as_ref().and_then(|object| object.sent.at(&Path::of(["discoverable"])));
-    setting != Some(Stored::Plain(Json::Bool(false)))
 }
 
 impl FoundResource {

@@ -6,7 +6,8 @@
 use formwork_control_core::error::ControlError;
 use formwork_control_core::records::damaged::{reported, to_replace};
 use formwork_control_core::services::Services;
-use formwork_core_model::{Generation, Json, Path, ProjectId, Row, RowId, Timestamp};
+use formwork_core_model::target::TargetView;
+use formwork_core_model::{Generation, Json, ProjectId, Row, RowId, Timestamp};
 use formwork_deploy::stages::Pipeline;
 use formwork_engine::{Clock, Reachability};
 use formwork_store_core::{
@@ -134,7 +135,7 @@ fn may_have_outage(record: &StoredObject) -> bool {
 /// How long a target may be unreachable before it is reaped, in milliseconds. `None` means forever, which is also the
 /// result for an unrecognised setting.
 fn outage_limit(target: &Row) -> Option<u64> {
-    let Some(reaping) = target.current.as_ref()?.sent.at(&Path::of(["reaping"])) else {
+    let Some(reaping) = TargetView::of(&target.current.as_ref()?.sent).reaping() else {
         return Some(DEFAULT_OUTAGE_LIMIT);
     };
     let reaping = reaping.into_plain().filter(|reaping| reaping["Kind"] == "after")?;

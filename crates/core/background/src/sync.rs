@@ -16,9 +16,7 @@ use formwork_control_core::services::Services;
 use formwork_control_core::services::engine::ProviderReads;
 use formwork_control_core::services::notifier::Notifier;
 use formwork_control_core::services::tally::{DriftChecks, Tally};
-use formwork_core_model::{
-    Observation, ProjectId, Row, RowId, StackId, TARGET_TYPE, TargetName, target_stack,
-};
+use formwork_core_model::{Observation, ProjectId, Row, RowId, StackId, TargetName, target_stack};
 use formwork_deploy::describe::drift::DriftFound;
 use formwork_deploy::effects::{Clearance, Effects, Purpose};
 use formwork_deploy::stages::Pipeline;
@@ -231,7 +229,7 @@ impl Syncer {
     /// A row as input to the schedule; `None` for a target, or if it has no object that can be read.
     fn candidate(&self, row: &Row) -> Option<Candidate> {
         let object = row.current.as_ref()?;
-        if row.type_name.as_str() == TARGET_TYPE || !self.pipeline.locator.can_be_read(row) {
+        if row.is_target() || !self.pipeline.locator.can_be_read(row) {
             return None;
         }
         Some(Candidate {
@@ -286,12 +284,8 @@ impl Syncer {
         is_wanted: &(impl Fn(&str, &Row) -> bool + Sync),
     ) -> Result<Synchronized, ControlError> {
         let mut report = Synchronized::default();
-        let (own_targets, mut rows): (Vec<Row>, Vec<Row>) = self
-            .reader
-            .rows(&stack.id)
-            .await?
-            .into_iter()
-            .partition(|row| row.type_name.as_str() == TARGET_TYPE);
+        let (own_targets, mut rows): (Vec<Row>, Vec<Row>) =
+            self.reader.rows(&stack.id).await?.into_iter().partition(Row::is_target);
         rows.retain(|row| is_wanted(&stack.name, row));
         if !rows.is_empty() {
             self.pipeline.versions.follow([stack.id.clone()].into()).await?;

@@ -34,10 +34,12 @@ mod moves;
 mod omitted_secrets;
 mod pinned_type;
 mod plan;
+mod resource_kind;
 pub mod restore;
 mod row;
 mod safeguards;
 mod step_inputs;
+pub mod target;
 mod type_rules;
 mod unknown_type;
 
@@ -63,6 +65,7 @@ pub use plan::{
     Action, BaseRow, Cause, CauseKind, CauseLink, Condition, Guard, PLAN_FORMAT, Patch, PatchOp, Plan,
     PlannedStack, RowRef, RowState, Step, Undo, fingerprint,
 };
+pub use resource_kind::ResourceKind;
 pub use row::{Certainty, Lookup, Object, OpenIntent, Row, TargetRev, UniqueValue};
 pub use safeguards::{GainedSafeguard, stricter};
 pub use type_rules::{Catalog, CheckContext, TypeRules};

@@ -238,7 +238,7 @@ impl Row {
     /// Whether the row is that of a [reaped](crate::REAPED) target: one that stayed unreachable, and whose
     /// resources are not managed any more.
     pub fn is_reaped(&self) -> bool {
-        self.type_name.as_str() == crate::TARGET_TYPE
+        self.is_target()
             && self
                 .current
                 .as_ref()

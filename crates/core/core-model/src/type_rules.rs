@@ -1,8 +1,8 @@
 //! The rules of resource types, which the front ends, the planner and the engine consult.
 
 use crate::{
-    ConfigShape, Diagnostic, Diagnostics, Discovery, Expr, NativeId, Parent, Path, Schema, TypeCapabilities,
-    TypeName,
+    ConfigShape, Diagnostic, Diagnostics, Discovery, Expr, NativeId, Parent, Path, ResourceKind, Schema,
+    TypeCapabilities, TypeName,
 };
 use std::sync::Arc;
 
@@ -145,6 +145,16 @@ impl CheckContext<'_> {
 pub trait Catalog: Send + Sync {
     /// The rules of a type.
     fn get(&self, name: &TypeName) -> Option<Arc<dyn TypeRules>>;
+
+    /// The abilities of a type; the defaults for an unknown one.
+    fn abilities_of(&self, name: &TypeName) -> crate::TypeAbilities {
+        self.get(name).map(|rules| rules.abilities()).unwrap_or_default()
+    }
+
+    /// The kind of a type's resources.
+    fn kind_of(&self, name: &TypeName) -> ResourceKind {
+        ResourceKind::of(name, self.abilities_of(name))
+    }
 
     /// All type names, in the order in which messages list them.
     fn names(&self) -> Vec<TypeName>;

@@ -8,7 +8,6 @@ use crate::import::is_stand_in;
 use crate::locate::endpoints::{Endpoints, NewEndpoint};
 use crate::locate::scopes::is_target_named;
 use crate::stages::HostChecker;
-use crate::target_replacement::is_target;
 use async_trait::async_trait;
 use formwork_control_core::error::ControlError;
 use formwork_control_core::host::host_access::HostAccess;
@@ -16,9 +15,8 @@ use formwork_control_core::host::host_config::Config;
 use formwork_control_core::host::{HostDecision, Refusal, TargetChange, is_limited};
 use formwork_control_core::types::target_type::TargetGuard;
 use formwork_core_model::{
-    Action, Desired, Expr, InstanceKey, Json, OperationId, Path, Plan, PluginHints, ProjectId,
-    ResourceDesired, Row, RowRef, StackDesired, StackId, Step, Stored, TARGET_TYPE, TargetName, TypeName,
-    WireCode, is_target_stack,
+    Desired, InstanceKey, Json, OperationId, Plan, PluginHints, ProjectId, ResourceDesired, Row, RowRef,
+    StackDesired, StackId, Step, Stored, TargetName, TypeName, WireCode, is_target_stack,
 };
 use formwork_engine::Ending;
 use formwork_identity::Principal;
@@ -76,7 +74,7 @@ impl HostChecker {
             let mut labels = stack
                 .resources
                 .iter()
-                .filter(|resource| is_target(resource))
+                .filter(|resource| resource.is_target())
                 .map(|target| target.label.as_str());
             let refused = labels.find_map(|label| Some((label, refusal(&stack.id, label)?)));
             refused.or_else(|| if is_limited(principal) { find_misused_target(stack) } else { None })
@@ -152,13 +150,12 @@ impl HostChecker {
             let properties = sent(row)?;
             let change = is_stand_in(row).then(|| self.target_change(Config::stored(properties), None));
             let refusal = change.and_then(|change| refusal_to_connect(host, &change, is_limited(principal)));
-            let namespace = properties.at(&Path::of(["namespace"])).and_then(Stored::into_plain);
+            let namespace = row.as_target().namespace();
             let mut types =
                 uses.iter().filter(|(target, _)| is_limited(principal) && target.as_str() == label);
             Some((
                 label,
-                refusal
-                    .or_else(|| types.find_map(|(_, type_name)| mismatch(namespace.as_ref(), type_name)))?,
+                refusal.or_else(|| types.find_map(|(_, type_name)| mismatch(namespace, type_name)))?,
             ))
         });
         self.refuse_host(principal, Some(project), refused).await
@@ -185,7 +182,7 @@ impl HostChecker {
         .await?;
         let mut unchecked = BTreeMap::new();
         let mut refused = None;
-        for step in plan.steps.iter().filter(|step| stores_target(step)) {
+        for step in plan.steps.iter().filter(|step| step.configures_target()) {
             let row = rows.iter().find(|row| matches!(&step.row, RowRef::Existing(id) if *id == row.id));
             let label = step.label.as_str();
             let before = row.and_then(sent);
@@ -300,7 +297,7 @@ impl TargetGuard for HostGuard {
 /// The write that deletes the record of unchecked targets when an operation ends, if it may have one.
 pub fn host_check_done(ending: &Ending<'_>) -> Option<ObjectWrite> {
     let is_open =
-        |step: &Step| stores_target(step) && step.after.as_ref().is_some_and(|after| !after.is_known());
+        |step: &Step| step.configures_target() && step.after.as_ref().is_some_and(|after| !after.is_known());
     ending.plan.steps.iter().any(is_open).then(|| ObjectWrite::Delete { id: record_id(ending.operation) })
 }
 
@@ -316,31 +313,23 @@ fn refusal_to_connect(host: &HostAccess, change: &TargetChange<'_>, is_limited: 
 /// Finds a template's target that a resource of another namespace uses, and that would therefore be checked against the
 /// wrong plugin. The validation of a template misses that if a parameter supplies the namespace.
 fn find_misused_target(stack: &StackDesired) -> Option<(&str, Refusal)> {
-    let targets = stack.resources.iter().filter(|resource| is_target(resource));
-    let namespaces: BTreeMap<&str, Option<Expr>> = targets
-        .map(|target| (target.label.as_str(), target.properties.at(&Path::of(["namespace"]))))
-        .collect();
+    let targets = stack.resources.iter().filter(|resource| resource.is_target());
+    let namespaces: BTreeMap<&str, Option<&str>> =
+        targets.map(|target| (target.label.as_str(), target.as_target().namespace())).collect();
     stack.resources.iter().find_map(|resource| {
         let (label, namespace) = namespaces.get_key_value(resource.target.as_ref()?.as_str())?;
-        Some((*label, mismatch(namespace.as_ref().and_then(Expr::as_plain), &resource.type_name)?))
+        Some((*label, mismatch(*namespace, &resource.type_name)?))
     })
 }
 
 /// The refusal of a target with this namespace for a type of another.
-fn mismatch(namespace: Option<&Json>, type_name: &TypeName) -> Option<Refusal> {
+fn mismatch(namespace: Option<&str>, type_name: &TypeName) -> Option<Refusal> {
     let (needed, _) = type_name.as_str().split_once("::")?;
-    let fits =
-        namespace.and_then(Json::as_str).is_some_and(|namespace| namespace.eq_ignore_ascii_case(needed));
+    let fits = namespace.is_some_and(|namespace| namespace.eq_ignore_ascii_case(needed));
     (!fits).then(|| Refusal {
         reason: format!("is used for `{type_name}`, so its `namespace` must be `{needed}`"),
         setting: None,
     })
-}
-
-/// Whether a step creates, updates or replaces a target.
-fn stores_target(step: &Step) -> bool {
-    step.type_name.as_str() == TARGET_TYPE
-        && matches!(step.action, Action::Create | Action::Update | Action::Replace)
 }
 
 /// The properties that were last stored for a row.

@@ -2,7 +2,7 @@
 
 use crate::history::{HistorySubject, Provenance, StartedIn, read_entry};
 use formwork_control_core::error::ControlError;
-use formwork_core_model::{Label, NativeId, OperationRecord, Plan, StepId, TARGET_TYPE, TypeName};
+use formwork_core_model::{Label, NativeId, OperationRecord, Plan, StepId, TypeName};
 use formwork_engine::PendingUndo;
 use formwork_store_core::{Reader, is_restored};
 use futures_util::future::BoxFuture;
@@ -91,7 +91,7 @@ impl PendingRollback {
         for PendingUndo { step, native_id } in undos {
             let Some(step) = plan.step(step) else { continue };
             rollback.steps.insert(step.id);
-            if step.type_name.as_str() == TARGET_TYPE {
+            if step.is_target() {
                 continue;
             }
             let stack = plan.stacks.iter().find(|stack| stack.id == step.stack);

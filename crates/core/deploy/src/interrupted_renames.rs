@@ -39,10 +39,7 @@ impl Renames {
             let may_rename = match step.action {
                 Action::Rename { .. } => true,
                 // The schema of a provider that plans does not say which updates rename.
-                Action::Update => {
-                    renames_object(plan, step)
-                        || plan.types.get(&step.type_name).is_some_and(|pinned| pinned.abilities.plans)
-                }
+                Action::Update => renames_object(plan, step) || plan.abilities(&step.type_name).plans,
                 _ => false,
             };
             if may_rename {

@@ -5,7 +5,7 @@
 use crate::stages::Describer;
 use formwork_core_model::{
     Action, Catalog as _, Diagnostic, DiagnosticCode, Expr, ExprLeaf, InstanceKey, Json, Path, Place, Plan,
-    ResourceDesired, Row, RowId, Segment, Step, Stored, StoredLeaf, TARGET_TYPE, TargetRev, digest_of, same,
+    Row, RowId, Segment, Step, Stored, StoredLeaf, TargetRev, digest_of, same,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -129,11 +129,6 @@ fn parts_of(value: &Stored) -> Vec<(Segment, Stored)> {
         Some(members) => members.into_iter().map(|(name, member)| (Segment::Key(name), member)).collect(),
         None => (0..).map_while(|at| Some((Segment::Index(at), value.child(&Segment::Index(at))?))).collect(),
     }
-}
-
-/// Whether a declaration is a target.
-pub fn is_target(resource: &ResourceDesired) -> bool {
-    resource.type_name.as_str() == TARGET_TYPE
 }
 
 #[cfg(test)]

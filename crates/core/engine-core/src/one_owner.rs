@@ -12,7 +12,7 @@ use crate::live::{Activity, PendingCall};
 use crate::operation::Operation;
 use formwork_core_model::{
     Action, ErrorCode, Event, Failure, Guard, IntentKind, NativeId, Object, Outcome, PinnedType, RowId, Step,
-    StepId, TARGET_TYPE, Timestamp, Undo,
+    StepId, Timestamp, Undo,
 };
 use formwork_rules::{Law, without_id_suffix};
 use std::sync::Arc;
@@ -73,10 +73,7 @@ impl OtherOwner {
 /// Whether two rows can have one object of a type. Targets and the platform's objects get their ids from Formwork, and
 /// a data source has no object.
 pub fn may_be_shared(pinned: &PinnedType) -> bool {
-    pinned.capabilities.iam.is_none()
-        && pinned.schema.type_name.as_str() != TARGET_TYPE
-        && !pinned.abilities.data_source
-        && Law::OneOwner.is_enforced()
+    pinned.capabilities.iam.is_none() && !pinned.kind().only_passes_values() && Law::OneOwner.is_enforced()
 }
 
 impl Operation {

@@ -89,7 +89,7 @@ impl Operation {
 
     /// The abilities that the plan recorded for a type; the defaults for an unknown type.
     pub(crate) fn abilities(&self, type_name: &TypeName) -> TypeAbilities {
-        self.pinned(type_name).map(|pinned| pinned.abilities).unwrap_or_default()
+        self.plan.abilities(type_name)
     }
 
     /// The inputs with null for each reference to an output that a provider left out because it is null; `None` if there

@@ -14,8 +14,8 @@ use crate::operation::Operation;
 use crate::{Act, ReadAnswer};
 use formwork_core_model::group::GroupChanges;
 use formwork_core_model::{
-    Action, Entry, Failure, Json, NativeId, OperationKind, Patch, Planned, Segment, Step, StepId, Stored,
-    Timestamp, Undo, WireCode,
+    Action, Entry, Failure, Json, NativeId, OperationKind, Patch, Planned, ResourceKind, Segment, Step,
+    StepId, Stored, Timestamp, Undo, WireCode,
 };
 use std::collections::BTreeSet;
 
@@ -159,8 +159,8 @@ impl Operation {
         if !self.is_withheld(key) {
             return false;
         }
-        let abilities = self.abilities(&intent.type_name);
-        abilities.receipts && abilities.plans && !self.plan.is_group(&intent.type_name)
+        self.abilities(&intent.type_name).receipts
+            && self.plan.kind_of(&intent.type_name) == ResourceKind::ProviderPlanned
     }
 
     /// Reads the object of a withheld delete that was in flight. Returns `false` for any other call.

@@ -111,9 +111,7 @@ fn to_slot(private: &Private) -> Secret<Json> {
 fn adopted_object(step: &Step, plan: &Plan) -> Option<NativeId> {
     match (&step.action, &step.before) {
         (Action::Adopt { native_id }, _) => Some(native_id.clone()),
-        (Action::Record, Some(values)) if plan.types.get(&step.type_name)?.abilities.data_source => {
-            Some(data_id(values))
-        }
+        (Action::Record, Some(values)) if plan.is_data_source(&step.type_name) => Some(data_id(values)),
         _ => None,
     }
 }

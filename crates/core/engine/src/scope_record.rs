@@ -3,7 +3,8 @@
 //! A *target* is a configured connection to a provider. In a target's row, `sent` has the properties that were last
 //! applied.
 
-use formwork_core_model::{Failure, Path, ProjectId, Row, RowId, Stored, canonical_bytes, sha256_hex};
+use formwork_core_model::target::TargetView;
+use formwork_core_model::{Failure, ProjectId, Row, RowId, Stored, canonical_bytes, sha256_hex};
 use formwork_plugin::Scope;
 use formwork_store_core::{
     DomainError, DomainTx, NewObject, ObjectWrite, Original, Reader, Record, StoreError, StoredObject,
@@ -245,13 +246,13 @@ fn record_id(target: &RowId) -> String {
 
 /// Whether a target's configuration has no value but its type.
 fn sets_nothing(target: &Stored) -> bool {
-    let config = target.at(&Path::of(["config"])).unwrap_or_default().comparable();
+    let config = TargetView::of(target).comparable_config();
     let mut members = config.as_object().into_iter().flatten();
     members.all(|(key, value)| value.is_null() || key.eq_ignore_ascii_case("type"))
 }
 
 fn config_digest(target: &Stored) -> String {
-    sha256_hex(&canonical_bytes(&target.at(&Path::of(["config"])).unwrap_or_default().comparable()))
+    sha256_hex(&canonical_bytes(&TargetView::of(target).comparable_config()))
 }
 
 #[cfg(test)]

@@ -11,9 +11,10 @@ use crate::secrets::renew::Renewed;
 use crate::slots::open_row_slots;
 use crate::versions::VersionChoice;
 use formwork_core_model::group::{EDIT, PARCEL, REQUESTED, may_borrow_target};
+use formwork_core_model::target::{CONFIG, NAMESPACE};
 use formwork_core_model::{
     Failure, Json, Path, Ref, Row, RowId, Secret, SecretSlots, SlotId, StackId, StepHooks, Stored,
-    StoredLeaf, TARGET_TYPE, TargetName, TargetRev, WireCode, is_target_stack,
+    StoredLeaf, TargetName, TargetRev, WireCode, is_target_stack,
 };
 use formwork_engine_core::{SecretFill, SecretPiece};
 use formwork_plugin::ResourcePlugin;
@@ -162,8 +163,8 @@ impl Config {
     /// The configuration among a target's properties.
     pub(crate) fn new(mut properties: Json, secrets: SecretSlots) -> Self {
         Self {
-            namespace: properties["namespace"].as_str().unwrap_or_default().into(),
-            value: Secret::new(properties.get_mut("config").map(Json::take).unwrap_or_default()),
+            namespace: properties[NAMESPACE].as_str().unwrap_or_default().into(),
+            value: Secret::new(properties.get_mut(CONFIG).map(Json::take).unwrap_or_default()),
             redactor: Arc::new(OperationRedactor::new(&secrets)),
             secrets,
             is_renewed: false,
@@ -389,7 +390,7 @@ pub(crate) fn target_row<'r>(
 ) -> Option<&'r Row> {
     let mut shared = None;
     for row in rows {
-        if row.type_name.as_str() != TARGET_TYPE || row.label.as_str() != name.as_str() {
+        if !row.is_target() || row.label.as_str() != name.as_str() {
             continue;
         }
         if row.stack == *stack {

@@ -6,7 +6,7 @@
 
 use formwork_core_model::{
     Action, Label, OnFailure, OperationId, Plan, ProjectId, Row, RowId, RowStatus, StackId, Step, StepId,
-    TARGET_TYPE, is_target_stack, target_stack,
+    is_target_stack, target_stack,
 };
 use std::collections::BTreeMap;
 
@@ -136,7 +136,7 @@ impl Locks {
     pub fn of(plan: &Plan, rows: &[Row]) -> Self {
         let stacks = plan.stacks.iter().map(|stack| &stack.id).filter(|id| !is_target_stack(id));
         let mut locks = Self::of_stacks(stacks.cloned());
-        let targets: Vec<&Row> = rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).collect();
+        let targets: Vec<&Row> = rows.iter().filter(|row| row.is_target()).collect();
         let mut accesses: BTreeMap<&Label, TargetAccess> = BTreeMap::new();
         // The shared targets on which the plan's steps act.
         for ((stack, name), step) in uses(plan) {

@@ -2,6 +2,7 @@
 //!
 //! The checks of a target's access to the server's machine use it to compare a new configuration with the stored one.
 
+use formwork_core_model::target::{CONFIG, NAMESPACE};
 use formwork_core_model::{
     Digest, InstanceKey, Json, Planned, PlannedLeaf, Segment, Stored, StoredLeaf, Tree, digest_of, same,
 };
@@ -83,16 +84,16 @@ impl Config {
     /// Whether the configuration is the one that it was, apart from new values of its credentials; `None` if that
     /// depends on an unknown value.
     pub fn matches_but_for_credentials(&self, before: &Self, key: &InstanceKey) -> Option<bool> {
-        if !self.matches_at(&["namespace"], before, key) {
+        if !self.matches_at(&[NAMESPACE], before, key) {
             return Some(false);
         }
-        matches(&self.at(&["config"]), &before.at(&["config"]), true, key)
+        matches(&self.at(&[CONFIG]), &before.at(&[CONFIG]), true, key)
     }
 }
 
 /// The keys that lead to a setting in a target's properties, given its dotted name.
 pub fn keys_of(setting: &str) -> Vec<&str> {
-    std::iter::once("config").chain(setting.split('.')).collect()
+    std::iter::once(CONFIG).chain(setting.split('.')).collect()
 }
 
 /// The member of an object; null if it has none with this key.

@@ -11,6 +11,7 @@ pub mod host_config;
 
 use crate::host::host_access::HostAccess;
 use crate::host::host_config::{Config, Opaque, keys_of};
+use formwork_core_model::target::{CONFIG, NAMESPACE};
 use formwork_core_model::{
     HostCase, HostSetting, HostSettingKind, HostUse, InstanceKey, Json, PluginHints, Tree, TypeName,
 };
@@ -228,7 +229,7 @@ impl HostAccess {
 impl TargetChange<'_> {
     /// The requested namespace, in upper case; `None` if it is not a plain string.
     fn namespace(&self) -> Option<String> {
-        self.after.text(&["namespace"]).map(|namespace| namespace.to_ascii_uppercase())
+        self.after.text(&[NAMESPACE]).map(|namespace| namespace.to_ascii_uppercase())
     }
 
     /// The namespaces of the providers that a target for modules configures. One that cannot be read counts as `*`.
@@ -237,12 +238,12 @@ impl TargetChange<'_> {
             return Vec::new();
         }
         let any = || "*".to_owned();
-        let targets = self.after.at(&["config", "Targets"]);
+        let targets = self.after.at(&[CONFIG, "Targets"]);
         if targets == Tree::Plain(Json::Null) {
             return Vec::new();
         }
         let Some(targets) = targets.members() else { return vec![any()] };
-        let of = |name: &str| self.after.text(&["config", "Targets", name, "Namespace"]).unwrap_or_else(any);
+        let of = |name: &str| self.after.text(&[CONFIG, "Targets", name, "Namespace"]).unwrap_or_else(any);
         targets.iter().map(|(name, _)| of(name)).collect()
     }
 
@@ -265,7 +266,7 @@ impl TargetChange<'_> {
     /// Whether the stored target has the same namespace, and the same values of these settings.
     fn keeps(&self, settings: &[&String]) -> bool {
         self.before.as_ref().is_some_and(|before| {
-            self.after.matches_at(&["namespace"], before, self.key)
+            self.after.matches_at(&[NAMESPACE], before, self.key)
                 && settings.iter().all(|setting| self.after.matches_at(&keys_of(setting), before, self.key))
         })
     }

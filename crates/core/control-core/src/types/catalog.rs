@@ -4,9 +4,9 @@ use crate::error::ControlError;
 use crate::services::Services;
 use crate::types::generator_type::{self, GeneratorRules};
 use crate::types::target_type::TargetRules;
-use formwork_core_model::group::is_group;
+use formwork_core_model::target::is_target;
 use formwork_core_model::{
-    Catalog, ConfigShape, Json, Path, PluginHints, Row, Stored, TARGET_TYPE, TypeName, TypeRules,
+    Catalog, ConfigShape, PluginHints, ResourceKind, Row, TARGET_TYPE, TypeName, TypeRules,
 };
 use formwork_engine::versions::{Provider, VersionChoice};
 use formwork_forma_model::Schemas;
@@ -143,24 +143,22 @@ impl TypeCatalog {
 
     /// Whether the resources of a type are groups of inner objects.
     pub fn is_group(&self, name: &TypeName) -> bool {
-        is_group(name, self.get(name).map(|rules| rules.abilities()).unwrap_or_default())
+        self.kind_of(name) == ResourceKind::Group
     }
 
     /// Whether no plugin has a type in a target's namespace.
     pub fn lacks_plugin_for(&self, target: &Row) -> bool {
-        let namespace = target.current.as_ref().and_then(|object| object.sent.at(&Path::of(["namespace"])));
-        let Some(Stored::Plain(Json::String(namespace))) = namespace else { return false };
+        let Some(namespace) = target.as_target().namespace() else { return false };
         let is_in_namespace = |name: &TypeName| {
-            name.as_str().split("::").next().is_some_and(|prefix| prefix.eq_ignore_ascii_case(&namespace))
+            name.as_str().split("::").next().is_some_and(|prefix| prefix.eq_ignore_ascii_case(namespace))
         };
-        self.served_in(&namespace).is_none() && !self.names().iter().any(is_in_namespace)
+        self.served_in(namespace).is_none() && !self.names().iter().any(is_in_namespace)
     }
 
     /// The types that discovery lists on a target.
     pub fn discovered_at(&self, target: &Row) -> Vec<TypeName> {
-        let namespace = target.current.as_ref().and_then(|object| object.sent.at(&Path::of(["namespace"])));
-        let Some(Stored::Plain(Json::String(namespace))) = namespace else { return Vec::new() };
-        if let Some(served) = self.served_in(&namespace) {
+        let Some(namespace) = target.as_target().namespace() else { return Vec::new() };
+        if let Some(served) = self.served_in(namespace) {
             let listed = served
                 .into_iter()
                 .filter(|plugin_type| plugin_type.capabilities.list)
@@ -172,12 +170,12 @@ impl TypeCatalog {
         let is_discoverable_there = |name: &TypeName| {
             self.get(name).is_some_and(|rules| {
                 rules.discovery().is_some()
-                    && rules.target_namespace().is_some_and(|own| own.eq_ignore_ascii_case(&namespace))
+                    && rules.target_namespace().is_some_and(|own| own.eq_ignore_ascii_case(namespace))
             })
         };
         // The rules of a large type are built on first use, so filter by name first.
         let is_in_namespace = |name: &TypeName| {
-            name.as_str().split("::").next().is_some_and(|prefix| prefix.eq_ignore_ascii_case(&namespace))
+            name.as_str().split("::").next().is_some_and(|prefix| prefix.eq_ignore_ascii_case(namespace))
         };
         self.names().into_iter().filter(is_in_namespace).filter(is_discoverable_there).collect()
     }
@@ -191,7 +189,7 @@ impl TypeCatalog {
 impl Catalog for TypeCatalog {
     /// Looks a type up in order: `target`, generators, platform types, custom types, plugin types.
     fn get(&self, name: &TypeName) -> Option<Arc<dyn TypeRules>> {
-        if name.as_str() == TARGET_TYPE {
+        if is_target(name) {
             return Some(self.target.clone());
         }
         if let Some(rules) = self.generators.iter().find(|rules| rules.schema().type_name == *name) {

@@ -5,6 +5,7 @@
 //! no provider. The engine passes a plugin the `config` of each object's target.
 
 use async_trait::async_trait;
+use formwork_core_model::target::{CONFIG, DISCOVERABLE, NAMESPACE, REAPING, TargetView, config_path};
 use formwork_core_model::{
     CheckContext, Diagnostic, DiagnosticCode, Expr, ExprLeaf, ImmutableRule, Json, Kind, LookupRule, Part,
     Path, PropertySchema, REAPED, Ref, RetryRule, Schema, Secret, Segment, TARGET_TYPE, TypeCapabilities,
@@ -31,10 +32,10 @@ impl TargetRules {
         let discoverable = "Whether resources are discovered there; they are, if nothing is said.";
         let reaping = "When its resources are given up if it can't be reached.";
         let properties = [
-            ("namespace", PropertySchema::new(Kind::String, namespace).required().create_only()),
-            ("config", PropertySchema::new(Kind::Object, config).required()),
-            ("discoverable", PropertySchema::new(Kind::Boolean, discoverable)),
-            ("reaping", PropertySchema::new(Kind::Object, reaping)),
+            (NAMESPACE, PropertySchema::new(Kind::String, namespace).required().create_only()),
+            (CONFIG, PropertySchema::new(Kind::Object, config).required()),
+            (DISCOVERABLE, PropertySchema::new(Kind::Boolean, discoverable)),
+            (REAPING, PropertySchema::new(Kind::Object, reaping)),
             (
                 REAPED,
                 PropertySchema::new(
@@ -72,11 +73,10 @@ impl TypeRules for TargetRules {
 
     /// Reports an invalid namespace, a declared `reaped`, and each string with an embedded secret.
     fn check(&self, properties: &Expr, context: &mut CheckContext<'_>) {
-        let namespace = properties.at(&Path::of(["namespace"]));
-        if let Some(Expr::Plain(Json::String(text))) = namespace
-            && !is_namespace(&text)
+        if let Some(text) = TargetView::of(properties).namespace()
+            && !is_namespace(text)
         {
-            context.report(&Path::of(["namespace"]), |path| {
+            context.report(&Path::of([NAMESPACE]), |path| {
                 let message = format!(
                     "`{text}` is not a valid namespace: use a capital letter, then letters and digits"
                 );
@@ -106,15 +106,11 @@ impl TypeRules for TargetRules {
     /// The configuration values whose keys look like credentials.
     fn sensitive(&self, properties: &Expr) -> Vec<Path> {
         let mut found = Vec::new();
-        if let Some(config) = properties.at(&config_path()) {
+        if let Some(config) = TargetView::of(properties).config() {
             collect_credentials(&config, &config_path(), &mut found);
         }
         found
     }
-}
-
-fn config_path() -> Path {
-    Path::of(["config"])
 }
 
 /// Collects the paths of plaintext credentials.
@@ -227,7 +223,7 @@ impl ResourcePlugin for TargetPlugin {
 
 /// The properties of a target that other resources may see and refer to.
 fn shown(properties: &Secret<Json>) -> Json {
-    let namespace = properties.expose().get("namespace").cloned().unwrap_or_default();
+    let namespace = properties.expose().get(NAMESPACE).cloned().unwrap_or_default();
     serde_json::json!({ "namespace": namespace })
 }
 

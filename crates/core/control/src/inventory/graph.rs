@@ -9,7 +9,7 @@ use formwork_control_core::services::Services;
 use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::{
     Action, BoundRef, Desired, EdgeKind, InputLeaf, InputPart, Mode, OnFailure, Plan, ProjectId, RefTarget,
-    Row, RowRef, Step, StepId, TARGET_TYPE, is_target_stack, target_stack,
+    Row, RowRef, Step, StepId, is_target_stack, target_stack,
 };
 use formwork_deploy::effects::Purpose;
 use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
@@ -197,7 +197,7 @@ fn graph(plan: &Plan) -> FormaGraph {
         }
         for to in step.after_steps.iter().filter_map(|id| index_of_step.get(id)) {
             // An ordering without a reference: the step's target, or a child of a runtime dependency.
-            let is_target = creates[*to].type_name.as_str() == TARGET_TYPE;
+            let is_target = creates[*to].is_target();
             // The order of a target's tiers is not a dependency, and would connect almost all of its resources.
             let pinned = plan.types.get(&step.type_name);
             if !is_target
@@ -303,7 +303,7 @@ mod tests {
     #[test]
     fn edges_say_how_one_waits_for_another() {
         let mut steps = vec![
-            step(0, TARGET_TYPE, "here", &[]),
+            step(0, formwork_core_model::TARGET_TYPE, "here", &[]),
             step(1, "Host", "host", &[0]),
             step(2, "Net", "net", &[0]),
             step(3, "Part", "part", &[2]),

@@ -9,7 +9,8 @@ use formwork_control_core::query::{
     POLICIES, Query, RESOURCES, STACKS, Searchable, SearchableRow, TARGETS, truth,
 };
 use formwork_control_core::types::catalog::TypeCatalog;
-use formwork_core_model::{Json, NativeId, Path, ProjectId, Row, Timestamp, TypeName, target_stack};
+use formwork_core_model::target::TargetView;
+use formwork_core_model::{Json, NativeId, ProjectId, Row, Timestamp, TypeName, target_stack};
 use formwork_deploy::describe::attributes::shown_properties;
 use formwork_deploy::locate::scopes::{ScopeSource, Scopes};
 use formwork_forma_model::extract::UNMANAGED;
@@ -302,14 +303,16 @@ impl Inventory {
                 if closed.contains(row.label.as_str()) {
                     continue;
                 }
-                let at =
-                    |key| object.sent.at(&Path::of([key])).map(|value| value.masked()).unwrap_or_default();
+                let target = TargetView::of(&object.sent);
                 targets.push(InventoryTarget {
                     label: row.label.to_string(),
-                    namespace: at("namespace").as_str().unwrap_or_default().to_owned(),
-                    config: at("config"),
-                    discoverable: at("discoverable") != Json::Bool(false),
-                    reaping: Some(at("reaping")).filter(|reaping| !reaping.is_null()),
+                    namespace: target.namespace().unwrap_or_default().to_owned(),
+                    config: target.config().unwrap_or_default().masked(),
+                    discoverable: target.is_discoverable(),
+                    reaping: target
+                        .reaping()
+                        .map(|reaping| reaping.masked())
+                        .filter(|reaping| !reaping.is_null()),
                     health: self.health.of_target(&row).await?,
                 });
             }

@@ -8,7 +8,7 @@ use formwork_control_core::error::ControlError;
 use formwork_control_core::services::Services;
 use formwork_control_core::services::engine::RunningOperations;
 use formwork_control_core::services::tally::{Census, DriftChecks, Tally};
-use formwork_core_model::{ProjectId, Row, TARGET_TYPE};
+use formwork_core_model::{ProjectId, Row};
 use formwork_engine::{Clock, WaitsFor};
 use formwork_iam::Srn;
 use formwork_identity::Principal;
@@ -122,7 +122,7 @@ impl Monitoring {
         for project in self.projects.ids().await? {
             let p = system_principal("agent:metrics", &project);
             let reaped = self.stacks.reaped(&project).await?;
-            let counts = |row: &&Row| row.type_name.as_str() != TARGET_TYPE && !reaped.hides(row);
+            let counts = |row: &&Row| !row.is_target() && !reaped.hides(row);
             for stack in self.watched.readable(&p, &project).await? {
                 let rows = self.reader.rows(&stack.id).await?;
                 for object in rows.iter().filter(counts).filter_map(|row| row.current.as_ref()) {

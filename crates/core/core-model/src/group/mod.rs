@@ -21,7 +21,7 @@ pub use formwork_model::module_call::{
 };
 pub use formwork_model::module_edit::{EDIT, Edit, Edited, PARCEL, REQUESTED, Requested};
 
-use crate::{Object, Path, Plan, TypeAbilities, TypeName};
+use crate::{Object, Path, TypeAbilities, TypeName};
 
 /// The property that a plugin reports as `true` for a group whose plan follows from its declaration and its objects alone.
 const SELF_CONTAINED: &str = "$selfContained";
@@ -36,11 +36,4 @@ pub fn is_group(type_name: &TypeName, abilities: TypeAbilities) -> bool {
 pub fn depends_on_outside(object: &Object) -> bool {
     let latest = object.observed.as_ref().map_or(&object.echo, |(properties, _)| properties);
     latest.at(&Path::of([SELF_CONTAINED])).is_none_or(|mark| mark.masked() != true)
-}
-
-impl Plan {
-    /// Whether the resources of one of the plan's types are groups.
-    pub fn is_group(&self, type_name: &TypeName) -> bool {
-        is_group(type_name, self.types.get(type_name).map(|pinned| pinned.abilities).unwrap_or_default())
-    }
 }

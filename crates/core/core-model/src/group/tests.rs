@@ -1,7 +1,7 @@
 use super::*;
 use crate::{
-    Action, Json, OperationKind, PLAN_FORMAT, Patch, PatchOp, Path, PinnedType, Planned, PlannedLeaf, Schema,
-    Segment, Step, Stored, TargetRev, TypeCapabilities, TypeRules,
+    Action, Json, OperationKind, PLAN_FORMAT, Patch, PatchOp, Path, PinnedType, Plan, Planned, PlannedLeaf,
+    Schema, Segment, Step, Stored, TargetRev, TypeCapabilities, TypeRules,
 };
 use formwork_model::module_call::MODULE_TYPE;
 use serde_json::json;

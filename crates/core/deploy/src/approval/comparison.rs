@@ -4,9 +4,7 @@
 //! are, and a merge changes those.
 
 use super::changes_state;
-use formwork_core_model::{
-    Action, Digest, InstanceKey, Json, Patch, PatchOp, Plan, Step, TARGET_TYPE, digest_of,
-};
+use formwork_core_model::{Action, Digest, InstanceKey, Json, Patch, PatchOp, Plan, Step, digest_of};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -62,13 +60,9 @@ fn steps_by_resource(plan: &Plan) -> BTreeMap<Address<'_>, Vec<&Step>> {
     steps
 }
 
-fn is_data_source(plan: &Plan, step: &Step) -> bool {
-    plan.types.get(&step.type_name).is_some_and(|pinned| pinned.abilities.data_source)
-}
-
 /// Whether a step reads a data source during the apply. Its arguments then decide values that the plan does not show.
 fn is_data_read(plan: &Plan, step: &Step) -> bool {
-    step.action == Action::Read && is_data_source(plan, step)
+    step.action == Action::Read && plan.is_data_source(&step.type_name)
 }
 
 /// A step's effect as JSON, without its position in the source or the plan. Secrets appear as their keyed digests.
@@ -88,7 +82,7 @@ fn effect(plan: &Plan, step: &Step) -> Json {
     });
     // A data source may give a target a new token at each read. Any value that reaches an object is in that object's
     // step.
-    if step.type_name.as_str() != TARGET_TYPE && !is_data_source(plan, step) {
+    if !plan.kind_of(&step.type_name).only_passes_values() {
         effect["after"] = json!(step.after);
         effect["patch"] = match &step.patch {
             Patch::Final(changes) => {

@@ -5,6 +5,7 @@
 use crate::locate::roots::Root;
 use formwork_control_core::host::host_config::{Config, Opaque};
 use formwork_control_core::types::catalog::TypeCatalog;
+use formwork_core_model::target::{CONFIG, NAMESPACE};
 use formwork_core_model::{Catalog as _, Digest, Json, PluginHints, Segment, Tree, as_text};
 use formwork_plugin::Scope;
 use serde::{Deserialize, Serialize};
@@ -46,19 +47,19 @@ pub(crate) struct Roots<'h> {
 impl Place {
     /// The place of a target with these properties. It has no scope yet.
     pub(crate) fn of(target: &Config, hints: &PluginHints) -> Self {
-        let mut place = Self::configured(target.text(&["namespace"]), &target.at(&["config"]));
+        let mut place = Self::configured(target.text(&[NAMESPACE]), &target.at(&[CONFIG]));
         if !place.nests_targets(hints) {
             return place;
         }
         place.settings.clear();
-        let targets = target.at(&["config", "Targets"]);
+        let targets = target.at(&[CONFIG, "Targets"]);
         // The nested targets are secret or unknown. A place without a namespace matches every other.
         if matches!(targets, Tree::Leaf(_)) {
             place.nested.push(Self::default());
         }
         for (name, _) in targets.members().into_iter().flatten() {
-            let namespace = target.text(&["config", "Targets", &name, "Namespace"]);
-            let nested = Self::configured(namespace, &target.at(&["config", "Targets", &name, "Config"]));
+            let namespace = target.text(&[CONFIG, "Targets", &name, "Namespace"]);
+            let nested = Self::configured(namespace, &target.at(&[CONFIG, "Targets", &name, "Config"]));
             // Nearly every module has a provider without settings, such as one for random values.
             if !nested.settings.is_empty() {
                 place.nested.push(nested);

@@ -2,8 +2,8 @@
 
 use super::provider_checks::{PARALLEL, display_message, failed, secrets_of};
 use crate::stages::Consultant;
-use crate::target_replacement::is_target;
 use formwork_control_core::error::ControlError;
+use formwork_core_model::target::config_path;
 use formwork_core_model::{
     Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Json, Path,
     ResourceDesired, Secret, Tree,
@@ -53,7 +53,7 @@ impl Consultant {
         plugin: &dyn ResourcePlugin,
         resource: &ResourceDesired,
     ) -> Result<Vec<Diagnostic>, ControlError> {
-        let base = if is_target(resource) { Path::of(["config"]) } else { Path::root() };
+        let base = if resource.is_target() { config_path() } else { Path::root() };
         let (Some(declared), Some(rules)) =
             (resource.properties.at(&base), self.catalog.get(&resource.type_name))
         else {
@@ -69,7 +69,7 @@ impl Consultant {
         };
         let problems = plugin.validate(request).await.map_err(|error| failed(error, resource, &redactor))?;
         // In a forma (a Pkl source), a target's configuration is under `Config`, not `config`.
-        let is_of_forma = is_target(resource) && resource.properties_path == resource.path;
+        let is_of_forma = resource.is_target() && resource.properties_path == resource.path;
         let base = if is_of_forma { Path::of(["Config"]) } else { base };
         let diagnostic = |PropertyProblem { path, message }: PropertyProblem| {
             let label = &resource.label;
@@ -84,8 +84,8 @@ impl Consultant {
 
 /// The plugin namespace of a resource: a target's `namespace` property, or else the first part of the type name.
 fn namespace_of(resource: &ResourceDesired) -> Option<String> {
-    if is_target(resource) {
-        return Some(resource.properties.at(&Path::of(["namespace"]))?.into_plain()?.as_str()?.to_owned());
+    if resource.is_target() {
+        return resource.as_target().namespace().map(str::to_owned);
     }
     Some(resource.type_name.as_str().split_once("::")?.0.to_owned())
 }

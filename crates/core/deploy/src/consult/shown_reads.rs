@@ -7,7 +7,7 @@
 use crate::consult::Consultation;
 use crate::effects::{Clearance, each_ref};
 use crate::stages::Consultant;
-use formwork_core_model::{ActorId, Desired, NativeId, PlanHash, RefTarget, TARGET_TYPE, Timestamp};
+use formwork_core_model::{ActorId, Desired, NativeId, PlanHash, RefTarget, Timestamp};
 use formwork_engine::FreshPrivate;
 use formwork_planner::{GroupReads, Opinion, Question, QuestionKey, data_id};
 use formwork_plugin::Private;
@@ -41,7 +41,7 @@ impl TargetRead {
         let id = data_id(opinion.values.as_ref()?);
         let mut is_referred_to = false;
         let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
-        for target in resources.filter(|resource| resource.type_name.as_str() == TARGET_TYPE) {
+        for target in resources.filter(|resource| resource.is_target()) {
             target.properties.for_each_leaf(&mut |_, leaf| {
                 each_ref(leaf, &mut |reference| {
                     is_referred_to |=

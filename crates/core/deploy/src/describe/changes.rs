@@ -5,10 +5,11 @@ use crate::assess::prepared::PreparedPlan;
 use crate::describe::details::{ChangeDetails, PropertyChange, ShownAction};
 use crate::describe::drift::ResourceDrift;
 use crate::stages::Describer;
+use formwork_core_model::target::is_target;
 use formwork_core_model::{
     Action, Catalog as _, Cause, Condition, DeletionPolicy, EditRole, Guard, InstanceKey, Json, NativeId,
-    Observation, Place, Plan, Row, RowId, RowRef, StackId, Step, StepId, Stored, TARGET_TYPE, TypeName,
-    Unabsorbed, WriteOnlyRule,
+    Observation, Place, Plan, Row, RowId, RowRef, StackId, Step, StepId, Stored, TypeName, Unabsorbed,
+    WriteOnlyRule,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -314,7 +315,7 @@ impl Describer {
     /// The properties that a resource is compared with: the live ones, or the last applied ones for a type with
     /// write-only properties. Write-only values are left out.
     fn current(&self, type_name: &TypeName, sent: &Stored, seen: Option<&Stored>) -> Option<Json> {
-        if type_name.as_str() == TARGET_TYPE {
+        if is_target(type_name) {
             // A target has no live state to read.
             return Some(sent.masked());
         }
@@ -407,11 +408,7 @@ pub(crate) fn wire_action(plan: &Plan, step: &Step) -> Option<&'static str> {
         Action::Edit { role } => (!matches!(role, EditRole::Gives | EditRole::Leaves)).then_some("update"),
         Action::Update | Action::Rename { .. } => Some("update"),
         Action::Replace => Some("replace"),
-        Action::Forget
-            if plan.types.get(&step.type_name).is_some_and(|pinned| pinned.abilities.data_source) =>
-        {
-            Some("no-op")
-        }
+        Action::Forget if plan.is_data_source(&step.type_name) => Some("no-op"),
         Action::Delete { replacing: false } | Action::Forget => Some("delete"),
         Action::Adopt { .. } => Some("adopt"),
         Action::Record | Action::NoOp => Some("no-op"),

@@ -6,9 +6,7 @@ use crate::effects::Clearance;
 use crate::stages::{Describer, Observer};
 use formwork_control_core::error::ControlError;
 use formwork_core_model::group::is_group;
-use formwork_core_model::{
-    Catalog as _, DriftedProperty, Observation, Patch, ProjectId, Row, RowId, Step, TARGET_TYPE,
-};
+use formwork_core_model::{Catalog as _, DriftedProperty, Observation, Patch, ProjectId, Row, RowId, Step};
 use formwork_engine::{AskRequest, FreshPrivate, Share};
 use formwork_planner::{IgnoredChanges, UndeclaredChanges};
 use futures_util::future::BoxFuture;
@@ -79,7 +77,7 @@ impl Observer {
                     questions.push(question);
                 }
             }
-            let targets = all.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE);
+            let targets = all.iter().filter(|row| row.is_target());
             let known: Vec<Row> = doubtful.iter().chain(targets).cloned().collect();
             let request = AskRequest {
                 project,

@@ -5,7 +5,8 @@
 //! links in the file system, are recognised.
 
 use crate::import::import_calls::is_secret;
-use formwork_core_model::{Catalog, Expr, Json, Path, Planned, PlannedLeaf, Stored, Tree, as_text};
+use formwork_core_model::target::TargetView;
+use formwork_core_model::{Catalog, Expr, Json, Planned, PlannedLeaf, Stored, Tree, as_text};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -95,9 +96,9 @@ impl TargetAddress {
         catalog: &dyn Catalog,
         setting: impl Fn(&Tree<L>) -> Option<Setting>,
     ) -> Self {
-        let namespace = properties.at(&Path::of(["namespace"])).and_then(Tree::into_plain);
-        let namespace = namespace.as_ref().map(as_text).unwrap_or_default().to_ascii_uppercase();
-        let members = properties.at(&Path::of(["config"])).and_then(|config| config.members());
+        let target = TargetView::of(properties);
+        let namespace = target.namespace().unwrap_or_default().to_ascii_uppercase();
+        let members = target.config().and_then(|config| config.members());
         let settings = (members.into_iter().flatten())
             .filter(|(key, _)| &**key != KIND)
             .filter_map(|(key, value)| Some((key.to_string(), setting(&value)?)));

@@ -9,11 +9,12 @@ use super::targets::configures;
 use crate::import::is_stand_in;
 use crate::locate::scopes::is_target_named;
 use crate::stages::EffectAuthoriser;
-use crate::target_replacement::{changed_keys, is_target};
+use crate::target_replacement::changed_keys;
+use formwork_core_model::target::CONFIG;
 use formwork_core_model::{
     Action, BoundRef, Desired, Expr, ExprLeaf, InputLeaf, InputPart, Label, Object, Path, Plan, ProjectId,
     Ref, RefPath, RefTarget, ResourceDesired, Row, RowId, RowRef, StackId, Step, Stored, StoredLeaf,
-    TARGET_STACK, TARGET_TYPE, Visibility, is_target_stack, secret_paths_of, target_stack,
+    TARGET_STACK, Visibility, is_target_stack, secret_paths_of, target_stack,
 };
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,7 +32,7 @@ impl EffectAuthoriser {
             }
             let mut used = BTreeSet::new();
             for resource in &stack.resources {
-                if is_target(resource) {
+                if resource.is_target() {
                     self.add_declared_target(&stack.id, resource, rows, &mut effects);
                 }
                 // A resource that is rebuilt from its row counts only if the plan sends it again.
@@ -137,10 +138,10 @@ impl EffectAuthoriser {
         };
         let is_unstored = |(stack, target): &(&StackId, &ResourceDesired)| {
             stored_target(rows, stack, target.label.as_str()).is_none_or(|sent| {
-                changed_keys(&target.properties, sent, &self.key).iter().any(|key| key == "config")
+                changed_keys(&target.properties, sent, &self.key).iter().any(|key| key == CONFIG)
             })
         };
-        let targets = resources().filter(|(_, target)| is_target(target)).filter(is_unstored);
+        let targets = resources().filter(|(_, target)| target.is_target()).filter(is_unstored);
         let unstored: BTreeSet<&str> = targets.map(|(_, target)| target.label.as_str()).collect();
         // A template keeps its `import` after the resource has an object, so such an import is skipped. For a forma
         // (a Pkl source), it was dropped earlier.
@@ -168,7 +169,7 @@ impl EffectAuthoriser {
         let sealed = LazyCell::new(|| SecretPaths::of(rows));
         let mut used = BTreeSet::new();
         for step in plan.steps.iter().filter(|step| step.action != Action::NoOp) {
-            if step.type_name.as_str() == TARGET_TYPE {
+            if step.is_target() {
                 self.add_planned_target(step, rows, known, &mut effects);
             }
             if !is_shared(&step.stack) {

@@ -7,8 +7,9 @@ use super::keeper::TargetOwner;
 use crate::locate::scopes::is_target_named;
 use crate::stages::EffectAuthoriser;
 use formwork_control_core::error::ControlError;
+use formwork_core_model::target::config_path;
 use formwork_core_model::{
-    Action, Patch, Path, Plan, ProjectId, Row, StackId, Step, is_target_stack, sha256_hex, target_stack,
+    Action, Patch, Plan, ProjectId, Row, StackId, Step, is_target_stack, sha256_hex, target_stack,
 };
 use formwork_identity::Principal;
 use formwork_store_core::{ObjectWrite, Record as _};
@@ -135,9 +136,9 @@ pub(super) fn configures(step: &Step) -> bool {
     is_target_stack(&step.stack)
         && match (&step.action, &step.patch) {
             (Action::Update, Patch::Final(patch)) => {
-                patch.iter().any(|change| Path::of(["config"]).contains(&change.path))
+                patch.iter().any(|change| config_path().contains(&change.path))
             }
-            (action, _) => matches!(action, Action::Create | Action::Update | Action::Replace),
+            _ => step.configures_target(),
         }
 }
 

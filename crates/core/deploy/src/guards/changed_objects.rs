@@ -7,8 +7,8 @@ use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{
-    Action, Condition, Guard, Object, Observation, Plan, Planned, Row, RowId, Step, Stored, TARGET_TYPE,
-    WireCode, fingerprint, same,
+    Action, Condition, Guard, Object, Observation, Plan, Planned, Row, RowId, Step, Stored, WireCode,
+    fingerprint, same,
 };
 use formwork_engine::Share;
 use formwork_engine::progress::{self, Phase};
@@ -113,8 +113,8 @@ fn failure(plan: &Plan, step: &Step, object: &Object, seen: &Observation) -> Opt
 
 /// The targets that a plan creates, changes or deletes.
 pub(super) fn changed_targets(plan: &Plan) -> BTreeSet<&str> {
-    let targets = plan.steps.iter().filter(|step| step.type_name.as_str() == TARGET_TYPE);
-    targets.filter(|step| step.action.has_effect()).map(|step| step.label.as_str()).collect()
+    let targets = plan.steps.iter().filter(|step| step.target_effect().is_some());
+    targets.map(|step| step.label.as_str()).collect()
 }
 
 /// The rows that a plan moves to another target, or whose target it changes. It may have seen their objects at another
@@ -139,7 +139,7 @@ fn is_as_planned(plan: &Plan, step: &Step, object: &Object, live: &Stored) -> bo
     if step.before.as_ref().is_some_and(|before| has_other_secrets(&object.sent, before, live)) {
         return false;
     }
-    let provider_plans = plan.types.get(&step.type_name).is_some_and(|pinned| pinned.abilities.plans);
+    let provider_plans = plan.abilities(&step.type_name).plans;
     let now = match IgnoredChanges::of_guard(&step.guard) {
         Some(ignored) => ignored.baseline(live, &object.sent),
         None if provider_plans => declared_fingerprint(live, &object.sent),

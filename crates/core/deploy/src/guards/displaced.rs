@@ -11,6 +11,7 @@ use crate::locate::displacement::{Displacement, Displacements, FormerPlace};
 use crate::locate::places::{PlaceFinding, Places, Reason, known};
 use crate::locate::scopes::is_target_named;
 use formwork_control_core::error::ControlError;
+use formwork_core_model::target::CONFIG;
 use formwork_core_model::{
     Action, DeletionPolicy, Diagnostic, DiagnosticCode, Digest, ErrorCode, Json, Observation, Path, Row,
     RowId, Step, canonical_bytes, is_target_stack, secret_paths_of,
@@ -117,13 +118,12 @@ impl<'a> TargetChange<'a> {
         let has_scope =
             scope.is_some() && (new_scope.is_some() || arrival.is_none() && !record.allows_unknown);
 
-        let config = Path::of(["config"]);
-        let sent = target.current.as_ref().and_then(|object| object.sent.at(&config)?.members());
+        let sent = target.as_target().config().and_then(|config| config.members());
         let settings: BTreeMap<String, Option<Digest>> = (sent.into_iter().flatten())
             .map(|(key, value)| (key.to_string(), Some(digest(&value.comparable()))))
             .collect();
         let update = step.filter(|step| step.action == Action::Update);
-        let new_settings = match update.and_then(|step| step.after.as_ref()?.at(&config)?.members()) {
+        let new_settings = match update.and_then(|step| step.as_target().config()?.members()) {
             Some(members) => (members.into_iter())
                 .map(|(key, value)| (key.to_string(), value.comparable().as_ref().map(digest)))
                 .collect(),
@@ -257,7 +257,7 @@ impl<'a> TargetChange<'a> {
             if self.after.setting(key) == Some(earlier) {
                 continue;
             }
-            let value = sent.at(&Path::of(["config", key.as_str()]));
+            let value = sent.at(&Path::of([CONFIG, key.as_str()]));
             if value.is_some_and(|value| !secret_paths_of(&value).is_empty()) {
                 secret.insert(key.clone(), earlier);
             } else {

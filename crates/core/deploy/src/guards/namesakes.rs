@@ -12,8 +12,7 @@ use crate::locate::scopes::declared_target;
 use crate::working_directory::WorkingDirectory;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{
-    Action, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Path, Row, Step, TARGET_TYPE, TargetName,
-    WireCode,
+    Action, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Path, Row, Step, TargetName, WireCode,
 };
 use formwork_engine::{DeclaredTargets, Namesake, NamesakeKind, may_take_over};
 use formwork_rules::shell_word;
@@ -62,11 +61,8 @@ pub(super) async fn check(
     }
     // Nothing can be said about a new target whose configuration only the run knows.
     let is_unknown_target = |target: &TargetName| {
-        let creates = |step: &&Step| matches!(step.action, Action::Create | Action::Replace);
-        let mut created = plan.steps.iter().filter(creates);
         !declared.endpoints.contains_key(target)
-            && created
-                .any(|step| step.type_name.as_str() == TARGET_TYPE && step.label.as_str() == target.as_str())
+            && plan.steps.iter().any(|step| step.creates_target() && step.label.as_str() == target.as_str())
     };
     namesakes.retain(|namesake| {
         namesake.is_certain
@@ -112,10 +108,7 @@ pub(super) async fn check(
 /// The targets that a plan creates or changes, as far as their configurations are known.
 fn declared_targets(prepared: &PreparedPlan) -> DeclaredTargets {
     let mut declared = DeclaredTargets::default();
-    for step in prepared.plan.steps.iter().filter(|step| step.type_name.as_str() == TARGET_TYPE) {
-        if !matches!(step.action, Action::Create | Action::Update | Action::Replace) {
-            continue;
-        }
+    for step in prepared.plan.steps.iter().filter(|step| step.configures_target()) {
         let Some(mut endpoint) = declared_target(step, &prepared.secrets) else { continue };
         // A target that changes in place keeps its resources.
         if let (Action::Update, Some(id)) = (&step.action, step.row.existing()) {

@@ -60,10 +60,9 @@ async fn is_superseded(
 ) -> Result<bool, ControlError> {
     let GuardContext { plan, assessor, .. } = *context;
     let has_settings = stack.metadata.is_some() && assessor.conventions.shares_targets(&stack.id);
-    let changes_target =
-        |step: &Step| is_target_stack(&step.stack) && matches!(step.action, Action::Update | Action::Replace);
+    let reconfigures_shared = |step: &Step| is_target_stack(&step.stack) && step.reconfigures_target();
     let is_outdated_by_any = has_settings
-        || plan.steps.iter().any(changes_target)
+        || plan.steps.iter().any(reconfigures_shared)
         || plan.steps.iter().any(|step| step.stack == stack.id && removes(step));
     if !is_outdated_by_any && changed.is_empty() {
         return Ok(false);

@@ -16,7 +16,7 @@ use crate::import::stand_in;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Action, Catalog as _, Guard, Json, LookupRule, NativeId, Observation, Path, Plan, Row, RowId, Step,
-    StepId, TARGET_TYPE, TypeRules, WireCode, digest_of, fingerprint,
+    StepId, TypeRules, WireCode, digest_of, fingerprint,
 };
 use formwork_engine::Share;
 use formwork_engine::progress::{self, Phase};
@@ -157,12 +157,12 @@ fn watched_steps<'a>(plan: &'a Plan, redirected: &BTreeSet<&RowId>) -> BTreeMap<
     let effects = plan.steps.iter().filter(|step| step.action.has_effect() && !step.deletes_object());
     let referred: BTreeSet<_> = effects.flat_map(|step| &step.references).collect();
     let mut steps = BTreeMap::new();
-    for step in plan.steps.iter().filter(|step| step.type_name.as_str() != TARGET_TYPE) {
+    for step in plan.steps.iter().filter(|step| !step.is_target()) {
         let Some(row) = step.row.existing() else { continue };
         let is_watched = match step.action {
             Action::Update | Action::Replace | Action::Delete { .. } => {
                 // Where the provider plans, a guard covers only the declared properties.
-                plan.types.get(&step.type_name).is_some_and(|pinned| pinned.abilities.plans)
+                plan.abilities(&step.type_name).plans
                     || matches!(step.guard, Guard::Unchanged { baseline: None, .. })
                     || redirected.contains(row)
             }
@@ -231,7 +231,7 @@ fn unowned_id(context: &GuardContext<'_>, step: &Step) -> Option<NativeId> {
     }
     let catalog = &context.assessor.catalog;
     let rules = catalog.get(&step.type_name)?;
-    if rules.abilities().plans || step.type_name.as_str() == TARGET_TYPE {
+    if rules.abilities().plans || step.is_target() {
         return None;
     }
     match &step.action {

@@ -8,7 +8,7 @@ use crate::assess::assessment::Assessment;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Action, Condition, Diagnostic, DiagnosticCode, InputLeaf, Observation, Path, Plan, Row, RowId, Step,
-    TARGET_TYPE, is_target_stack,
+    is_target_stack,
 };
 use formwork_rules::Law;
 use std::collections::{BTreeMap, BTreeSet};
@@ -85,10 +85,10 @@ fn always_writes(step: &Step) -> bool {
 /// Whether a step changes a target to a configuration that may be complete only during the run. Its objects could then
 /// be read only with the old one, whose credentials may be the very thing that the plan repairs.
 pub(crate) fn is_pending_target(step: &Step) -> bool {
-    let changes =
-        step.type_name.as_str() == TARGET_TYPE && matches!(step.action, Action::Update | Action::Replace);
     let mut is_derived = false;
-    if changes && let Some(inputs) = &step.inputs {
+    if step.reconfigures_target()
+        && let Some(inputs) = &step.inputs
+    {
         inputs.for_each_leaf(&mut |_, leaf| {
             is_derived |= matches!(leaf, InputLeaf::Ref(_) | InputLeaf::Template(_) | InputLeaf::Formula(..));
         });

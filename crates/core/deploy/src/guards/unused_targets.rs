@@ -9,7 +9,7 @@ use crate::locate::places::PlaceFinding;
 use crate::locate::scopes::{declared_target, is_target_named};
 use crate::refresh::Refresh;
 use formwork_control_core::error::ControlError;
-use formwork_core_model::{Action, Diagnostic, DiagnosticCode, ErrorCode, Path, Plan, Step, TARGET_TYPE};
+use formwork_core_model::{Action, Diagnostic, DiagnosticCode, ErrorCode, Path, Plan, Step};
 use formwork_engine::Endpoint;
 use futures_util::future::join_all;
 use std::collections::BTreeMap;
@@ -63,7 +63,7 @@ fn is_unchecked_create(plan: &Plan, step: &Step) -> bool {
 /// Whether a step directly waits for a change of something other than a target.
 fn waits_for_object(plan: &Plan, step: &Step) -> bool {
     let mut earlier = step.after_steps.iter().filter_map(|id| plan.step(*id));
-    earlier.any(|earlier| earlier.action.has_effect() && earlier.type_name.as_str() != TARGET_TYPE)
+    earlier.any(|earlier| earlier.action.has_effect() && !earlier.is_target())
 }
 
 /// A target as the plan will call it, unless the plan has an object there or its configuration is not known yet.
@@ -73,12 +73,8 @@ fn unused_target(context: &GuardContext<'_>, name: &str) -> Option<Endpoint> {
     if objects.any(|object| object.target.name.as_str() == name) {
         return None;
     }
-    let changes_target = |step: &&Step| {
-        step.type_name.as_str() == TARGET_TYPE
-            && step.label.as_str() == name
-            && matches!(step.action, Action::Create | Action::Update | Action::Replace)
-    };
-    if let Some(step) = plan.steps.iter().find(changes_target) {
+    let configures_it = |step: &&Step| step.configures_target() && step.label.as_str() == name;
+    if let Some(step) = plan.steps.iter().find(configures_it) {
         return if waits_for_object(plan, step) { None } else { declared_target(step, &prepared.secrets) };
     }
     let stored = prepared.rows.iter().find(|row| is_target_named(row, name))?;

@@ -1,11 +1,12 @@
 //! Foresees the failure of the steps at a target whose plugin could not report which account or cluster it leads to.
 //! The engine sends no call to such a target, and finishes the steps at the others.
 
+use super::changed_objects::changed_targets;
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::locate::places::PlaceFinding;
 use formwork_control_core::error::ControlError;
-use formwork_core_model::{Condition, Plan, Step, TARGET_TYPE, WireCode};
+use formwork_core_model::{Condition, Plan, Step, WireCode};
 
 /// Adds a foreseen failure for the first call to each unverified target that the plan does not change.
 pub(super) async fn check(
@@ -16,7 +17,7 @@ pub(super) async fn check(
     for (target, finding) in &assessment.facts.places.found {
         let PlaceFinding::Unverified(failure) = finding else { continue };
         // A target that the plan changes may respond by then.
-        if changes_target(context.plan, target) {
+        if changed_targets(context.plan).contains(target.as_str()) {
             continue;
         }
         if let Some(step) = first_call(context.plan, target) {
@@ -31,12 +32,6 @@ pub(super) async fn check(
         assessment.refuse(RefusalKind::Foreseen, error);
     }
     Ok(())
-}
-
-fn changes_target(plan: &Plan, target: &str) -> bool {
-    plan.steps.iter().any(|step| {
-        step.type_name.as_str() == TARGET_TYPE && step.label.as_str() == target && step.action.has_effect()
-    })
 }
 
 /// The first step that certainly calls a target.

@@ -44,9 +44,7 @@ impl EarlierRows {
             if steps.iter().copied().any(edits) {
                 earlier.edited.push((*id).clone());
             }
-            let is_data = |step: &Step| {
-                plan.types.get(&step.type_name).is_some_and(|pinned| pinned.abilities.data_source)
-            };
+            let is_data = |step: &Step| plan.is_data_source(&step.type_name);
             if steps.iter().any(|step| step.action == Action::Forget && !is_data(step)) {
                 earlier.forgotten.push((*id).clone());
             }

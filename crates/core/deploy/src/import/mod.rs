@@ -12,11 +12,12 @@ use crate::effects::{Clearance, HIDDEN_RESOURCE, Purpose};
 use crate::import::import_calls::{ImportInputs, ImportResult, Instances, is_secret};
 use crate::locate::scopes::{Location, Scopes};
 use crate::stages::Importer;
-use crate::target_replacement::{changed_keys, is_target};
+use crate::target_replacement::changed_keys;
 use formwork_access::actions::{Access, object_of};
 use formwork_access::authorise;
 use formwork_access::stacks::stack_request;
 use formwork_control_core::error::ControlError;
+use formwork_core_model::target::{CONFIG, NAMESPACE};
 use formwork_core_model::{
     Catalog as _, Certainty, DeletionPolicy, Desired, Expr, ExprLeaf, Label, Matching, NativeId, Object,
     Observation, ProjectId, ResourceDesired, Row, RowId, StackId, Stored, TARGET_TYPE, TargetName, TargetRev,
@@ -76,7 +77,7 @@ impl Importer {
             }
             clearance.authorise_imports(desired, rows).await?;
             let mut targets = self.matching_shared_targets(clearance, desired).await?;
-            targets.extend(rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).cloned());
+            targets.extend(rows.iter().filter(|row| row.is_target()).cloned());
             self.host.check_host_to_import(clearance, &desired.project, &targets, &[]).await?;
             // Some plugins import objects themselves. The objects of the others are read like managed ones, further down.
             let inputs = ImportInputs { rows, targets: &targets, instances, known: &known };
@@ -224,7 +225,7 @@ impl Importer {
     ) -> Result<Vec<Row>, ControlError> {
         let stacks = desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id));
         let declared: Vec<_> =
-            stacks.flat_map(|stack| &stack.resources).filter(|resource| is_target(resource)).collect();
+            stacks.flat_map(|stack| &stack.resources).filter(|resource| resource.is_target()).collect();
         if declared.is_empty()
             || !authorise::may(clearance, &stack_request("stacks:ListStacks", &desired.project, "*"))
         {
@@ -247,7 +248,7 @@ impl Importer {
         let mut is_known = true;
         target.properties.for_each_leaf(&mut |_, leaf| is_known &= matches!(leaf, ExprLeaf::Secret(_)));
         let changed = changed_keys(&target.properties, &object.sent, &self.key);
-        is_known && !changed.iter().any(|key| key == "namespace" || key == "config")
+        is_known && !changed.iter().any(|key| key == NAMESPACE || key == CONFIG)
     }
 }
 

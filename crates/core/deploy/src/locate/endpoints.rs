@@ -3,10 +3,11 @@
 use super::scopes::is_target_named;
 use crate::conventions::StackConventions;
 use crate::target_replacement::changed_keys;
+use formwork_core_model::target::CONFIG;
 use formwork_core_model::{
     Certainty, Desired, Expr, ExprLeaf, InstanceKey, Json, Object, Operand, Path, Ref, RefTarget,
-    ResourceDesired, Row, SecretSlots, SlotId, StackId, Stored, StoredLeaf, TARGET_TYPE, TargetRev,
-    Visibility, digest_of, is_target_stack,
+    ResourceDesired, Row, SecretSlots, SlotId, StackId, Stored, StoredLeaf, TargetRev, Visibility, digest_of,
+    is_target_stack,
 };
 use formwork_engine::Endpoint;
 use formwork_planner::{Move, referred_operand, referred_value};
@@ -52,9 +53,7 @@ impl<'a> Endpoints<'a> {
             .filter(|declared| declared.id == *stack || is_target_stack(&declared.id));
         let mut resources = stacks
             .flat_map(|declared| declared.resources.iter().map(move |resource| (&declared.id, resource)));
-        resources.find(|(_, resource)| {
-            resource.type_name.as_str() == TARGET_TYPE && resource.label.as_str() == name
-        })
+        resources.find(|(_, resource)| resource.is_target() && resource.label.as_str() == name)
     }
 
     /// The target that a name will resolve to in a stack once the plan is applied.
@@ -63,7 +62,7 @@ impl<'a> Endpoints<'a> {
         let sent = stored.and_then(|row| row.current.as_ref()).map(|object| &object.sent);
         let changes = |declared: &ResourceDesired| {
             sent.is_none_or(|sent| {
-                changed_keys(&declared.properties, sent, self.key).iter().any(|key| key == "config")
+                changed_keys(&declared.properties, sent, self.key).iter().any(|key| key == CONFIG)
             })
         };
         let Some((stack, declared)) = self.declaration(stack, name).filter(|(_, declared)| changes(declared))

@@ -9,7 +9,7 @@ pub mod scopes;
 
 use crate::stages::Locator;
 use formwork_control_core::error::ControlError;
-use formwork_core_model::{Catalog as _, NativeId, ProjectId, Row, TARGET_TYPE, TypeName};
+use formwork_core_model::{Catalog as _, NativeId, ProjectId, ResourceKind, Row, TypeName};
 use formwork_engine::{ObserveRequest, Share};
 use formwork_identity::Principal;
 use formwork_store_core::OwnedObject;
@@ -29,7 +29,7 @@ impl Locator {
             actor: principal.actor.clone(),
             trace: principal.trace.clone(),
             rows,
-            targets: all.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).cloned().collect(),
+            targets: all.iter().filter(|row| row.is_target()).cloned().collect(),
             types: self.catalog.clone(),
             share,
         }
@@ -45,7 +45,7 @@ impl Locator {
 
     /// Whether a row holds the values of a data source, and has no object that could drift.
     pub fn is_data_source(&self, row: &Row) -> bool {
-        self.catalog.get(&row.type_name).is_some_and(|rules| rules.abilities().data_source)
+        self.catalog.kind_of(&row.type_name) == ResourceKind::DataSource
     }
 
     /// The rows of all stacks that are deployed to a shared target.

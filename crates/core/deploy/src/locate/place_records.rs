@@ -9,7 +9,7 @@ use super::places::{Arrival, PlaceFinding, Places, Reason, known};
 use super::scopes::is_target_named;
 use crate::stages::Locator;
 use formwork_control_core::error::ControlError;
-use formwork_core_model::{Action, Json, Plan, ProjectId, Row, RowId, Step, TARGET_TYPE};
+use formwork_core_model::{Action, Json, Plan, ProjectId, Row, RowId};
 use formwork_engine::{Ending, ScopeRecord};
 use formwork_plugin::Scope;
 use formwork_store_core::{DomainError, DomainTx, ObjectWrite, Reader, StoreError};
@@ -68,7 +68,7 @@ impl Locator {
             if arrival.is_none() && !is_released {
                 continue;
             }
-            let step = plan.steps.iter().find(|step| configures(step) && step.label.as_str() == name);
+            let step = plan.steps.iter().find(|step| step.configures_target() && step.label.as_str() == name);
             if let Some(target) = rows.iter().find(|row| is_target_named(row, name)) {
                 let before = ScopeRecord::read_for_replacement(&*self.reader, target).await?;
                 let (mut after, next) = with_arrival(before.clone(), arrival);
@@ -87,12 +87,6 @@ impl Locator {
         }
         Ok(records)
     }
-}
-
-/// Whether a step gives a target a configuration.
-fn configures(step: &Step) -> bool {
-    step.type_name.as_str() == TARGET_TYPE
-        && matches!(step.action, Action::Create | Action::Update | Action::Replace)
 }
 
 /// Applies an arrival to a record, unless the record has changed since. Also returns the new scope if that takes effect
@@ -119,7 +113,7 @@ pub async fn scope_records(reader: &dyn Reader, ending: &Ending<'_>) -> Result<V
     let mut writes = Vec::new();
     let mut seen = BTreeSet::new();
     for step in &ending.plan.steps {
-        if step.type_name.as_str() != TARGET_TYPE || step.action == Action::NoOp {
+        if !step.is_target() || step.action == Action::NoOp {
             continue;
         }
         let Some(target) = (ending.rows)(&step.row).filter(|row| seen.insert(row.id.clone())) else {

@@ -8,12 +8,11 @@ use super::endpoints::{Endpoints, NewEndpoint};
 use super::scopes::{ACTOR, is_target_named};
 use crate::observe::relocation::Relocations;
 use crate::stages::Locator;
-use crate::target_replacement::is_target;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::group::may_borrow_target;
 use formwork_core_model::{
-    Action, Catalog as _, Desired, Failure, InputLeaf, Json, Mode, Observation, Path, Plan, ProjectId, Row,
-    RowId, Segment, StackId, Step, Stored, TARGET_TYPE, TypeName, is_target_stack,
+    Action, Catalog as _, Desired, Failure, InputLeaf, Mode, Observation, Plan, ProjectId, Row, RowId,
+    Segment, StackId, Step, TypeName, is_target_stack,
 };
 use formwork_engine::progress::{self, Phase};
 use formwork_engine::{Endpoint, ScopeRecord, Share, Standing};
@@ -222,9 +221,9 @@ impl Locator {
         let mut used = BTreeSet::new();
         let mut changed = BTreeMap::new();
         for step in &plan.steps {
-            if step.type_name.as_str() != TARGET_TYPE {
+            if !step.is_target() {
                 used.insert(step.target.name.as_str());
-            } else if matches!(step.action, Action::Update | Action::Replace) {
+            } else if step.reconfigures_target() {
                 changed.insert(step.label.as_str(), step);
             }
         }
@@ -338,8 +337,7 @@ impl Locator {
     /// Whether a step may point its target at any place: it replaces the target, the target has no resources, or its
     /// address is that of an object which the plan creates.
     async fn is_released(&self, plan: &Plan, step: &Step, target: &Row) -> Result<bool, ControlError> {
-        let sent = target.current.as_ref().and_then(|object| object.sent.at(&Path::of(["namespace"])));
-        let namespace = sent.as_ref().and_then(Stored::as_plain).and_then(Json::as_str).unwrap_or_default();
+        let namespace = target.as_target().namespace().unwrap_or_default();
         let mut is_rebuilt = step.action == Action::Replace;
         if let Some(inputs) = &step.inputs {
             inputs.for_each_leaf(&mut |path, leaf| {
@@ -426,7 +424,7 @@ fn named_targets<'a>(
     let mut read = BTreeSet::new();
     for stack in &desired.stacks {
         for resource in &stack.resources {
-            if is_target(resource) {
+            if resource.is_target() {
                 named.entry(resource.label.as_str()).or_insert((&stack.id, false));
             } else if let Some(target) = &resource.target {
                 named.insert(target.as_str(), (&stack.id, true));

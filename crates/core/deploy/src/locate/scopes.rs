@@ -8,9 +8,10 @@ use crate::effects::Clearance;
 use crate::import::{is_stand_in, target_stand_in};
 use crate::stages::Locator;
 use formwork_control_core::error::ControlError;
+use formwork_core_model::target::TargetView;
 use formwork_core_model::{
-    Action, Failure, InputLeaf, Json, NativeId, Path, Plan, ProjectId, Row, RowId, SecretSlots, StackId,
-    Step, StepId, Stored, StoredLeaf, TARGET_TYPE, TargetName, TypeName, is_target_stack, target_stack,
+    Action, Failure, InputLeaf, Json, NativeId, Plan, ProjectId, Row, RowId, SecretSlots, StackId, Step,
+    StepId, Stored, StoredLeaf, TargetName, TypeName, is_target_stack, target_stack,
 };
 use formwork_engine::{Endpoint, Engine, ScopeRecord};
 use formwork_plugin::Scope;
@@ -177,15 +178,7 @@ impl<'a> Scopes<'a> {
         other: Location<'_>,
         plans: bool,
     ) -> Result<bool, ControlError> {
-        let config = |target: Option<Row>| {
-            Some(
-                target?
-                    .current?
-                    .sent
-                    .at(&Path::of(["config"]))
-                    .map_or(Json::Null, |config| config.comparable()),
-            )
-        };
+        let config = |target: Option<Row>| Some(TargetView::of(&target?.current?.sent).comparable_config());
         let configs = config(self.target(one).await?).zip(config(self.target(other).await?));
         Ok(configs.is_some_and(|(one, other)| !formwork_engine::addresses_differ(&one, &other, plans)))
     }
@@ -385,7 +378,7 @@ fn location<'a>(plan: &'a Plan, step: &'a Step) -> Location<'a> {
 
 /// Whether a row is the existing target of this name.
 pub fn is_target_named(row: &Row, name: &str) -> bool {
-    row.type_name.as_str() == TARGET_TYPE && row.label.as_str() == name && row.current.is_some()
+    row.is_target() && row.label.as_str() == name && row.current.is_some()
 }
 
 /// The scope that was last recorded for a target.

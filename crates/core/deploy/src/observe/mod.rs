@@ -11,9 +11,7 @@ use crate::locate::endpoints::{Endpoints, NewEndpoint};
 use crate::observe::relocation::Relocations;
 use crate::stages::Observer;
 use formwork_control_core::error::ControlError;
-use formwork_core_model::{
-    Catalog as _, Desired, Digest, Json, Observation, ProjectId, Row, RowId, Secret, TARGET_TYPE,
-};
+use formwork_core_model::{Catalog as _, Desired, Digest, Json, Observation, ProjectId, Row, RowId, Secret};
 use formwork_engine::{FreshPrivate, Share};
 use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
@@ -134,8 +132,7 @@ impl Observer {
             .iter()
             .flat_map(|stack| stack.resources.iter().map(|resource| (&stack.id, resource)));
         // Collected, since closures that live across an await make the future lose `Send`.
-        let targets: Vec<_> =
-            declared.filter(|(_, resource)| resource.type_name.as_str() == TARGET_TYPE).collect();
+        let targets: Vec<_> = declared.filter(|(_, resource)| resource.is_target()).collect();
         for (stack, target) in targets {
             let name = target.label.as_str();
             // A target with `fixed` paths is replaced, so its objects are read with the stored configuration, below.

@@ -12,8 +12,7 @@ use crate::stages::Observer;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json, Observation,
-    OperationKind, Path, ProjectId, ResourceDesired, Row, RowId, StackId, TARGET_TYPE, TargetName,
-    is_target_stack, same,
+    OperationKind, ProjectId, ResourceDesired, Row, RowId, StackId, TargetName, is_target_stack, same,
 };
 use formwork_engine::progress::{self, Phase};
 use formwork_engine::{Endpoint, FreshPrivate, Share, addresses_differ};
@@ -214,17 +213,13 @@ impl RelocationCheck<'_> {
             return;
         };
         let Some(before) = self.endpoints.stored(stack, old.as_str()) else { return };
-        let sent = |row: &Row, key: &str| {
-            let value = row.current.as_ref().and_then(|object| object.sent.at(&Path::of([key])));
-            value.map(|value| value.comparable()).unwrap_or_default()
-        };
-        let namespace = sent(before, "namespace");
-        let configs = [before, &after.row].map(|row| sent(row, "config"));
+        let namespace = before.as_target().namespace().unwrap_or_default();
+        let configs = [before, &after.row].map(|row| row.as_target().comparable_config());
         let keys: BTreeSet<&String> =
             configs.iter().filter_map(Json::as_object).flat_map(|config| config.keys()).collect();
         let is_address = |key: &&String| {
             !same(&configs[0][*key], &configs[1][*key])
-                && !self.observer.catalog.config_may_change(namespace.as_str().unwrap_or_default(), key)
+                && !self.observer.catalog.config_may_change(namespace, key)
         };
         let keys: Vec<String> = keys.into_iter().filter(is_address).cloned().collect();
         if !keys.is_empty() {
@@ -280,9 +275,8 @@ impl RelocationCheck<'_> {
     ) -> Result<Vec<Row>, ControlError> {
         let mut in_place = Vec::new();
         for stack in &self.endpoints.desired.stacks {
-            let is_replaced = |resource: &&ResourceDesired| {
-                resource.type_name.as_str() == TARGET_TYPE && !resource.handling.fixed.is_empty()
-            };
+            let is_replaced =
+                |resource: &&ResourceDesired| resource.is_target() && !resource.handling.fixed.is_empty();
             for declared in stack.resources.iter().filter(is_replaced) {
                 let Some(old) = self.endpoints.stored(&stack.id, declared.label.as_str()) else { continue };
                 if !checked.insert(old.id.clone()) {
@@ -407,12 +401,8 @@ impl RelocationCheck<'_> {
     /// Compares two targets whose plugin reports no scope; `None` if they have different addresses.
     fn compare_configs(&self, old: &Row, new: &NewEndpoint, rows: &[&Row]) -> Option<ScopeMatch> {
         let (NewEndpoint::Stored(new) | NewEndpoint::Declared(new)) = new else { return None };
-        let config = |row: &Row| {
-            let config = row.current.as_ref().and_then(|object| object.sent.at(&Path::of(["config"])));
-            config.map(|config| config.comparable()).unwrap_or_default()
-        };
-        let before = config(old);
-        let after = config(&new.row);
+        let before = old.as_target().comparable_config();
+        let after = new.row.as_target().comparable_config();
         let rules = |row: &&Row| self.observer.catalog.get(&row.type_name);
         let plans = rows.iter().filter_map(rules).any(|rules| rules.abilities().plans);
         // Without reads, a move could not be verified.

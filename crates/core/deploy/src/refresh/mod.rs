@@ -22,7 +22,7 @@ use crate::locate::scopes::is_target_named;
 use crate::stages::Observer;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{
-    Catalog as _, Certainty, Label, Row, RowId, RowStatus, StackId, TARGET_TYPE, group, is_target_stack,
+    Catalog as _, Certainty, Label, Row, RowId, RowStatus, StackId, group, is_target_stack,
 };
 use read_log::{PlanningBasis, ReadLog};
 use serde::{Deserialize, Serialize};
@@ -112,7 +112,7 @@ impl Observer {
         }
         deferred.rows.clear();
         opinions.trusted.clear();
-        let targets: Vec<&Row> = rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).collect();
+        let targets: Vec<&Row> = rows.iter().filter(|row| row.is_target()).collect();
         let displaced = self.displaced_rows(&targets).await?;
         let mut bases = BTreeMap::new();
         let mut known_drift = BTreeMap::new();
@@ -121,7 +121,7 @@ impl Observer {
         for row in candidates {
             let Some(object) = &row.current else { continue };
             // No provider is called for these, so they do not count as skipped.
-            if row.type_name.as_str() == TARGET_TYPE || !self.locator.can_be_read(row) {
+            if row.is_target() || !self.locator.can_be_read(row) {
                 to_read.push(row.clone());
                 continue;
             }

@@ -8,8 +8,8 @@ use crate::consult::Consultation;
 use crate::effects::each_ref;
 use crate::guards::unread::is_pending_target;
 use formwork_core_model::{
-    Action, Diagnostics, InputLeaf, Label, Mode, Path, Plan, RefTarget, Row, RowId, RowRef, Step,
-    TARGET_TYPE, TypeAbilities, TypeName, group, same,
+    Action, Diagnostics, InputLeaf, Label, Mode, Plan, RefTarget, ResourceKind, Row, RowId, RowRef, Step,
+    same,
 };
 use formwork_planner::{PlanOutput, PlanRequest, Question, matched_rows};
 use std::collections::{BTreeSet, HashMap};
@@ -37,7 +37,8 @@ impl Consultation {
         }
         let mut needs = NeededRows::new(request);
         // Until a data source has been read, all that uses it may look changed.
-        let is_lookup = |question: &Question| needs.abilities(&question.type_name).data_source;
+        let is_lookup =
+            |question: &Question| request.catalog.kind_of(&question.type_name) == ResourceKind::DataSource;
         if questions.iter().any(is_lookup) {
             questions.retain(is_lookup);
             return NextStep::Ask;
@@ -82,10 +83,6 @@ impl<'a> NeededRows<'a> {
         Self { request, by_id, rows: BTreeSet::new(), referred: BTreeSet::new() }
     }
 
-    fn abilities(&self, type_name: &TypeName) -> TypeAbilities {
-        self.request.catalog.get(type_name).map(|rules| rules.abilities()).unwrap_or_default()
-    }
-
     fn row_of(&self, step: &Step) -> Option<&'a Row> {
         self.by_id.get(step.row.existing()?).copied()
     }
@@ -99,11 +96,12 @@ impl<'a> NeededRows<'a> {
             if !self.referred.insert(id) {
                 continue;
             }
-            let abilities = self.abilities(&row.type_name);
-            if row.type_name.as_str() == TARGET_TYPE || abilities.data_source {
-                open.extend(&row.references);
-            } else if !group::is_group(&row.type_name, abilities) {
-                self.rows.insert(id);
+            match self.request.catalog.kind_of(&row.type_name) {
+                ResourceKind::Target | ResourceKind::DataSource => open.extend(&row.references),
+                ResourceKind::Group => {}
+                ResourceKind::Generator | ResourceKind::ProviderPlanned | ResourceKind::SchemaPlanned => {
+                    self.rows.insert(id);
+                }
             }
         }
     }
@@ -120,10 +118,8 @@ impl<'a> NeededRows<'a> {
 
     /// Adds the rows of the targets that get other settings, since those may change any of them.
     fn add_changed_targets(&mut self, plan: &Plan) {
-        let is_changed = |step: &&Step| {
-            step.type_name.as_str() == TARGET_TYPE
-                && self.row_of(step).is_some_and(|target| changes_settings(step, target))
-        };
+        let is_changed =
+            |step: &&Step| self.row_of(step).is_some_and(|target| changes_settings(step, target));
         let changed: BTreeSet<&str> =
             plan.steps.iter().filter(is_changed).map(|step| step.label.as_str()).collect();
         for row in self.request.rows {
@@ -178,12 +174,11 @@ fn depends_on_live_state(step: &Step, row: Option<&Row>) -> bool {
 
 /// Whether a step gives a stored target another configuration, or revives it.
 fn changes_settings(step: &Step, target: &Row) -> bool {
-    if !matches!(step.action, Action::Update | Action::Replace) {
+    if !step.reconfigures_target() {
         return false;
     }
-    let config = Path::of(["config"]);
-    let before = target.current.as_ref().and_then(|object| object.sent.at(&config));
-    let after = step.after.as_ref().and_then(|after| after.at(&config));
+    let before = target.as_target().config();
+    let after = step.as_target().config();
     let Some((before, after)) = before.zip(after) else { return true };
     let is_same = after.comparable().is_some_and(|after| same(&after, &before.comparable()));
     // A token from a data source is new in every plan, which would then always read everything.

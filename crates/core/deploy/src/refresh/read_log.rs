@@ -11,9 +11,9 @@ use formwork_control_core::records::damaged::to_replace;
 use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::group::may_borrow_target;
 use formwork_core_model::{
-    Action, Catalog as _, Json, Observation, OperationId, OperationKind, OperationStatus, Path, PinnedType,
-    Planned, Row, RowId, StackId, Step, TARGET_TYPE, Timestamp, TypeName, canonical_bytes, is_target_stack,
-    same, sha256_hex,
+    Action, Catalog as _, Json, Observation, OperationId, OperationKind, OperationStatus, PinnedType,
+    Planned, Row, RowId, StackId, Step, Timestamp, TypeName, canonical_bytes, is_target_stack, same,
+    sha256_hex,
 };
 use formwork_store_core::{ObjectWrite, Original, Reader, Record};
 use serde::{Deserialize, Serialize};
@@ -72,7 +72,7 @@ impl PlanningBasis {
 
 /// The stored configuration of a target, with its secrets masked.
 pub(super) fn stored_config(target: Option<&Row>) -> Json {
-    let config = target.and_then(|target| target.current.as_ref()?.sent.at(&Path::of(["config"])));
+    let config = target.and_then(|target| target.as_target().config());
     config.map(|config| config.masked()).unwrap_or_default()
 }
 
@@ -148,11 +148,11 @@ impl<'a> StackPlan<'a> {
         let plan = &*prepared.plan;
         let mut all = Vec::new();
         for stack in plan.stacks.iter().map(|stack| &stack.id).filter(|stack| !is_target_stack(stack)) {
-            let is_own_step = |step: &&Step| step.stack == *stack && step.type_name.as_str() != TARGET_TYPE;
+            let is_own_step = |step: &&Step| step.stack == *stack && !step.is_target();
             let is_own_row = |row: &&Row| {
                 row.stack == *stack
                     && row.current.is_some()
-                    && row.type_name.as_str() != TARGET_TYPE
+                    && !row.is_target()
                     && starter.locator.can_be_read(row)
             };
             let steps: Vec<&Step> = plan.steps.iter().filter(is_own_step).collect();
@@ -264,8 +264,7 @@ impl<'a> StackPlan<'a> {
     /// connect with them.
     fn unproven_targets(&self) -> BTreeSet<&'a str> {
         let is_unproven = |step: &&Step| {
-            step.type_name.as_str() == TARGET_TYPE
-                && matches!(step.action, Action::Update | Action::Replace)
+            step.reconfigures_target()
                 && !(self.prepared.may_connect && step.after.as_ref().is_some_and(Planned::is_known))
         };
         self.prepared.plan.steps.iter().filter(is_unproven).map(|step| step.label.as_str()).collect()
@@ -273,15 +272,12 @@ impl<'a> StackPlan<'a> {
 
     /// The configuration of a target after the plan, with its secrets masked.
     fn planned_config(&self, name: &str) -> Json {
-        let is_own_step = |step: &&Step| {
-            step.type_name.as_str() == TARGET_TYPE && step.label.as_str() == name && step.after.is_some()
-        };
+        let is_own_step =
+            |step: &&Step| step.is_target() && step.label.as_str() == name && step.after.is_some();
         if let Some(step) = self.prepared.plan.steps.iter().rfind(is_own_step) {
-            let config = step.after.as_ref().and_then(|after| after.at(&Path::of(["config"])));
-            return config.map(|config| config.masked()).unwrap_or_default();
+            return step.as_target().config().map(|config| config.masked()).unwrap_or_default();
         }
-        let targets: Vec<&Row> =
-            self.prepared.rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).collect();
+        let targets: Vec<&Row> = self.prepared.rows.iter().filter(|row| row.is_target()).collect();
         stored_config(target_of(&targets, self.stack, name))
     }
 

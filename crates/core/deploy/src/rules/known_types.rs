@@ -4,7 +4,7 @@
 use formwork_control_core::services::rule_engine::BuiltInType;
 use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::{
-    Catalog as _, Kind, PropertySchema, Schema, Suggest, TARGET_TYPE, TypeName, TypeRules,
+    Catalog as _, Kind, PropertySchema, ResourceKind, Schema, Suggest, TypeName, TypeRules,
 };
 use formwork_rules::Wildcards;
 use std::collections::BTreeMap;
@@ -121,13 +121,12 @@ impl<'a> KnownTypes<'a> {
         if rules.unavailable().is_some() && schema.properties.is_empty() {
             return None;
         }
-        let nesting = if schema.type_name.as_str() == TARGET_TYPE || self.catalog.is_group(&schema.type_name)
-        {
-            Nesting::Settings
-        } else if rules.abilities().plans {
-            Nesting::PartlyListed
-        } else {
-            Nesting::Listed
+        let nesting = match self.catalog.kind_of(&schema.type_name) {
+            ResourceKind::Target | ResourceKind::Group => Nesting::Settings,
+            ResourceKind::ProviderPlanned => Nesting::PartlyListed,
+            ResourceKind::Generator | ResourceKind::DataSource | ResourceKind::SchemaPlanned => {
+                Nesting::Listed
+            }
         };
         let mut outputs = rules.provider_outputs();
         outputs.retain(|name| schema.property(name).is_none());

@@ -6,8 +6,8 @@ use crate::describe::attributes::mask_derived;
 use crate::describe::details::provider::{planned, put, with_provider_values};
 use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::{
-    Action, Catalog as _, Json, Object, Observation, Patch, Path, Plan, Planned, Row, RowId, Segment, Step,
-    StepId, Stored, TARGET_TYPE, Tree, mask,
+    Action, Catalog as _, Json, Object, Observation, Patch, Path, Plan, Planned, ResourceKind, Row, RowId,
+    Segment, Step, StepId, Stored, Tree, mask,
 };
 use indexmap::IndexMap;
 use std::collections::HashMap;
@@ -48,8 +48,7 @@ impl<'a> Sides<'a> {
         let Some(recorded) = step.before.as_ref().or(sent).and_then(planned) else {
             return Properties::unknown();
         };
-        let is_target = step.type_name.as_str() == TARGET_TYPE;
-        let pinned = if is_target { None } else { self.plan.types.get(&step.type_name) };
+        let pinned = if step.is_target() { None } else { self.plan.types.get(&step.type_name) };
         let (Some(pinned), Some(recorded)) = (pinned, recorded.members()) else { return recorded.into() };
         let mut members = members_of(self.last_response(step).and_then(planned).as_ref());
         for (name, value) in recorded {
@@ -74,8 +73,7 @@ impl<'a> Sides<'a> {
         let step =
             next.filter(|next| is_import && next.row == step.row && next.after.is_some()).unwrap_or(step);
         let declared = step.after.as_ref()?;
-        let is_planned = self.plan.types.get(&step.type_name).is_some_and(|pinned| pinned.abilities.plans);
-        let provided = if is_planned && !self.plan.is_group(&step.type_name) {
+        let provided = if self.plan.kind_of(&step.type_name) == ResourceKind::ProviderPlanned {
             self.planned_object(step, declared, before)
         } else {
             None

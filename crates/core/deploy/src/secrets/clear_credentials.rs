@@ -4,12 +4,13 @@
 //! masks them.
 
 use formwork_control_core::types::catalog::TypeCatalog;
-use formwork_core_model::{Expr, Json, Object, Path, TARGET_TYPE, mask};
+use formwork_core_model::target::is_target;
+use formwork_core_model::{Expr, Json, Object, Path, mask};
 
 /// The paths of an object's credentials that are in the clear. The platform never returns a credential, so one in its
 /// response is from an earlier release.
 pub fn paths(object: &Object, catalog: &TypeCatalog) -> Vec<Path> {
-    if catalog.is_outside(&object.type_name) || object.type_name.as_str() == TARGET_TYPE {
+    if catalog.is_outside(&object.type_name) || is_target(&object.type_name) {
         return Vec::new();
     }
     let Some(rules) = formwork_core_model::Catalog::get(catalog, &object.type_name) else {

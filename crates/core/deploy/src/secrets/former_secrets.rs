@@ -94,7 +94,7 @@ pub fn delete_all(tx: &mut dyn DomainTx, project: &ProjectId) -> Result<(), Doma
 /// The writes for the objects that a plan may give up. They begin its operation, so no discovery comes before them.
 pub(crate) fn writes(plan: &Plan, rows: &[Row], hints: &PluginHints) -> Vec<ObjectWrite> {
     let leaving = plan.steps.iter().filter(|step| match step.action {
-        Action::Forget => plan.types.get(&step.type_name).is_none_or(|pinned| !pinned.abilities.data_source),
+        Action::Forget => !plan.is_data_source(&step.type_name),
         Action::Cleanup { .. } | Action::Delete { .. } => step.deletion_policy != DeletionPolicy::Delete,
         _ => false,
     });

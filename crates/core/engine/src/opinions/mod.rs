@@ -14,8 +14,8 @@ use crate::secrets::inject::without_secrets;
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::{SecretPlaces, secret_places};
 use formwork_core_model::{
-    ActorId, Catalog, Desired, Failure, INPUT_DEPTH, Json, Path, ProjectId, Row, Secret, Segment, StepHooks,
-    TargetName, WireCode, depth, group,
+    ActorId, Catalog, Desired, Failure, INPUT_DEPTH, Json, Path, ProjectId, ResourceKind, Row, Secret,
+    Segment, StepHooks, TargetName, WireCode, depth, group,
 };
 use formwork_planner::{GroupReads, Opinion, ProviderChange, Question, QuestionKey, SecretOutputs, data_id};
 use formwork_plugin::{CallContext, DataRequest, PlanChangeRequest, PropertyChange, PropertyProblem};
@@ -114,7 +114,8 @@ impl Observer {
         };
         let client = self.client(&*plugin, &target.name, context, resolver.timeout(type_name), Share::Whole);
         let plugin = &*plugin;
-        if plugin.abilities(type_name).data_source {
+        let kind = ResourceKind::of(type_name, plugin.abilities(type_name));
+        if kind == ResourceKind::DataSource {
             let mut request = DataRequest::new(type_name.clone(), config.for_plugin(plugin), opened.value);
             request.secret_paths = opened.secret_paths;
             let ask = |context: CallContext| {
@@ -149,7 +150,7 @@ impl Observer {
         request.unknown_paths = opened.unknown_paths;
         request.secret_paths = opened.secret_paths;
         request.pending_dependencies = question.pending_dependencies;
-        let is_group = group::is_group(type_name, plugin.abilities(type_name));
+        let is_group = kind == ResourceKind::Group;
         if is_group {
             let shown = resolver.request.fresh.shown_reads(question.key);
             send_reads(&mut request.target_config, shown.as_ref().map(|reads| &reads.0));
@@ -170,7 +171,7 @@ impl Observer {
         let answer = answer.map_err(|error| query_failure(&error, &redactor))?;
         let mut changes = answer.changes;
         if !is_group && question.object.is_none() {
-            keep_informative_changes(&mut changes, question, plugin.abilities(type_name).plans);
+            keep_informative_changes(&mut changes, question, kind == ResourceKind::ProviderPlanned);
         }
         // A group's plugin returns its reads and its secret outputs as changes with reserved names.
         let mut take = |name| if is_group { take_secret(&mut changes, name) } else { None };

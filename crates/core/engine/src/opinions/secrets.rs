@@ -12,7 +12,7 @@ use crate::slots::open_row_slots;
 use crate::targets::{Config, TargetLocation, target_row};
 use formwork_core_model::{
     Digest, Failure, Formula, Json, NativeId, Operand, Path, PlannedLeaf, Row, RowId, Secret, SecretSlots,
-    SlotId, StackId, TARGET_TYPE, TargetName, TargetRev, Tree, TypeName, WireCode, as_text,
+    SlotId, StackId, TargetName, TargetRev, Tree, TypeName, WireCode, as_text,
 };
 use formwork_engine_core::select;
 use formwork_planner::{Lender, Piece, QuestionTarget, QuestionValue};
@@ -68,7 +68,7 @@ pub(super) struct SecretResolver<'a> {
 impl<'a> SecretResolver<'a> {
     pub(super) fn new(observer: &'a Observer, request: AskRequest<'a>) -> Self {
         let rows = request.rows.iter().map(|row| (&row.id, row)).collect();
-        let targets = request.rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).collect();
+        let targets = request.rows.iter().filter(|row| row.is_target()).collect();
         Self { observer, request, rows, targets, configs: OnceMap::new(), lent: OnceMap::new() }
     }
 

@@ -114,7 +114,7 @@ impl OwnerSearch {
         let deleting =
             plan.steps.iter().filter(|step| step.deletes_object() || step.undo == Undo::DeleteCreated);
         let mut indexed: BTreeSet<TypeName> = deleting.map(|step| step.type_name.clone()).collect();
-        indexed.retain(|name| plan.types.get(name).is_some_and(|pinned| pinned.abilities.plans));
+        indexed.retain(|name| plan.abilities(name).plans);
         let created = plan.steps.iter().filter(|step| may_take_over(&plan, step)).map(|step| &step.type_name);
         let named = indexed.iter().filter(|type_name| !plan.is_group(type_name)).chain(created);
         let namespaces = named.map(|type_name| namespace_of(type_name).to_owned()).collect();

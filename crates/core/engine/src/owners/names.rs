@@ -8,8 +8,8 @@
 use super::places::config;
 use super::{ObjectToDelete, OwnerSearch};
 use formwork_core_model::{
-    Json, Object, Path, PinnedType, Planned, PlannedLeaf, Row, RowId, Schema, StackId, Stored, StoredLeaf,
-    TargetName, Tree, TypeAbilities, TypeCapabilities, TypeName, TypeRules, canonical, same,
+    Json, Object, Path, PinnedType, Planned, PlannedLeaf, ResourceKind, Row, RowId, Schema, StackId, Stored,
+    StoredLeaf, TargetName, Tree, TypeAbilities, TypeCapabilities, TypeName, TypeRules, canonical, same,
 };
 use formwork_engine_core::namespace_of;
 use formwork_planner::{ObjectName, with_plain_path};
@@ -169,7 +169,7 @@ impl OwnerSearch {
     /// second have one id, and are two objects.
     pub(super) async fn is_unshared(&self, deleted: &ObjectToDelete<'_>) -> bool {
         let object = deleted.held.object;
-        if !deleted.pinned.abilities.plans || self.plan.is_group(&object.type_name) {
+        if deleted.pinned.kind() != ResourceKind::ProviderPlanned {
             return false;
         }
         let subject =

@@ -19,7 +19,7 @@ use crate::calls::answer::CallNotMade;
 use crate::run::driver::StartMode;
 use formwork_core_model::{
     Action, Condition, DeletionPolicy, ErrorCode, Failure, Json, Label, Object, Observation, Plan, Planned,
-    Row, RowId, StackId, Step, StepId, TARGET_TYPE, TargetName, WireCode, same,
+    ResourceKind, Row, RowId, StackId, Step, StepId, TargetName, WireCode, same,
 };
 use formwork_engine_core::{Answer, Call, CallKind, OtherOwner, may_be_shared, namespace_of};
 use formwork_rules::is_place_key;
@@ -89,7 +89,7 @@ impl PlannedChanges {
         let mut changes = Self::default();
         for step in &plan.steps {
             let creates = matches!(step.action, Action::Create | Action::Replace);
-            if creates && step.type_name.as_str() == TARGET_TYPE {
+            if step.creates_target() {
                 changes.new_targets.insert(step.label.as_str().into());
             }
             let Some(row) = step.row.existing() else { continue };
@@ -152,8 +152,7 @@ pub fn may_take_over(plan: &Plan, step: &Step) -> bool {
         && plan
             .types
             .get(&step.type_name)
-            .is_some_and(|pinned| pinned.abilities.plans && may_be_shared(pinned))
-        && !plan.is_group(&step.type_name)
+            .is_some_and(|pinned| pinned.kind() == ResourceKind::ProviderPlanned && may_be_shared(pinned))
 }
 
 impl OwnerSearch {

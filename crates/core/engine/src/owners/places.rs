@@ -88,7 +88,7 @@ impl OwnerSearch {
         // apply, another address may as well be another spelling.
         let is_independent = self.plan.kind == OperationKind::Delete
             || self.plan.stacks.iter().all(|stack| stack.id != other.row.stack);
-        let plans = self.plan.types.get(&own.object.type_name).is_some_and(|pinned| pinned.abilities.plans);
+        let plans = self.plan.abilities(&own.object.type_name).plans;
         Ok(if is_independent && addresses_differ(&here, &there, plans) {
             PlaceRelation::Apart
         } else {
@@ -290,8 +290,7 @@ fn compare_place_keys(own: &Json, config: &Json, other: &Object) -> NamedPlace {
 
 /// A target's configuration, with its secrets as digests.
 pub(super) fn config(target: &Row) -> Json {
-    let config = target.current.as_ref().and_then(|object| object.sent.at(&Path::of(["config"])));
-    config.map(|config| config.comparable()).unwrap_or_default()
+    target.as_target().comparable_config()
 }
 
 /// Whether two configurations set an address to different values. Of a provider that plans, most keys are only settings.

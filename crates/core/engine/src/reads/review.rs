@@ -9,7 +9,7 @@ use crate::secrets::redact::OperationRedactor;
 use crate::targets::Config;
 use formwork_core_model::{
     Action, ActorId, Condition, DeletionPolicy, InputLeaf, Inputs, Json, Object, Observation, Plan, Planned,
-    Row, RowId, Secret, SecretSlots, Step, StepId, Stored, TARGET_TYPE, TargetName, Tree, TypeName,
+    Row, RowId, Secret, SecretSlots, Step, StepId, Stored, TargetName, Tree, TypeName,
 };
 use formwork_planner::IgnoredChanges;
 use formwork_plugin::{CallContext, ChangeKind, Review, ReviewRequest};
@@ -137,8 +137,7 @@ impl Observer {
         let sample =
             |change: &ReviewedChange<'_>| Row { current: Some(change.object.clone()), ..change.row.clone() };
         let samples: Vec<Row> = samples.into_values().map(sample).collect();
-        let targets: Vec<Row> =
-            request.rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).cloned().collect();
+        let targets: Vec<Row> = request.rows.iter().filter(|row| row.is_target()).cloned().collect();
         let providers = self.providers(&request.plan.project, request.actor);
         let configs = self.configs(&providers, &samples, &targets, &SecretSlots::new()).await;
         let declarations = changes.iter().filter_map(|change| change.step.after.as_ref());

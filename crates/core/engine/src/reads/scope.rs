@@ -8,7 +8,8 @@ use crate::concurrency::Requester;
 use crate::progress::{self, Phase};
 use crate::reads::observe::Observer;
 use crate::targets::{Config, TargetLocation};
-use formwork_core_model::{ActorId, Failure, Json, Path, ProjectId, Row, SecretSlots, Stored};
+use formwork_core_model::target::TargetView;
+use formwork_core_model::{ActorId, Failure, ProjectId, Row, SecretSlots, Stored};
 use formwork_plugin::{CallContext, ResourcePlugin, Scope, ScopeRequest};
 use std::sync::Arc;
 
@@ -66,8 +67,7 @@ impl Observer {
 
 /// The plugin of a target with these properties.
 pub(crate) fn plugin_of(registry: &Registry, target: &Stored) -> Option<Arc<dyn ResourcePlugin>> {
-    let Stored::Plain(Json::String(namespace)) = target.at(&Path::of(["namespace"]))? else { return None };
-    registry.plugin_of_namespace(&namespace)
+    registry.plugin_of_namespace(TargetView::of(target).namespace()?)
 }
 
 /// Sends a scope request to a plugin.

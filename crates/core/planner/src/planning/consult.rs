@@ -18,7 +18,7 @@ use crate::opinion::{
 use formwork_core_model::{
     Action, Certainty, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, ExprLeaf, Json, NativeId,
     Ownership, Patch, PatchOp, Path, Planned, PlannedLeaf, RefPath, Row, RowRef, Segment, StackId, StepHooks,
-    Stored, StoredLeaf, TARGET_TYPE, TargetName, TypeName, omitted_secrets, same,
+    Stored, StoredLeaf, TargetName, TypeName, omitted_secrets, same,
 };
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::sync::Arc;
@@ -232,7 +232,7 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         let declared = bag.to_planned();
         // A secret that another object holds is known only by a mark, which may stay the same when the secret changes.
         let may_have_changed = |on: &u32| {
-            self.world.node(*on).resource.type_name.as_str() != TARGET_TYPE
+            !self.world.node(*on).resource.is_target()
                 && self.planned_outcomes[*on as usize].is_some_and(|outcome| {
                     let step = &self.steps[outcome.step.index()];
                     step.action.has_effect() || step.has_inputs()

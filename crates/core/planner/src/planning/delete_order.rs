@@ -8,7 +8,7 @@ use super::cleanup::{CLEANUPS, deposed_id};
 use super::draft::{CleanupDraft, PlanDraft};
 use super::edges::reached_through;
 use crate::graph::{Csr, components, narrow};
-use formwork_core_model::{Json, OperationKind, Row, StackId, StepId, Stored, TARGET_TYPE, TargetRev};
+use formwork_core_model::{Json, OperationKind, Row, StackId, StepId, Stored, TargetRev};
 use rustc_hash::FxHashMap;
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
@@ -202,7 +202,7 @@ fn order_by_targets(removals: &[Removal], rows: &[Row], before: &mut [Vec<usize>
     let mut targets: FxHashMap<(&StackId, &str), usize> = FxHashMap::default();
     for (at, one) in removals.iter().enumerate() {
         if let Removal::Row(row) = one
-            && rows[*row].type_name.as_str() == TARGET_TYPE
+            && rows[*row].is_target()
         {
             targets.insert((&rows[*row].stack, rows[*row].label.as_str()), at);
         }

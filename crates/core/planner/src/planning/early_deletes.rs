@@ -15,7 +15,7 @@ use super::request_index::RequestIndex;
 use crate::graph::Acyclic;
 use formwork_core_model::{
     Action, BaseRow, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, Path, Row, RowId,
-    RowRef, Step, StepId, TARGET_TYPE,
+    RowRef, Step, StepId,
 };
 use rustc_hash::FxHashMap;
 use std::collections::{BTreeMap, BTreeSet};
@@ -110,7 +110,7 @@ impl Waits<'_, '_> {
 
     /// The reason for a wait that the draft already has.
     fn drafted(&self, step: &Step, on: &Step) -> WaitReason {
-        let is_on_its_target = on.type_name.as_str() == TARGET_TYPE && on.action != Action::Replace;
+        let is_on_its_target = on.is_target() && on.action != Action::Replace;
         if on.row == step.row || on.action == Action::Resolve {
             WaitReason::Needs
         } else if is_late(step) {
@@ -176,7 +176,7 @@ impl Waits<'_, '_> {
 
     /// The reason that matches how tightly `referrer`'s object is bound to `named`'s.
     fn bond(&self, referrer: &Step, named: &Step) -> WaitReason {
-        if named.type_name.as_str() == TARGET_TYPE {
+        if named.is_target() {
             return WaitReason::Contains;
         }
         let current = if is_leftover(referrer) {

@@ -8,7 +8,7 @@ use crate::change::{DeclaredProperties, Member};
 use crate::secrecy::Secrecy;
 use formwork_core_model::{
     Diagnostic, DiagnosticCode, ExprLeaf, Part, Path, Planned, PlannedLeaf, Ref, RefPath, Segment, Stored,
-    TARGET_TYPE, Tree, Visibility,
+    Tree, Visibility,
 };
 use std::collections::BTreeSet;
 
@@ -67,7 +67,7 @@ impl<'a> PlanDraft<'_, 'a> {
         bag: &DeclaredProperties<'_>,
     ) {
         let resource = case.resource();
-        if resource.type_name.as_str() != TARGET_TYPE {
+        if !resource.is_target() {
             return;
         }
         resource.properties.for_each_leaf(&mut |path, leaf| {

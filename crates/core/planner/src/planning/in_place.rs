@@ -9,7 +9,7 @@ use super::draft::PlanDraft;
 use crate::change::hint;
 use formwork_core_model::{
     Action, Diagnostic, DiagnosticCode, ImmutableRule, Json, LookupRule, Object, PatchOp, Path, Plan,
-    Planned, Replacement, Schema, Segment, Step, Stored, TARGET_TYPE, TypeCapabilities, as_text,
+    Planned, Replacement, Schema, Segment, Step, Stored, TypeCapabilities, as_text,
 };
 
 /// The properties whose update renames an object. Most types have none.
@@ -61,7 +61,7 @@ impl PlanDraft<'_, '_> {
         patch: &[PatchOp],
     ) {
         let resource = case.resource();
-        let is_of_platform = resource.target.is_none() && resource.type_name.as_str() != TARGET_TYPE;
+        let is_of_platform = resource.target.is_none() && !resource.is_target();
         for operation in patch.iter().filter(|operation| operation.immutable) {
             let text = message
                 .replace("{field}", &operation.path.to_string())

@@ -19,7 +19,7 @@ use crate::object_name::unique_paths;
 use crate::{Move, ObjectName, PlanRequest};
 use formwork_core_model::{
     Diagnostics, Expr, ExprLeaf, Json, LookupRule, Matching, Operand, Part, Path, Ref, Row, StackKey, Stored,
-    TARGET_TYPE, TargetName, TypeName, TypeRules, same,
+    TargetName, TypeName, TypeRules, same,
 };
 use rustc_hash::FxHashMap;
 
@@ -187,7 +187,7 @@ impl<'a> RequestIndex<'a> {
         !node.row.is_some_and(|row| self.request.rows[row].is_live())
             && self.stack(node.stack).matching != Matching::Label
             && node.resource.handling.follows.is_none()
-            && node.resource.type_name.as_str() != TARGET_TYPE
+            && !node.resource.is_target()
     }
 
     /// Gives a row to a declaration, in place of any that it had. Returns `false` if `row` is `None`.

@@ -6,7 +6,7 @@ use super::draft::{NativeIdEffect, PlanDraft};
 use super::request_index::{Referent, RequestIndex};
 use formwork_core_model::{
     Action, BaseRow, Diagnostic, DiagnosticCode, ErrorCode, Patch, PlannedStack, Row, RowRef, StackKey, Step,
-    TARGET_TYPE, TargetName, TargetRev,
+    TargetName, TargetRev,
 };
 use indexmap::IndexMap;
 
@@ -79,9 +79,8 @@ impl PlanDraft<'_, '_> {
                 "{change} (`{keys}`). Its plugin reports the same place, so nothing is created at the new address or deleted at the old one"
             );
             let mut declared = world.nodes.iter().map(|node| node.resource);
-            let target = declared.find(|resource| {
-                resource.type_name.as_str() == TARGET_TYPE && resource.label.as_str() == new.as_str()
-            });
+            let target =
+                declared.find(|resource| resource.is_target() && resource.label.as_str() == new.as_str());
             let path = target.map(|resource| resource.path.clone()).unwrap_or_default();
             let place = target.and_then(|resource| world.request.desired.source_map.place(&resource.path));
             let settings = world.request.hints.clone_settings();
@@ -110,8 +109,7 @@ impl PlanDraft<'_, '_> {
             return references.cloned().map(RowRef::Existing).collect();
         };
         let is_old = |other: &Row| {
-            other.type_name.as_str() == TARGET_TYPE
-                && row.target().is_some_and(|old| old.as_str() == other.label.as_str())
+            other.is_target() && row.target().is_some_and(|old| old.as_str() == other.label.as_str())
         };
         let kept = references
             .filter(|id| !world.row_index.get(id).is_some_and(|at| is_old(&world.request.rows[*at])));

@@ -2,7 +2,7 @@
 
 use super::Formations;
 use formwork_control_core::error::ControlError;
-use formwork_core_model::{Row, StackId, TARGET_TYPE};
+use formwork_core_model::{Row, StackId};
 use formwork_deploy::effects::Purpose;
 use formwork_deploy::secrets::former_secrets;
 use formwork_engine::{DiscoverRequest, Discoveries};
@@ -50,9 +50,7 @@ impl Formations {
             }
             former_secrets::add_managed(&mut secret_paths, &rows, self.catalog.hints());
             let mut all = Discoveries::default();
-            for target in
-                rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE && row.current.is_some())
-            {
+            for target in rows.iter().filter(|row| row.is_target() && row.current.is_some()) {
                 let request = DiscoverRequest {
                     project: record.project.clone(),
                     actor: p.actor.clone(),

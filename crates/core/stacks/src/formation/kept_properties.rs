@@ -3,9 +3,10 @@
 
 use super::dropped_properties::EarlierDeclarations;
 use formwork_control_core::types::catalog::TypeCatalog;
+use formwork_core_model::target::is_target;
 use formwork_core_model::{
     Action, Catalog as _, Condition, Desired, Diagnostic, DiagnosticCode, ExprLeaf, Path, Plan, Row, Segment,
-    TARGET_TYPE, TypeRules,
+    TypeRules,
 };
 use formwork_deploy::omitted::{cleared_value, has_value, ignores_all_of};
 use std::collections::BTreeSet;
@@ -14,9 +15,7 @@ use std::sync::Arc;
 /// The rules of a row's type, if it is the platform's or a custom one. Those keep the properties that a template omits.
 pub(super) fn rules_if_keeping(row: &Row, catalog: &TypeCatalog) -> Option<Arc<dyn TypeRules>> {
     let type_name = &row.current.as_ref()?.type_name;
-    catalog
-        .get(type_name)
-        .filter(|rules| rules.target_namespace().is_none() && type_name.as_str() != TARGET_TYPE)
+    catalog.get(type_name).filter(|rules| rules.target_namespace().is_none() && !is_target(type_name))
 }
 
 /// One warning for each property that the template has stopped declaring, and whose object keeps its value.

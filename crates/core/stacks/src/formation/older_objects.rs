@@ -6,7 +6,7 @@ use formwork_control_core::error::ControlError;
 use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::{
     Action, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode, Object, Path, Plan, Row, RowId,
-    Step, TARGET_TYPE,
+    Step,
 };
 use formwork_deploy::history::{EarlierRows, HistorySubject, read_entry};
 use formwork_deploy::takeover::{TAKEN_OVER, Takeover};
@@ -28,7 +28,7 @@ pub(super) async fn check_none_deleted(
 ) -> Result<(), ControlError> {
     let removals = plan.steps.iter().filter(|step| step.action == Action::Delete { replacing: false });
     // A template's targets say nothing about the age of their objects.
-    let removals = removals.filter(|step| step.type_name.as_str() != TARGET_TYPE);
+    let removals = removals.filter(|step| !step.is_target());
     // The revision lacks these rows, so they were added after it.
     let new_rows: BTreeSet<RowId> = removals.filter_map(|step| step.row.existing().cloned()).collect();
     let mut refusals = Vec::new();

@@ -5,11 +5,12 @@ use super::plan::{FormationPlanInput, ObservePolicy};
 use super::{Formations, Templates};
 use formwork_control_core::error::ControlError;
 use formwork_control_core::types::target_config::{TargetConfig, misconfigured};
+use formwork_core_model::target::{TargetView, config_path};
 use formwork_core_model::{
-    Catalog as _, Desired, Diagnostics, Expr, Json, Observation, Path, Plan, ResourceDesired, Row, RowId,
+    Catalog as _, Desired, Diagnostics, Observation, Plan, ResourceDesired, Row, RowId,
 };
 use formwork_deploy::observe::relocation::{RelocationReads, Relocations};
-use formwork_deploy::target_replacement::{cannot_move, changed_keys, is_target, last_key, leaving};
+use formwork_deploy::target_replacement::{cannot_move, changed_keys, last_key, leaving};
 use formwork_formation::Template;
 use formwork_planner::KnownStacks;
 use std::collections::BTreeMap;
@@ -22,17 +23,12 @@ impl Templates {
         resources: impl Iterator<Item = &'d ResourceDesired>,
     ) -> Diagnostics {
         let mut found = Diagnostics::default();
-        for target in resources.filter(|resource| is_target(resource)) {
-            let namespace = target.properties.at(&Path::of(["namespace"]));
-            let (Some(Expr::Plain(Json::String(namespace))), Some(config)) =
-                (namespace, target.properties.at(&config_path()))
-            else {
-                continue;
-            };
+        for target in resources.filter(|resource| resource.is_target()) {
+            let Some(namespace) = target.as_target().namespace() else { continue };
+            let Some(config) = target.as_target().config() else { continue };
             let path = target.properties_path.join(&config_path());
-            let declared =
-                TargetConfig { label: target.label.as_str(), namespace: &namespace, config: &config, path };
-            found.extend(misconfigured(&declared, &self.catalog.configs(&namespace)));
+            let declared = TargetConfig { label: target.label.as_str(), namespace, config: &config, path };
+            found.extend(misconfigured(&declared, &self.catalog.configs(namespace)));
         }
         found.locate(|diagnostic| desired.source_map.place(&diagnostic.path));
         found
@@ -45,16 +41,16 @@ impl Formations {
     pub(super) fn check_target_configs(&self, desired: &Desired, rows: &[Row]) -> Result<(), ControlError> {
         let is_proven = |target: &ResourceDesired| {
             let row = rows.iter().find(|row| row.label == target.label && row.type_name == target.type_name);
-            let before = row.and_then(|row| row.current.as_ref()?.sent.at(&config_path()));
+            let before = row.and_then(|row| row.as_target().config());
             let mut objects = rows.iter().filter_map(|row| row.current.as_ref());
-            (target.properties.at(&config_path()).zip(before))
+            (target.as_target().config().zip(before))
                 .is_some_and(|(config, before)| changed_keys(&config, &before, &self.key).is_empty())
                 && objects.any(|object| object.target.name.as_str() == target.label.as_str())
         };
         let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
         let found = self.templates.misconfigured_targets(
             desired,
-            resources.filter(|resource| is_target(resource) && !is_proven(resource)),
+            resources.filter(|resource| resource.is_target() && !is_proven(resource)),
         );
         if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
     }
@@ -66,18 +62,15 @@ impl Formations {
             .stacks
             .iter_mut()
             .flat_map(|stack| &mut stack.resources)
-            .filter(|resource| is_target(resource))
+            .filter(|resource| resource.is_target())
         {
             let row = rows.iter().find(|row| row.label == target.label && row.type_name == target.type_name);
             let Some(object) = row.and_then(|row| row.current.as_ref()) else { continue };
-            let Some(config) = target.properties.at(&config_path()) else { continue };
-            let Some(Expr::Plain(Json::String(namespace))) = target.properties.at(&Path::of(["namespace"]))
-            else {
-                continue;
-            };
-            let before = object.sent.at(&config_path()).unwrap_or_default();
+            let Some(config) = target.as_target().config() else { continue };
+            let Some(namespace) = target.as_target().namespace() else { continue };
+            let before = TargetView::of(&object.sent).config().unwrap_or_default();
             let mut changed = changed_keys(&config, &before, &self.key);
-            changed.retain(|key| !self.catalog.config_may_change(&namespace, key));
+            changed.retain(|key| !self.catalog.config_may_change(namespace, key));
             target.handling.fixed = changed.into_iter().map(|key| config_path().key(key)).collect();
         }
     }
@@ -140,7 +133,7 @@ impl Formations {
         let leaving = leaving(plan);
         let mut found = Diagnostics::default();
         for target in desired.stacks.iter().flat_map(|stack| &stack.resources) {
-            if target.handling.fixed.is_empty() || !is_target(target) {
+            if target.handling.fixed.is_empty() || !target.is_target() {
                 continue;
             }
             let blockers = rows.iter().filter_map(|row| {
@@ -164,8 +157,4 @@ impl Formations {
         }
         if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
     }
-}
-
-fn config_path() -> Path {
-    Path::of(["config"])
 }

@@ -17,9 +17,10 @@ use formwork_control_core::query::{Query, RESOURCES, SearchableRow};
 use formwork_control_core::services::{Services, blocking};
 use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::generator::{GENERATION, is_generator, texts_slot};
+use formwork_core_model::target::TargetView;
 use formwork_core_model::{
-    Catalog as _, DeletionPolicy, InstanceKey, Json, Lifecycle, Path, ProjectId, Row, Stored, TargetName,
-    WireCode, name_problem, target_stack,
+    Catalog as _, DeletionPolicy, InstanceKey, Json, Lifecycle, ProjectId, Row, Stored, TargetName, WireCode,
+    name_problem, target_stack,
 };
 use formwork_deploy::locate::scopes::{ScopeSource, Scopes};
 use formwork_deploy::stages::Pipeline;
@@ -337,16 +338,15 @@ impl Extractor {
             if !used.contains(&label) {
                 continue;
             }
-            let at = |key| object.sent.at(&Path::of([key])).unwrap_or_default();
-            let namespace: Arc<str> = text(&at("namespace")).into();
+            let target = TargetView::of(&object.sent);
             let declared = self.stacks.properties_of(project, &row, &mut Rows::new()).await?;
             input.configs.extend(of_row(&row));
             input.targets.push(FoundTarget {
                 label,
-                namespace,
-                config: declared.at(&Path::of(["config"])).unwrap_or_default(),
-                discoverable: at("discoverable") != Stored::Plain(Json::Bool(false)),
-                reaping: Some(at("reaping").masked()).filter(|reaping| !reaping.is_null()),
+                namespace: target.namespace().unwrap_or_default().into(),
+                config: TargetView::of(&declared).config().unwrap_or_default(),
+                discoverable: target.is_discoverable(),
+                reaping: target.reaping().as_ref().map(Stored::masked).filter(|reaping| !reaping.is_null()),
             });
         }
         Ok(())
@@ -407,12 +407,5 @@ fn output_left_out(stack: &str, name: &str) -> Report {
         loss: Loss::PropertyLeftOut,
         message: "it is secret, or refers to a resource that does not exist or that you may not list"
             .to_owned(),
-    }
-}
-
-fn text(value: &Stored) -> String {
-    match value {
-        Stored::Plain(Json::String(text)) => text.clone(),
-        _ => String::new(),
     }
 }

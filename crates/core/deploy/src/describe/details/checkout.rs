@@ -4,10 +4,9 @@
 //! colleague or of CI would ever be empty. Objects that differ between checkouts still have changes of their own.
 
 use super::ChangeDetails;
-use formwork_core_model::{Json, Planned, Step, Stored, TARGET_TYPE};
+use formwork_core_model::target::CONFIG;
+use formwork_core_model::{Json, Planned, Step, Stored};
 
-/// The property of a target that has its configuration.
-const CONFIG: &str = "config";
 /// Formwork's own key in that configuration.
 const WORKING_DIRECTORY: &str = "workingDirectory";
 /// Ends the checkout's part of a path from `paths.inCheckout`.
@@ -15,7 +14,7 @@ const END_OF_CHECKOUT: &str = "/./";
 
 /// Whether a step changes nothing but the checkout in a target's working directory.
 pub(super) fn is_only_change(step: &Step, details: &ChangeDetails) -> bool {
-    if step.type_name.as_str() != TARGET_TYPE || !details.settings.is_empty() {
+    if !step.is_target() || !details.settings.is_empty() {
         return false;
     }
     let Some([property]) = details.properties.as_deref() else { return false };

@@ -38,8 +38,6 @@ pub enum ShownAction {
 impl ShownAction {
     /// The action of the change that begins with `step`. The details must be complete.
     pub(crate) fn of(plan: &Plan, step: &Step, details: &ChangeDetails) -> Self {
-        let is_data_source =
-            || plan.types.get(&step.type_name).is_some_and(|pinned| pinned.abilities.data_source);
         match step.action {
             Action::Create => Self::Create,
             Action::Adopt { .. } if details.properties.as_ref().is_some_and(Vec::is_empty) => Self::Adopt,
@@ -49,7 +47,7 @@ impl ShownAction {
             Action::Update | Action::Rename { .. } | Action::Edit { .. } => Self::Update,
             Action::Record if !details.settings.is_empty() => Self::Update,
             // A data source has no object of its own, so storing or dropping its values changes nothing.
-            Action::Record | Action::Forget if is_data_source() => Self::NoOp,
+            Action::Record | Action::Forget if plan.is_data_source(&step.type_name) => Self::NoOp,
             Action::Record => Self::Record,
             Action::Forget => Self::Forget,
             Action::Replace => Self::Replace,

@@ -57,7 +57,7 @@ pub(super) fn changes(
         }
         Action::Update | Action::Replace => {
             if let Patch::Final(patch) = &step.patch
-                && plan.types.get(&step.type_name).is_some_and(|pinned| pinned.abilities.plans)
+                && plan.abilities(&step.type_name).plans
             {
                 return Some(super::provider::by_property(plan, step, patch));
             }

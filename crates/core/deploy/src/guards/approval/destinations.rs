@@ -11,8 +11,8 @@ use crate::locate::scopes::is_target_named;
 use formwork_control_core::error::ControlError;
 use formwork_control_core::host::host_config::Config;
 use formwork_core_model::{
-    Action, InputLeaf, Json, PlannedLeaf, Row, SecretSlots, StackId, Step, Stored, StoredLeaf, TARGET_TYPE,
-    Tree, digest_of, is_target_stack, target_stack,
+    InputLeaf, Json, PlannedLeaf, Row, SecretSlots, StackId, Step, Stored, StoredLeaf, Tree, digest_of,
+    is_target_stack, target_stack,
 };
 use formwork_engine::Endpoint;
 use std::collections::BTreeMap;
@@ -46,10 +46,7 @@ impl<'a> Destinations<'a> {
         inventory: &'a PlaceInventory,
         places: &'a Places,
     ) -> Self {
-        let steps = context.plan.steps.iter().filter(|step| {
-            step.type_name.as_str() == TARGET_TYPE
-                && matches!(step.action, Action::Create | Action::Update | Action::Replace)
-        });
+        let steps = context.plan.steps.iter().filter(|step| step.configures_target());
         Self { context, inventory, places, steps: steps.collect(), found: BTreeMap::new() }
     }
 

@@ -6,7 +6,7 @@ use crate::locate::roots::Root;
 use crate::stages::Locator;
 use formwork_core_model::{
     Action, Catalog as _, InputLeaf, InputPart, Json, Label, LookupRule, NativeId, Path, Row, RowId, StackId,
-    Step, StepId, TARGET_TYPE, TargetName, Tree, TypeName,
+    Step, StepId, TargetName, Tree, TypeName,
 };
 use std::collections::BTreeMap;
 
@@ -70,10 +70,7 @@ impl TouchedObjects {
         let rows: BTreeMap<&RowId, &Row> = context.prepared.rows.iter().map(|row| (&row.id, row)).collect();
         let mut touched = Self::default();
         for step in context.plan.steps.iter().filter(|step| changes_state(step)) {
-            let rules = locator.catalog.get(&step.type_name);
-            if step.type_name.as_str() == TARGET_TYPE
-                || rules.is_some_and(|rules| rules.abilities().data_source)
-            {
+            if locator.catalog.kind_of(&step.type_name).only_passes_values() {
                 continue;
             }
             // A move also touches the place that its row leaves.

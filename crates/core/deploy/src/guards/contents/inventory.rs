@@ -4,7 +4,7 @@ use crate::assess::prepared::PreparedPlan;
 use crate::locate::scopes::Location;
 use formwork_core_model::{
     Action, Catalog, Condition, DeletionPolicy, IntentKind, Label, NativeId, Object, Observation, Plan,
-    ProjectId, Row, RowId, RowRef, StackId, Step, Stored, TargetName, TypeName,
+    ProjectId, ResourceKind, Row, RowId, RowRef, StackId, Step, Stored, TargetName, TypeName,
 };
 use std::collections::BTreeMap;
 
@@ -238,5 +238,5 @@ fn unresolved_create(row: &Row) -> Option<ObjectState<'_>> {
 
 /// Whether something is an object at a target. Targets, platform resources and data sources are not.
 fn is_object(type_name: &TypeName, target: &TargetName, catalog: &dyn Catalog) -> bool {
-    !target.as_str().is_empty() && !catalog.get(type_name).is_some_and(|rules| rules.abilities().data_source)
+    !target.as_str().is_empty() && catalog.kind_of(type_name) != ResourceKind::DataSource
 }

@@ -188,7 +188,7 @@ pub(super) fn retained_referrers(
     answered: &BTreeSet<usize>,
 ) -> Vec<Diagnostic> {
     let plan = &*prepared.plan;
-    let plans = |step: &Step| plan.types.get(&step.type_name).is_some_and(|pinned| pinned.abilities.plans);
+    let plans = |step: &Step| plan.abilities(&step.type_name).plans;
     let is_retained = |step: &&Step| {
         step.action == Action::Forget && step.deletion_policy == DeletionPolicy::Retain && plans(step)
     };

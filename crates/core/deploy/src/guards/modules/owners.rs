@@ -10,9 +10,10 @@ use crate::locate::scopes::{Location, ScopeSource, Scopes, is_target_named};
 use crate::stages::Assessor;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::group::{GroupChanges, InnerAction};
+use formwork_core_model::target::CONFIG;
 use formwork_core_model::{
     Action, ActorId, Catalog as _, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode, Json,
-    Path, Plan, ProjectId, Row, RowRef, StackId, Step, TARGET_TYPE, TypeName, is_target_stack, target_stack,
+    Path, Plan, ProjectId, Row, RowRef, StackId, Step, TypeName, is_target_stack, target_stack,
 };
 use formwork_engine::{Registry, addresses_differ};
 use formwork_plugin::ResourcePlugin;
@@ -219,7 +220,7 @@ fn deletes(plan: &Plan) -> Deletes<'_> {
     for step in &plan.steps {
         let is_whole = matches!(step.action, Action::Delete { .. } | Action::Replace)
             && step.deletion_policy == DeletionPolicy::Delete
-            && plan.types.get(&step.type_name).is_some_and(|pinned| pinned.abilities.plans);
+            && plan.abilities(&step.type_name).plans;
         if is_whole {
             all.insert((&step.row, None), step);
         }
@@ -405,9 +406,8 @@ fn overwrite_conflicts<'t, 'a>(
 fn configs(object: &ProviderObject<'_>, plan: &Plan, targets: &[&Row]) -> Vec<Json> {
     let name = object.owner.target.as_str();
     let is_visible = |stack: &StackId| stack == object.owner.stack || is_target_stack(stack);
-    let is_own_target = |step: &&Step| {
-        step.type_name.as_str() == TARGET_TYPE && step.label.as_str() == name && is_visible(&step.stack)
-    };
+    let is_own_target =
+        |step: &&Step| step.is_target() && step.label.as_str() == name && is_visible(&step.stack);
     let planned = if object.owner.is_new {
         plan.steps.iter().filter(is_own_target).find_map(|step| Some(step.after.as_ref()?.masked()))
     } else {
@@ -416,9 +416,9 @@ fn configs(object: &ProviderObject<'_>, plan: &Plan, targets: &[&Row]) -> Vec<Js
     let stored = targets.iter().find(|row| is_target_named(row, name) && is_visible(&row.stack));
     let stored = stored.and_then(|row| Some(row.current.as_ref()?.sent.masked()));
     let properties = planned.or(stored).unwrap_or_default();
-    match properties["config"]["Targets"].as_object() {
+    match properties[CONFIG]["Targets"].as_object() {
         Some(all) => all.values().map(|target| target["Config"].clone()).collect(),
-        None => vec![properties["config"].clone()],
+        None => vec![properties[CONFIG].clone()],
     }
 }
 

@@ -9,8 +9,7 @@ use crate::planning::draft::NativeIdEffect;
 use crate::planning::request_index::Referent;
 use formwork_core_model::group::{OUTPUTS, is_group, secret_marks_property};
 use formwork_core_model::{
-    Digest, INPUT_DEPTH, Json, Path, Planned, PlannedLeaf, Ref, Secret, Segment, TARGET_TYPE, Visibility,
-    depth,
+    Digest, INPUT_DEPTH, Json, Path, Planned, PlannedLeaf, Ref, Secret, Segment, Visibility, depth,
 };
 use indexmap::IndexMap;
 use serde_json::json;
@@ -57,7 +56,7 @@ impl Resolver<'_, '_> {
         self.world.node(node).is_group()
             && self.world.object_of(node).is_none()
             && Path::of([OUTPUTS]).contains(path)
-            && self.resource.type_name.as_str() != TARGET_TYPE
+            && !self.resource.is_target()
     }
 
     /// The value of a reference from one group to an output of another, if only parts of it are unknown. A module can count

@@ -14,9 +14,10 @@ use declarations::ReferenceResolver;
 use formwork_access::authorise;
 use formwork_control_core::error::ControlError;
 use formwork_control_core::services::blocking;
+use formwork_core_model::target::TargetView;
 use formwork_core_model::{
-    Catalog as _, Certainty, Expr, Object, Path, ProjectId, Ref, RefTarget, Row, RowId, Secret, SecretSlots,
-    StoredLeaf, TypeName, Visibility, WireCode, as_text, is_target_stack, target_stack,
+    Catalog as _, Certainty, Expr, Object, ProjectId, Ref, RefTarget, Row, RowId, Secret, SecretSlots,
+    StoredLeaf, TypeName, Visibility, WireCode, is_target_stack, target_stack,
 };
 use formwork_deploy::effects::{Clearance, Effect, Effects, Purpose};
 use formwork_engine::OpenedRow;
@@ -212,11 +213,11 @@ impl State {
                 self.fetch_referenced_secrets(p, project, &declared, &mut resolver).await?;
             }
             let declaration = resolver.of_row(row, &properties, &secrets);
-            let member = |name| declaration.at(&Path::of([name])).unwrap_or_default();
+            let target = TargetView::of(&declaration);
             snapshot.targets.push(SnapshotTarget {
                 label: row.label.to_string(),
-                namespace: member("namespace").as_plain().map(as_text).unwrap_or_default(),
-                config: member("config"),
+                namespace: target.namespace().unwrap_or_default().to_owned(),
+                config: target.config().unwrap_or_default(),
             });
         }
         let doc = records.stack.doc().cloned().unwrap_or_default();

@@ -39,7 +39,7 @@ pub(super) fn check_values_taken(
     for stack in &input.desired.stacks {
         for resource in &stack.resources {
             // Only a plugin that plans by itself, as a Terraform provider does, has such attributes.
-            if !catalog.get(&resource.type_name).is_some_and(|rules| rules.abilities().plans) {
+            if !catalog.abilities_of(&resource.type_name).plans {
                 continue;
             }
             let key = key_of_resource(&stack.id, resource);

@@ -8,9 +8,8 @@
 use super::LookUp;
 use crate::forma::FormaPlanner;
 use formwork_control_core::error::ControlError;
-use formwork_core_model::{
-    Action, Diagnostic, DiagnosticCode, ErrorCode, Path, Plan, ProjectId, Row, Step, TARGET_TYPE,
-};
+use formwork_core_model::target::TargetEffect;
+use formwork_core_model::{Action, Diagnostic, DiagnosticCode, ErrorCode, Path, Plan, ProjectId, Row, Step};
 use formwork_deploy::effects::Clearance;
 use formwork_forma_model::{Annotations, Forma, Lookup};
 use serde_json::json;
@@ -53,9 +52,7 @@ pub(in crate::forma) fn check_no_loss_by_guess(
     {
         let target = lookup.target.as_deref().unwrap_or_default();
         let is_replaced = |step: &Step| {
-            step.type_name.as_str() == TARGET_TYPE
-                && step.label.as_str() == target
-                && step.action == Action::Replace
+            step.target_effect() == Some(TargetEffect::Replace) && step.label.as_str() == target
         };
         // Replacing the target loses its objects in any case, so the guess is not the cause.
         if plan.steps.iter().any(is_replaced) {

@@ -6,13 +6,14 @@ use crate::forma::FormaPlanner;
 use crate::forma::plan::FormaPlanInput;
 use crate::forma::stacks::outputs::references;
 use formwork_control_core::error::ControlError;
+use formwork_core_model::target::{CONFIG, NAMESPACE};
 use formwork_core_model::{
     Catalog as _, Desired, Expr, ExprLeaf, Json, Mode, OnFailure, Path, ProjectId, Ref, RefTarget, Row,
     Stored, StoredLeaf, Visibility, is_target_stack, target_stack,
 };
 use formwork_deploy::effects::Clearance;
 use formwork_deploy::observe::lookups::LookupPlace;
-use formwork_deploy::target_replacement::{changed_keys, is_target};
+use formwork_deploy::target_replacement::changed_keys;
 use formwork_forma_model::{DesireRequest, Forma, Lookup, LookupKind, desired, stack_id, wire};
 use futures_util::future::BoxFuture;
 use serde_json::json;
@@ -203,7 +204,7 @@ impl FormaPlanner {
 
     /// Whether the declared target, if there is one, certainly has the stored configuration.
     fn is_declared_as(&self, desired: &Desired, sent: &Stored) -> bool {
-        desired.stacks.iter().flat_map(|stack| &stack.resources).filter(|resource| is_target(resource)).all(
+        desired.stacks.iter().flat_map(|stack| &stack.resources).filter(|resource| resource.is_target()).all(
             |target| {
                 let mut is_comparable = true;
                 target.properties.for_each_leaf(&mut |path, leaf| {
@@ -219,7 +220,7 @@ impl FormaPlanner {
                     };
                 });
                 let changed = changed_keys(&target.properties, sent, &self.key);
-                is_comparable && changed.iter().all(|key| key != "config" && key != "namespace")
+                is_comparable && changed.iter().all(|key| key != CONFIG && key != NAMESPACE)
             },
         )
     }

@@ -5,13 +5,11 @@
 
 use super::LookUp;
 use super::answers::has_changed;
-use crate::forma::plan::losses::{ValueSources, destroying_steps, is_data_source};
+use crate::forma::plan::losses::{ValueSources, destroying_steps};
 use crate::forma::stacks::outputs::references;
 use crate::forma::{ApplyForma, Formae};
 use formwork_control_core::error::ControlError;
-use formwork_core_model::{
-    Json, Plan, ProjectId, Ref, RefPath, RefTarget, Secret, Segment, Step, TARGET_TYPE, WireCode,
-};
+use formwork_core_model::{Json, Plan, ProjectId, Ref, RefPath, RefTarget, Secret, Segment, Step, WireCode};
 use formwork_deploy::describe::changes::PlanChange;
 use formwork_deploy::effects::Purpose;
 use formwork_forma_model::{Forma, LookupKind, Resource, stack_id, wire};
@@ -168,7 +166,8 @@ impl Formae {
 /// The reads of the declared data sources among some steps, without their answers. Only the attributes that the other
 /// steps refer to count.
 fn declared_reads(forma: &Forma, plan: &Plan, steps: &[&Step], take_over: bool) -> Vec<SavedRead> {
-    let sources: Vec<&Step> = steps.iter().copied().filter(|step| is_data_source(plan, step)).collect();
+    let sources: Vec<&Step> =
+        steps.iter().copied().filter(|step| plan.is_data_source(&step.type_name)).collect();
     if sources.is_empty() {
         return Vec::new();
     }
@@ -181,7 +180,7 @@ fn declared_reads(forma: &Forma, plan: &Plan, steps: &[&Step], take_over: bool) 
     };
     let mut used = Vec::new();
     for step in steps {
-        if step.type_name.as_str() == TARGET_TYPE {
+        if step.is_target() {
             let declared = forma.targets.iter().filter(|target| target.label.as_str() == step.label.as_str());
             used.extend(declared.flat_map(|target| references(&target.config)));
         } else if let Some(resource) = declaration(step) {

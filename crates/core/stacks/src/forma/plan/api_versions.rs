@@ -3,7 +3,7 @@
 use crate::forma::FormaPlanner;
 use formwork_control_core::error::ControlError;
 use formwork_control_core::services::blocking;
-use formwork_core_model::{Expr, Json, Path, Row, Stored, TargetName};
+use formwork_core_model::{Expr, Row, TargetName};
 use formwork_forma_model::Forma;
 use formwork_forma_model::versions::check;
 use std::sync::Arc;
@@ -29,8 +29,8 @@ impl FormaPlanner {
 
 /// The name, namespace and masked configuration of a target's row.
 pub fn of_row(row: &Row) -> Option<(TargetName, (String, Expr))> {
-    let sent = &row.current.as_ref()?.sent;
-    let Stored::Plain(Json::String(namespace)) = sent.at(&Path::of(["namespace"]))? else { return None };
-    let config = Expr::Plain(sent.at(&Path::of(["config"]))?.masked());
+    let target = row.as_target();
+    let namespace = target.namespace()?.to_owned();
+    let config = Expr::Plain(target.config()?.masked());
     Some((row.label.as_str().into(), (namespace, config)))
 }

@@ -63,11 +63,8 @@ impl Exclusion {
             if let RowRef::Existing(id) = &step.row
                 && let Some(row) = referrers.get(id)
             {
-                let advice = if step.type_name.as_str() == TARGET_TYPE {
-                    "Apply the whole forma"
-                } else {
-                    "Exclude both, or neither"
-                };
+                let advice =
+                    if step.is_target() { "Apply the whole forma" } else { "Exclude both, or neither" };
                 return Err(ControlError::validation(format!(
                     "Cannot exclude `{}`: it depends on `{}`, which the plan {verb}. {advice}.",
                     row.label, step.label
@@ -144,7 +141,7 @@ impl FormaPlanner {
             let Some((_, _, taker)) = owners.get(&row.id).filter(|owner| excluded.contains(*owner)) else {
                 continue;
             };
-            if self.catalog.get(&row.type_name).is_some_and(|rules| rules.abilities().plans) {
+            if self.catalog.abilities_of(&row.type_name).plans {
                 return Err(ControlError::validation(format!(
                     "Cannot exclude `{taker}`: it declares the name that the object of `{0}` has, and `{0}` declares \
                      another. Exclude both, or take back the edit of `{taker}` for this apply.",

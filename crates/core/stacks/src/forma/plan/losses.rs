@@ -1,6 +1,6 @@
 //! The steps of a plan that can lose data, and the steps that may have caused them.
 
-use formwork_core_model::{Action, Plan, RowRef, Step, TARGET_TYPE};
+use formwork_core_model::{Action, Plan, RowRef, Step};
 use formwork_deploy::describe::changes::PlanChange;
 use formwork_deploy::describe::details::ShownAction;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,11 +15,6 @@ pub(in crate::forma) fn destroying_steps<'p>(plan: &'p Plan, changes: &[PlanChan
     destroying.flat_map(|change| &change.details.steps).filter_map(|id| plan.step(*id)).collect()
 }
 
-/// Whether a step is that of a data source.
-pub(in crate::forma) fn is_data_source(plan: &Plan, step: &Step) -> bool {
-    plan.types.get(&step.type_name).is_some_and(|pinned| pinned.abilities.data_source)
-}
-
 /// The steps that can pass a new value on: those that change something, and those of data sources.
 pub(in crate::forma) struct ValueSources<'p> {
     by_row: BTreeMap<&'p RowRef, Vec<&'p Step>>,
@@ -30,10 +25,10 @@ pub(in crate::forma) struct ValueSources<'p> {
 impl<'p> ValueSources<'p> {
     pub(in crate::forma) fn of(plan: &'p Plan) -> Self {
         let mut sources = Self { by_row: BTreeMap::new(), targets: BTreeMap::new() };
-        for step in plan.steps.iter().filter(|step| step.action != Action::NoOp || is_data_source(plan, step))
-        {
+        let may_change = |step: &&Step| step.action != Action::NoOp || plan.is_data_source(&step.type_name);
+        for step in plan.steps.iter().filter(may_change) {
             sources.by_row.entry(&step.row).or_default().push(step);
-            if step.type_name.as_str() == TARGET_TYPE {
+            if step.is_target() {
                 sources.targets.insert(step.label.as_str(), &step.row);
             }
         }

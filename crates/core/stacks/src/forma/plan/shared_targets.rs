@@ -6,8 +6,9 @@
 use crate::forma::stacks::{StackRecord, all_stacks};
 use crate::forma::{FormaStacks, Origin};
 use formwork_control_core::error::ControlError;
+use formwork_core_model::target::TargetEffect;
 use formwork_core_model::{
-    Action, Catalog as _, Diagnostic, DiagnosticCode, ErrorCode, Patch, Path, Plan, REAPED, Row, Step,
+    Catalog as _, Diagnostic, DiagnosticCode, ErrorCode, Patch, Path, Plan, REAPED, ResourceKind, Row, Step,
     is_target_stack,
 };
 use formwork_deploy::effects::Clearance;
@@ -23,7 +24,7 @@ impl FormaStacks {
         origin: &Origin,
         plan: &Plan,
     ) -> Result<Vec<Diagnostic>, ControlError> {
-        let mut changed: Vec<&Step> = plan.steps.iter().filter(|step| changes_target(step)).collect();
+        let mut changed: Vec<&Step> = plan.steps.iter().filter(|step| affects_users(step)).collect();
         changed.dedup_by_key(|step| &step.label);
         if changed.is_empty() {
             return Ok(Vec::new());
@@ -32,8 +33,7 @@ impl FormaStacks {
         stacks.retain(|stack| origin.is_of_other_environment(&stack.doc));
         // A message names a stack that the caller may see, if there is one.
         stacks.sort_by_cached_key(|stack| (!p.sees_stack(&stack.doc.label), stack.doc.label.clone()));
-        let has_object =
-            |row: &Row| !self.catalog.get(&row.type_name).is_some_and(|rules| rules.abilities().data_source);
+        let has_object = |row: &Row| self.catalog.kind_of(&row.type_name) != ResourceKind::DataSource;
         let mut found = Vec::new();
         for stack in &stacks {
             let rows = self.reader.rows(&stack.id).await?;
@@ -57,12 +57,15 @@ impl FormaStacks {
 }
 
 /// Whether a step changes or deletes a shared target. Bringing back one that was reaped changes nothing for its stacks.
-fn changes_target(step: &Step) -> bool {
+fn affects_users(step: &Step) -> bool {
     let only_returns = matches!(&step.patch, Patch::Final(changes)
         if !changes.is_empty() && changes.iter().all(|change| Path::of([REAPED]).contains(&change.path)));
-    is_target_stack(&step.stack)
-        && matches!(step.action, Action::Update | Action::Replace | Action::Delete { .. })
-        && !only_returns
+    match step.target_effect() {
+        Some(TargetEffect::Update | TargetEffect::Replace | TargetEffect::Delete) => {
+            is_target_stack(&step.stack) && !only_returns
+        }
+        Some(TargetEffect::Create | TargetEffect::Settle) | None => false,
+    }
 }
 
 /// Reports that a step changes a target which `stack` uses: a warning with `--take-over`, otherwise an error.

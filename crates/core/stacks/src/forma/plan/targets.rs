@@ -3,9 +3,10 @@
 use crate::forma::FormaPlanner;
 use crate::forma::stacks::origin::Origin;
 use formwork_control_core::error::ControlError;
+use formwork_core_model::target::{TargetView, config_path};
 use formwork_core_model::{
-    Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json, Path, Row, RowId,
-    Stored, TARGET_STACK, is_target_stack,
+    Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Path, Row, RowId,
+    TARGET_STACK, is_target_stack,
 };
 use formwork_deploy::target_replacement::changed_keys;
 use formwork_forma_model::{Forma, Target};
@@ -29,16 +30,17 @@ impl FormaPlanner {
         for target in &forma.targets {
             let row = rows.iter().find(|row| row.label.as_str() == target.label.as_str());
             let Some(object) = row.and_then(|row| row.current.as_ref()) else { continue };
-            if let Some(Stored::Plain(Json::String(before))) = object.sent.at(&Path::of(["namespace"]))
-                && before != *target.namespace
+            let stored = TargetView::of(&object.sent);
+            if let Some(before) = stored.namespace()
+                && before != &*target.namespace
             {
-                found.push(another_namespace(forma, target, &before));
+                found.push(another_namespace(forma, target, before));
             }
-            let before = object.sent.at(&Path::of(["config"])).unwrap_or_default();
+            let before = stored.config().unwrap_or_default();
             let mut fixed = changed_keys(&target.config, &before, &self.key);
             fixed.retain(|key| !self.may_change(target, key));
             if !fixed.is_empty() {
-                let paths = fixed.into_iter().map(|key| Path::of(["config"]).key(key)).collect();
+                let paths = fixed.into_iter().map(|key| config_path().key(key)).collect();
                 replacements.insert(target.label.to_string(), paths);
             }
         }

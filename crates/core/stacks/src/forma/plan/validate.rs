@@ -8,8 +8,8 @@ use formwork_control_core::types::target_config::{TargetConfig, misconfigured};
 use formwork_core_model::group::may_borrow_target;
 use formwork_core_model::{
     Action, Catalog, CheckContext, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Expr, Json,
-    LookupRule, Mode, OnFailure, Path, Plan, ProjectId, ResourceDesired, Row, Step, TypeRules,
-    is_target_stack, target_stack,
+    LookupRule, Mode, OnFailure, Plan, ProjectId, ResourceDesired, Row, Step, TypeRules, is_target_stack,
+    target_stack,
 };
 use formwork_deploy::effects::Purpose;
 use formwork_forma_model::{DesireRequest, Forma, desired};
@@ -126,10 +126,8 @@ pub(in crate::forma) fn check_no_repetition(forma: &Forma) -> Result<(), Control
 
 /// The namespace of each target that a forma declares or may refer to.
 fn namespaces<'a>(forma: &'a Forma, targets: &'a [Row]) -> BTreeMap<&'a str, String> {
-    let stored = targets.iter().filter_map(|row| {
-        let namespace = row.current.as_ref()?.sent.at(&Path::of(["namespace"]))?.into_plain()?;
-        Some((row.label.as_str(), namespace.as_str()?.to_owned()))
-    });
+    let stored =
+        targets.iter().filter_map(|row| Some((row.label.as_str(), row.as_target().namespace()?.to_owned())));
     stored
         .chain(forma.targets.iter().map(|target| (target.label.as_str(), target.namespace.to_string())))
         .collect()

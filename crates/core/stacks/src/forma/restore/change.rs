@@ -1,7 +1,7 @@
 //! One resource that a failed apply has changed, and the action that the restore intends for it.
 
 use formwork_core_model::restore::Reinstatement;
-use formwork_core_model::{Object, Row, StepId, TARGET_TYPE, TargetName};
+use formwork_core_model::{Object, Row, StepId, TargetName};
 
 /// The action that a restore intends for a resource.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,7 +49,7 @@ impl ChangedResource {
     }
 
     pub(super) fn is_target(&self) -> bool {
-        self.now.type_name.as_str() == TARGET_TYPE
+        self.now.is_target()
     }
 
     /// Whether its current object is a replacement.

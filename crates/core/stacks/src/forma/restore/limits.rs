@@ -9,7 +9,7 @@ use formwork_core_model::group::{GroupChanges, InnerAction};
 use formwork_core_model::restore::LastSteps;
 use formwork_core_model::{
     Action, Catalog as _, Certainty, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode,
-    IntentKind, Json, Metadata, Patch, Path, Plan, Row, RowRef, Step, StepId, TARGET_TYPE, Tree, stricter,
+    IntentKind, Json, Metadata, Patch, Path, Plan, Row, RowRef, Step, StepId, Tree, stricter,
 };
 use formwork_deploy::assess::overwrite::stack_name;
 use formwork_deploy::assess::prepared::PreparedPlan;
@@ -30,7 +30,8 @@ pub(super) fn warnings(
     let adoptions = plan.steps.iter().filter(|step| matches!(step.action, Action::Adopt { .. }));
     let adopted: BTreeSet<&RowRef> = adoptions.map(|step| &step.row).collect();
     let mut warnings = Vec::new();
-    for step in plan.steps.iter().filter(|step| !last.contains(step) && !is_data_source(plan, step)) {
+    for step in plan.steps.iter().filter(|step| !last.contains(step) && !plan.is_data_source(&step.type_name))
+    {
         let mut reasons = Vec::from_iter(limit(plan, step, adopted.contains(&step.row)));
         reasons.extend(runs(plan, step));
         reasons.extend(losses(plan, step, catalog));
@@ -71,10 +72,10 @@ pub(super) fn warnings(
 /// Why a restore cannot return to the state before a step that does not wait for the others.
 fn limit(plan: &Plan, step: &Step, is_adopted: bool) -> Option<String> {
     let reason = match (&step.action, step.deletion_policy) {
-        (Action::Replace, _) if step.type_name.as_str() == TARGET_TYPE => {
+        (Action::Replace, _) if step.is_target() => {
             "a restore leaves a replaced target and its resources as they are"
         }
-        _ if step.type_name.as_str() == TARGET_TYPE => return None,
+        _ if step.is_target() => return None,
         _ if formwork_core_model::generator::draws_again(step) => "it keeps its new value",
         (Action::Delete { replacing: true }, _) if matches!(step.when, Condition::Collided(_)) => {
             "if the new object cannot exist beside the old one, that is deleted first, with its data"
@@ -214,8 +215,4 @@ pub(super) fn destroys(plan: &Plan, step: &Step) -> bool {
 
 fn adopts_inner_objects(plan: &Plan, step: &Step) -> bool {
     GroupChanges::of(plan, step).is_some_and(|group| group.adopted().next().is_some())
-}
-
-fn is_data_source(plan: &Plan, step: &Step) -> bool {
-    plan.types.get(&step.type_name).is_some_and(|pinned| pinned.abilities.data_source)
 }

@@ -29,8 +29,9 @@ use formwork_control_core::services::attendance::Attendance;
 use formwork_control_core::services::engine::RunningOperations;
 use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::restore::{RestoreRole, restored_apply};
+use formwork_core_model::target::is_target;
 use formwork_core_model::{
-    Action, ErrorCode, Guard, InstanceKey, OperationId, OperationRecord, Plan, TARGET_TYPE, WireCode,
+    Action, ErrorCode, Guard, InstanceKey, OperationId, OperationRecord, Plan, WireCode,
 };
 use formwork_deploy::assess::overwrite::stack_name;
 use formwork_deploy::effects::{Effects, Purpose};
@@ -222,7 +223,7 @@ impl Restorer {
                 let inputs = arming::RestoreInputs::open(&self.key, &note.doc)?;
                 pending.deletes = self.survey(id, plan, &inputs, RestoreDeletes::Confirmed).await?.deletes();
             }
-            pending.deletes.retain(|delete| delete.type_name.as_str() != TARGET_TYPE);
+            pending.deletes.retain(|delete| !is_target(&delete.type_name));
             Ok(pending)
         })
     }

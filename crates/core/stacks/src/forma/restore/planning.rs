@@ -389,8 +389,7 @@ fn report(survey: &Survey, declarations: &[Declaration], plan: Option<&Plan>) ->
         if outcome == RestoreOutcome::Restored && steps.iter().any(|step| step.action.has_effect()) {
             reasons.extend(renewed_sources(survey, change));
         }
-        let is_data_source =
-            survey.plan.types.get(&change.now.type_name).is_some_and(|pinned| pinned.abilities.data_source);
+        let is_data_source = survey.plan.is_data_source(&change.now.type_name);
         if is_data_source || steps.is_empty() && reasons.is_empty() {
             continue;
         }

@@ -267,7 +267,7 @@ fn action_for(plan: &Plan, row: &PlannedRow<'_>, effective: &[&Step], is_taken_o
         };
     }
     // A new resource is deleted, unless its object may be older or a safeguard keeps it.
-    if plan.types.get(&now.type_name).is_some_and(|pinned| pinned.abilities.data_source) {
+    if plan.is_data_source(&now.type_name) {
         return RestoreAction::Delete;
     }
     if is_taken_over || has(|action| matches!(action, Action::Adopt { .. })) {

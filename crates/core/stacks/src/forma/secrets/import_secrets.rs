@@ -4,7 +4,6 @@
 //! are when the run reads the object again. The plan must not keep them, and the two reads must agree.
 
 use formwork_core_model::{Desired, ExprLeaf, InstanceKey, Json, Segment, Stored, StoredLeaf, digest_of};
-use formwork_deploy::target_replacement::is_target;
 use formwork_planner::{Import, Imports};
 use formwork_secret::Redactor;
 use std::borrow::Cow;
@@ -14,7 +13,7 @@ use std::collections::BTreeMap;
 pub(in crate::forma) fn conceal(imports: &mut Imports, desired: &Desired, key: &InstanceKey) {
     let mut by_target: BTreeMap<&str, Redactor> = BTreeMap::new();
     for target in
-        desired.stacks.iter().flat_map(|stack| &stack.resources).filter(|resource| is_target(resource))
+        desired.stacks.iter().flat_map(|stack| &stack.resources).filter(|resource| resource.is_target())
     {
         target.properties.for_each_leaf(&mut |_, leaf| {
             if let ExprLeaf::Secret(secret) = leaf {

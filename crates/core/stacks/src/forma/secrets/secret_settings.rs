@@ -1,6 +1,7 @@
 //! Marks the secret-typed settings of targets as secrets before planning.
 
-use formwork_core_model::{Desired, Expr, Path, Row, is_target_stack};
+use formwork_core_model::target::CONFIG;
+use formwork_core_model::{Desired, Expr, Row, is_target_stack};
 use formwork_forma_model::Forma;
 
 /// Marks the secret settings of the forma's targets in `desired`. `rows` are the rows of the project's
@@ -10,10 +11,10 @@ pub(in crate::forma) fn seal(desired: &mut Desired, forma: &Forma, rows: &[Row])
     for declared in stacks.flat_map(|stack| &mut stack.resources) {
         let target = forma.targets.iter().find(|target| target.label.as_str() == declared.label.as_str());
         let Some((target, members)) = target.zip(declared.properties.members()) else { continue };
-        let object = rows.iter().find(|row| row.label == declared.label).and_then(|row| row.current.as_ref());
-        let stored = object.and_then(|object| object.sent.at(&Path::of(["config"])));
+        let stored =
+            rows.iter().find(|row| row.label == declared.label).and_then(|row| row.as_target().config());
         let sealed = members.into_iter().map(|(name, value)| {
-            let value = if &*name == "config" { target.seal(value, stored.as_ref()) } else { value };
+            let value = if &*name == CONFIG { target.seal(value, stored.as_ref()) } else { value };
             (name, value)
         });
         declared.properties = Expr::object(sealed.collect());

@@ -6,7 +6,7 @@ use formwork_control_core::error::ControlError;
 use formwork_control_core::query::{Searchable, truth};
 use formwork_core_model::{
     Action, ContentHint, Label, NativeId, Plan, PluginHints, ProjectId, ResourceDesired, Row, RowRef,
-    StackId, Stored, TARGET_TYPE, TargetName, TypeName, sha256_hex, target_stack,
+    StackId, Stored, TargetName, TypeName, sha256_hex, target_stack,
 };
 use formwork_deploy::effects::Clearance;
 use formwork_deploy::import::import_calls::Instances;
@@ -254,7 +254,7 @@ fn created(plan: &Plan) -> BTreeSet<(StackId, TypeName, Label)> {
             RowRef::New(_) => true,
             RowRef::Existing(_) => step.before.is_none(),
         };
-        step.action == Action::Create && is_new && step.type_name.as_str() != TARGET_TYPE
+        step.action == Action::Create && is_new && !step.is_target()
     });
     creations.map(|step| (step.stack.clone(), step.type_name.clone(), step.label.clone())).collect()
 }

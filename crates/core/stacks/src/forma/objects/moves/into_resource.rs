@@ -9,7 +9,7 @@ use crate::forma::state::address;
 use crate::forma::state::address::Address;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::group::Edit;
-use formwork_core_model::{Certainty, Json, Label, Path, Row, TargetName, TypeName, WireCode};
+use formwork_core_model::{Certainty, Label, Row, TargetName, TypeName, WireCode};
 use formwork_deploy::assess::prepared::PreparedPlan;
 use formwork_deploy::effects::{HIDDEN_RESOURCE, Purpose};
 use formwork_deploy::import::stand_in;
@@ -88,12 +88,8 @@ impl ObjectMove<'_> {
     ) -> Result<Vec<TargetName>, ControlError> {
         let namespace = type_name.as_str().split("::").next().unwrap_or_default();
         let serves = |row: &&Row| {
-            let own = row
-                .current
-                .as_ref()
-                .and_then(|object| object.sent.at(&Path::of(["namespace"]))?.into_plain());
             !row.is_reaped()
-                && own.as_ref().and_then(Json::as_str).is_some_and(|own| own.eq_ignore_ascii_case(namespace))
+                && row.as_target().namespace().is_some_and(|own| own.eq_ignore_ascii_case(namespace))
         };
         let mut all: Vec<TargetName> =
             self.context.targets.iter().filter(serves).map(|row| row.label.as_str().into()).collect();

@@ -21,8 +21,8 @@ use formwork_control_core::error::ControlError;
 use formwork_core_model::group::{Edit, InnerAction, ObjectChange, borrowing_type};
 use formwork_core_model::{
     Catalog as _, Certainty, EditRole, EditSource, Failure, Json, Label, Mode, NativeId, Object,
-    OperationKind, PLAN_FORMAT, Patch, Plan, ProjectId, Row, RowRef, Secret, TargetName, TypeName,
-    secret_paths_of, target_stack,
+    OperationKind, PLAN_FORMAT, Patch, Plan, ProjectId, ResourceKind, Row, RowRef, Secret, TargetName,
+    TypeName, secret_paths_of, target_stack,
 };
 use formwork_deploy::assess::assessment::Intent;
 use formwork_deploy::assess::prepared::PreparedPlan;
@@ -154,13 +154,13 @@ impl State {
         names: &KnownNames<'_, '_>,
         subject: &str,
     ) -> Result<bool, ControlError> {
-        let is_group = self.catalog.is_group(&row.type_name);
+        let kind = self.catalog.kind_of(&row.type_name);
+        let is_group = kind == ResourceKind::Group;
         if !is_group && text.contains(&format!("/{}/", row.type_name)) {
             return Ok(false);
         }
         let Some(to) = names.in_group(text)? else { return Ok(false) };
-        let abilities = self.catalog.get(&row.type_name).map(|rules| rules.abilities()).unwrap_or_default();
-        if abilities.plans && abilities.imports && !is_group {
+        if kind == ResourceKind::ProviderPlanned && self.catalog.abilities_of(&row.type_name).imports {
             return Ok(true);
         }
         if to.is_ambiguous || is_group && to.row.is_none() {

@@ -1,0 +1,197 @@
+//! Targets: the configurations through which plugins reach their objects. They are planned and stored as resources.
+
+use crate::{
+    Action, ExprLeaf, Json, Path, PlannedLeaf, ResourceDesired, Row, Step, StoredLeaf, TARGET_TYPE, Tree,
+    TypeName,
+};
+
+/// The property with the namespace of the types that may use the target.
+pub const NAMESPACE: &str = "namespace";
+/// The property with the settings that its plugin gets.
+pub const CONFIG: &str = "config";
+/// The property that can switch discovery off.
+pub const DISCOVERABLE: &str = "discoverable";
+/// The property that says when an unreachable target is reaped.
+pub const REAPING: &str = "reaping";
+
+/// Whether a type is that of targets.
+pub fn is_target(type_name: &TypeName) -> bool {
+    type_name.as_str() == TARGET_TYPE
+}
+
+/// The path of [`CONFIG`] in a target's properties.
+pub fn config_path() -> Path {
+    Path::of([CONFIG])
+}
+
+/// The declared, planned or stored properties of a target. A target that does not exist has none.
+#[derive(Debug)]
+pub struct TargetView<'a, L>(Option<&'a Tree<L>>);
+
+impl<'a, L: Clone> TargetView<'a, L> {
+    /// A view of these properties.
+    pub fn of(properties: &'a Tree<L>) -> Self {
+        Self(Some(properties))
+    }
+
+    /// Its namespace, unless that is secret or not known yet.
+    pub fn namespace(&self) -> Option<&'a str> {
+        self.plain(NAMESPACE)?.as_str()
+    }
+
+    /// The settings that its plugin gets.
+    pub fn config(&self) -> Option<Tree<L>> {
+        self.0?.at(&config_path())
+    }
+
+    /// Whether resources are discovered there, as they are by default.
+    pub fn is_discoverable(&self) -> bool {
+        self.plain(DISCOVERABLE) != Some(&Json::Bool(false))
+    }
+
+    /// Its rule for reaping, if it declares one.
+    pub fn reaping(&self) -> Option<Tree<L>> {
+        self.0?.at(&Path::of([REAPING]))
+    }
+
+    fn plain(&self, name: &str) -> Option<&'a Json> {
+        match self.0? {
+            Tree::Plain(properties) => properties.get(name),
+            Tree::Object(properties) => properties.get(name)?.as_plain(),
+            Tree::Leaf(_) | Tree::Array(_) => None,
+        }
+    }
+}
+
+impl TargetView<'_, StoredLeaf> {
+    /// Its settings, with secrets as digests; null if it has none.
+    pub fn comparable_config(&self) -> Json {
+        self.config().unwrap_or_default().comparable()
+    }
+}
+
+impl ResourceDesired {
+    /// Whether it declares a target.
+    pub fn is_target(&self) -> bool {
+        is_target(&self.type_name)
+    }
+
+    /// The declared properties of a resource that is a target.
+    pub fn as_target(&self) -> TargetView<'_, ExprLeaf> {
+        TargetView::of(&self.properties)
+    }
+}
+
+impl Row {
+    /// Whether it is the row of a target.
+    pub fn is_target(&self) -> bool {
+        is_target(&self.type_name)
+    }
+
+    /// The stored properties of a row that is a target.
+    pub fn as_target(&self) -> TargetView<'_, StoredLeaf> {
+        TargetView(self.current.as_ref().map(|object| &object.sent))
+    }
+}
+
+/// The way in which a step changes a target.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TargetEffect {
+    /// The target is new.
+    Create,
+    /// It gets other properties, and keeps its resources.
+    Update,
+    /// A new target takes its name.
+    Replace,
+    /// It is deleted, for good or before its replacement.
+    Delete,
+    /// The step finishes an earlier change.
+    Settle,
+}
+
+impl Step {
+    /// Whether its resource is a target.
+    pub fn is_target(&self) -> bool {
+        is_target(&self.type_name)
+    }
+
+    /// The properties that the step of a target plans for it.
+    pub fn as_target(&self) -> TargetView<'_, PlannedLeaf> {
+        TargetView(self.after.as_ref())
+    }
+
+    /// How it changes a target. `None` if its resource is not a target, or its action has no [effect](Action::has_effect).
+    pub fn target_effect(&self) -> Option<TargetEffect> {
+        if !self.is_target() {
+            return None;
+        }
+        match self.action {
+            Action::Create => Some(TargetEffect::Create),
+            Action::Update => Some(TargetEffect::Update),
+            Action::Replace => Some(TargetEffect::Replace),
+            Action::Delete { .. } => Some(TargetEffect::Delete),
+            Action::Cleanup { .. } | Action::Resolve => Some(TargetEffect::Settle),
+            Action::Forget
+            | Action::Adopt { .. }
+            | Action::Rename { .. }
+            | Action::Read
+            | Action::Record
+            | Action::NoOp
+            | Action::Edit { .. } => None,
+        }
+    }
+
+    /// Whether it makes a new target, possibly in place of another.
+    pub fn creates_target(&self) -> bool {
+        matches!(self.target_effect(), Some(TargetEffect::Create | TargetEffect::Replace))
+    }
+
+    /// Whether it stores other properties under the name of an existing target.
+    pub fn reconfigures_target(&self) -> bool {
+        matches!(self.target_effect(), Some(TargetEffect::Update | TargetEffect::Replace))
+    }
+
+    /// Whether it stores the properties of a new or an existing target.
+    pub fn configures_target(&self) -> bool {
+        self.creates_target() || self.reconfigures_target()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Planned, TargetRev};
+    use serde_json::json;
+
+    fn step(type_name: &str, action: &Action) -> Step {
+        let step = json!({
+            "id": 0, "row": { "new": 0 }, "stack": "s", "label": "here", "type_name": type_name,
+            "action": action, "target": TargetRev::default(), "cause": [],
+        });
+        serde_json::from_value(step).expect("a step")
+    }
+
+    #[test]
+    fn only_an_effect_on_a_target_changes_it() {
+        assert_eq!(step(TARGET_TYPE, &Action::Update).target_effect(), Some(TargetEffect::Update));
+        assert_eq!(step(TARGET_TYPE, &Action::Record).target_effect(), None);
+        assert_eq!(step("A::B::C", &Action::Update).target_effect(), None);
+    }
+
+    #[test]
+    fn known_properties_are_read_beside_an_unknown_configuration() {
+        let mut properties = Planned::Plain(json!({ "namespace": "A", "config": {}, "discoverable": false }));
+        properties
+            .replace_plain(&config_path(), |_| PlannedLeaf::Unknown { from: Vec::new(), secret: false });
+        let target = TargetView::of(&properties);
+        assert_eq!(target.namespace(), Some("A"));
+        assert!(!target.is_discoverable());
+    }
+
+    #[test]
+    fn a_target_that_does_not_exist_has_no_properties() {
+        let row = Row::new("r".into(), "s".into(), "here".into(), TARGET_TYPE.into(), 0);
+        assert_eq!(row.as_target().namespace(), None);
+        assert_eq!(row.as_target().comparable_config(), Json::Null);
+    }
+}
