@@ -2,10 +2,7 @@
 //!
 //! A generator draws exactly when its [`GENERATION`] changes. Users do not declare that property: the front end does.
 
-use crate::{
-    Action, Digest, Json, Metadata, Object, Path, Row, RowId, SlotId, Step, StoredLeaf, TargetRev, Tree,
-    TypeName,
-};
+use crate::{Action, Metadata, Object, Path, Row, RowId, Step, StoredLeaf, TargetRev, Tree, TypeName};
 
 /// The type of `formae.PasswordGenerator`.
 pub const PASSWORD: &str = "Formwork::Generator::Password";
@@ -20,9 +17,6 @@ pub const ROTATION: &str = "rotation";
 pub const EVERY_SECONDS: &str = "everySeconds";
 /// The output with the time of the last draw, in RFC 3339 format.
 pub const DRAWN_AT: &str = "drawnAt";
-
-/// The annotation with the digest of a resource's [texts](texts_slot).
-const TEXTS: &str = "SecretTexts";
 
 /// Whether a type is that of a generator.
 pub fn is_generator(type_name: &TypeName) -> bool {
@@ -61,27 +55,6 @@ pub fn draws_again(step: &Step) -> bool {
         }
 }
 
-/// The slot with a row's *texts*: the declarations of its strings that contain references.
-///
-/// A row that uses a generated value keeps them, because its properties have only the digest of a secret
-/// string. A rotation could not build the string again from that digest.
-pub fn texts_slot(metadata: &Metadata) -> Option<SlotId> {
-    let digest = metadata.annotations()?.get(TEXTS)?.as_str()?;
-    // The prefix keeps the slot from counting as a secret to redact: it also has labels and names of types.
-    Some(SlotId::new(format!("private:texts:{digest}")))
-}
-
-/// Copies the metadata, and sets the digest that names its [texts](texts_slot). `None` removes the digest.
-pub fn with_texts(metadata: &Metadata, digest: Option<Digest>) -> Metadata {
-    let mut members = metadata.annotations().and_then(Json::as_object).cloned().unwrap_or_default();
-    members.shift_remove(TEXTS);
-    if let Some(digest) = digest {
-        members.insert(TEXTS.to_owned(), digest.short().into());
-    }
-    let annotations = if members.is_empty() { None } else { Some(members.into()) };
-    Metadata::new(annotations, metadata.lifecycle().clone())
-}
-
 impl Object {
     /// Whether its secrets may be sent to other resources. That excludes the built-in platform types, which
     /// have no target, and whose credentials never leave the platform.
@@ -91,13 +64,13 @@ impl Object {
 }
 
 impl Row {
-    /// Whether it was sent a secret of another row, as a whole value or, possibly, in one of its [texts](texts_slot).
+    /// Whether it was sent a secret of another row, as a whole value or, possibly, in one of its [texts](Metadata::texts_slot).
     pub fn takes_secret_of(&self, source: &RowId) -> bool {
         let Some(object) = &self.current else { return false };
         if !self.references.contains(source) {
             return false;
         }
-        let mut takes = texts_slot(self.declared_metadata()).is_some();
+        let mut takes = self.declared_metadata().texts_slot().is_some();
         object.sent.for_each_leaf(&mut |_, leaf| {
             takes |= matches!(leaf, StoredLeaf::Held { row, .. } if row == source);
         });
@@ -105,15 +78,15 @@ impl Row {
     }
 
     /// The paths of its secret strings that a later declaration, with this metadata, builds from the same
-    /// [texts](texts_slot). They differ only by the values that they refer to.
+    /// [texts](Metadata::texts_slot). They differ only by the values that they refer to.
     pub fn texts_kept_by(&self, later: &Metadata) -> Vec<Path> {
-        let own = texts_slot(self.declared_metadata());
+        let own = self.declared_metadata().texts_slot();
         let mut paths = Vec::new();
         // Without a target, a literal secret is a bare digest too.
         let object = self.current.as_ref().filter(|object| object.target != TargetRev::default());
         if let Some(object) = object
             && own.is_some()
-            && own == texts_slot(later)
+            && own == later.texts_slot()
         {
             object.sent.for_each_leaf(&mut |path, leaf| {
                 if matches!(leaf, StoredLeaf::Digest(_)) {

@@ -24,6 +24,7 @@ mod expr;
 mod formula;
 pub mod generator;
 pub mod group;
+mod handover;
 mod hints;
 mod hooks;
 mod inputs;
@@ -50,6 +51,7 @@ pub use diagnostic_detail::DiagnosticDetail;
 pub use edits::{EditRole, EditSource};
 pub use expr::{Expr, ExprLeaf, Part};
 pub use formula::Formula;
+pub use handover::Handover;
 pub use hints::{
     ContentHint, ContentNames, CoverageHint, HostCase, HostSetting, HostSettingKind, HostUse, PluginHints,
 };

@@ -3,8 +3,7 @@
 //! They are part of the declaration's [`Metadata`], so a step and a row have them too.
 
 use crate::{
-    Expr, ExprLeaf, Json, Metadata, Path, PathPattern, RefTarget, ResourceDesired, Secret, Selector,
-    TypeRules,
+    Expr, ExprLeaf, Json, Path, PathPattern, RefTarget, ResourceDesired, Secret, Selector, TypeRules,
 };
 use std::sync::Arc;
 
@@ -73,7 +72,7 @@ impl ResourceDesired {
         for pattern in &lifecycle.ignore_changes {
             split_secrets(&mut self.properties, pattern.selectors());
         }
-        self.metadata = Metadata::new(self.metadata.annotations().cloned(), lifecycle);
+        self.metadata = self.metadata.with_lifecycle(lifecycle);
     }
 
     /// Appends ignored paths to the resource's `lifecycle` property, which is sent to its provider.

@@ -6,11 +6,13 @@
 //!
 //! *Annotations* are free-form JSON, and the *options* are `dependsOn` and `ignoreChanges`.
 
-use crate::{Json, Lifecycle, PathPattern, RefTarget, TargetName};
+use crate::{Digest, Json, Lifecycle, PathPattern, RefTarget, SlotId, TargetName};
 use serde::ser::SerializeMap as _;
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::json;
 
+/// Released rows and plan hashes have this member without a dollar sign.
+const TEXTS: &str = "SecretTexts";
 const DEPENDS_ON: &str = "$depends_on";
 const IGNORE_CHANGES: &str = "$ignore_changes";
 const FIRST_TARGET: &str = "$first_target";
@@ -22,6 +24,8 @@ const PROVISIONAL: &str = "$provisional";
 pub struct Metadata {
     annotations: Option<Json>,
     lifecycle: Lifecycle,
+    /// The short digest that names its [texts](Self::texts_slot).
+    texts_digest: Option<Box<str>>,
 }
 
 impl Metadata {
@@ -41,7 +45,13 @@ impl Metadata {
             _ => lifecycle = Lifecycle::default(),
         }
         lifecycle.sort();
-        Self { annotations, lifecycle }
+        Self { annotations, lifecycle, texts_digest: None }
+    }
+
+    /// A copy with other options.
+    #[must_use]
+    pub fn with_lifecycle(&self, lifecycle: Lifecycle) -> Self {
+        Self { texts_digest: self.texts_digest.clone(), ..Self::new(self.annotations.clone(), lifecycle) }
     }
 
     /// The value that a template's author wrote, or that the forma front end keeps about a declaration.
@@ -54,9 +64,24 @@ impl Metadata {
         &self.lifecycle
     }
 
-    /// Whether it has neither annotations nor options.
+    /// The slot with a row's *texts*: the declarations of its strings that contain references.
+    ///
+    /// A row that uses a generated value keeps them, because its properties have only the digest of a secret
+    /// string. A rotation could not build the string again from that digest.
+    pub fn texts_slot(&self) -> Option<SlotId> {
+        let digest = self.texts_digest.as_ref()?;
+        // The prefix keeps the slot from counting as a secret to redact: it also has labels and names of types.
+        Some(SlotId::new(format!("private:texts:{digest}")))
+    }
+
+    /// Sets or removes the digest that names its [texts](Self::texts_slot).
+    pub fn set_texts(&mut self, digest: Option<Digest>) {
+        self.texts_digest = digest.map(|digest| digest.short().into());
+    }
+
+    /// Whether it has no annotations, options or texts.
     pub fn is_empty(&self) -> bool {
-        self.annotations.is_none() && self.lifecycle.is_empty()
+        self.annotations.is_none() && self.lifecycle.is_empty() && self.texts_digest.is_none()
     }
 
     /// Writes the annotations and the reserved members as one value.
@@ -66,7 +91,11 @@ impl Metadata {
         is_provisional: bool,
         serializer: S,
     ) -> Result<S::Ok, S::Error> {
-        if self.lifecycle.is_empty() && first_target.is_none() && !is_provisional {
+        if self.lifecycle.is_empty()
+            && self.texts_digest.is_none()
+            && first_target.is_none()
+            && !is_provisional
+        {
             return self.annotations.serialize(serializer);
         }
         let own = self.annotations.as_ref().and_then(Json::as_object);
@@ -75,6 +104,9 @@ impl Metadata {
         let mut members = serializer.serialize_map(None)?;
         for (key, value) in own.into_iter().flatten() {
             members.serialize_entry(key, value)?;
+        }
+        if self.texts_digest.is_some() && is_free(TEXTS) {
+            members.serialize_entry(TEXTS, &self.texts_digest)?;
         }
         let Lifecycle { depends_on, ignore_changes } = &self.lifecycle;
         if !depends_on.is_empty() && is_free(DEPENDS_ON) {
@@ -109,6 +141,9 @@ impl From<Option<Json>> for Metadata {
             depends_on: depends_on.unwrap_or_default(),
             ignore_changes: ignored.filter_map(|text| text.as_str()?.parse().ok()).collect(),
         };
+        // Any other value under this name is an author's annotation.
+        let is_digest = |text: &&str| text.len() == 32 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+        let texts_digest = member(TEXTS).and_then(Json::as_str).filter(is_digest).map(Box::from);
         // The reserved members are removed in the reverse of the order in which `write` appends them.
         if !lifecycle.ignore_changes.is_empty() {
             remove_last(&mut annotations, IGNORE_CHANGES, &texts(&lifecycle.ignore_changes));
@@ -116,7 +151,10 @@ impl From<Option<Json>> for Metadata {
         if !lifecycle.depends_on.is_empty() {
             remove_last(&mut annotations, DEPENDS_ON, &json!(lifecycle.depends_on));
         }
-        Self { annotations, lifecycle }
+        if texts_digest.is_some() {
+            remove_last(&mut annotations, TEXTS, &json!(texts_digest));
+        }
+        Self { annotations, lifecycle, texts_digest }
     }
 }
 

@@ -14,7 +14,7 @@ use formwork_core_model::{
     Diagnostic, ErrorCode, Json, OperationId, OperationKind, Plan, PlanHash, RowRef, StackId, WireCode,
 };
 use formwork_engine::progress::{self, Phase};
-use formwork_engine::{BeginError, BeginRequest, hand_over_decisions};
+use formwork_engine::{BeginError, BeginRequest};
 use formwork_rules::{Backoff, ObjectAddress};
 use formwork_store_core::{AuditRecord, DomainError, StoreError};
 use futures_util::future::BoxFuture;
@@ -122,12 +122,12 @@ impl Starter {
         }
         let beginning = Beginning { operation: &operation.id, minted: &minted };
         let side_records = self.side_records(&prepared, &facts, Some(beginning)).await?;
-        let PreparedPlan { plan, mut secrets, rows, mut records, state_edit, restore_inputs, .. } = prepared;
+        let PreparedPlan {
+            plan, secrets, mut handover, rows, mut records, state_edit, restore_inputs, ..
+        } = prepared;
         records.extend(restore_inputs.map(|inputs| RestoreNote::insertion(&operation.id, &plan, inputs)));
         records.extend(side_records.into_writes());
-        for (row, decided) in &facts.decided_objects {
-            hand_over_decisions(row, decided, &mut secrets);
-        }
+        handover.decided = facts.decided_objects;
         if let Some(review) = &mut facts.review {
             records.extend(review.mark_applied(&operation.id));
         }
@@ -149,6 +149,7 @@ impl Starter {
             requires: vec![plan.project.to_string()],
             plan,
             secrets,
+            handover,
             rows,
             minted,
             objects: records,

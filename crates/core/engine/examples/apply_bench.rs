@@ -14,7 +14,8 @@ mod plans;
 
 use async_trait::async_trait;
 use formwork_core_model::{
-    ClientToken, InstanceKey, NativeId, OperationErrorCode, OperationStatus, Plan, RowStatus, SecretSlots,
+    ClientToken, Handover, InstanceKey, NativeId, OperationErrorCode, OperationStatus, Plan, RowStatus,
+    SecretSlots,
 };
 use formwork_engine::{BeginRequest, Engine, EngineOptions, Finished, NoHooks, Registry, SystemClock};
 use formwork_plugin::{
@@ -121,6 +122,7 @@ fn request(plan: Plan) -> BeginRequest {
         trace: None,
         plan: Arc::new(plan),
         secrets: SecretSlots::new(),
+        handover: Handover::default(),
         rows: Vec::new(),
         minted,
         objects: Vec::new(),

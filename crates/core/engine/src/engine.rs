@@ -21,8 +21,7 @@ use crate::{
 };
 use formwork_core_model::{
     ActorId, Entry, Failure, InstanceKey, NativeId, Observation, OperationId, OperationRecord,
-    OperationStatus, OwnerId, Plan, ProjectId, Row, RowId, Sealed, SecretSlots, SlotId, StepId, TargetName,
-    TargetRev,
+    OperationStatus, OwnerId, Plan, ProjectId, Row, RowId, StepId, TargetName, TargetRev,
 };
 use formwork_engine_core::{Input, Operation, OperationSpec, PendingUndo};
 use formwork_plugin::{CallContext, Scope};
@@ -556,6 +555,7 @@ async fn begin(
         trace,
         plan,
         secrets,
+        mut handover,
         rows,
         minted,
         objects,
@@ -616,13 +616,14 @@ async fn begin(
         finished_at: None,
         failure: None,
     };
+    handover.parallelism = Requester::current().parallelism();
     let begin = Begin {
         operation: record,
         locks,
         owner: shared.options.owner.clone(),
         ttl_millis: shared.options.lease_millis,
         plan: Arc::clone(&plan),
-        slots: sealed_slots(&shared.key, &id, &secrets),
+        slots: seal_all(&shared.key, &id, &handover.stored_with(&secrets)),
         new_rows: opening.new_rows,
         started: opening.started,
         events,
@@ -643,19 +644,13 @@ async fn begin(
         plan: Arc::clone(&plan),
         operation,
         slots: secrets,
+        handover,
         stored_slots,
         lease: Lease::keep(&shared, guard, asked_at),
         start_mode: StartMode::Start,
         requester: Requester::current(),
     };
     Ok(spawn(&shared, run_permit, plan, Driver::new(&shared, parts), Resumption::Whole))
-}
-
-/// The slots to store for an operation of the current requester.
-fn sealed_slots(key: &InstanceKey, id: &OperationId, secrets: &SecretSlots) -> Vec<(SlotId, Sealed)> {
-    let mut sealed = seal_all(key, id, secrets);
-    sealed.extend(seal_all(key, id, &Requester::current().to_slots()));
-    sealed
 }
 
 /// The guard of an operation that the store has begun, or the reason that it has not.

@@ -61,7 +61,7 @@ pub use options::EngineOptions;
 pub use owners::{
     DeclaredTargets, Namesake, NamesakeKind, OwnerSearch, Reach, addresses_differ, may_take_over,
 };
-pub use private::{FreshPrivate, hand_over_decisions, hand_over_edit, hand_over_requests, requests_of};
+pub use private::FreshPrivate;
 pub use reads::contents::Transition;
 pub use reads::discover::{
     DiscoverRequest, Discovered, Discoveries, FormerSecrets, Reachability, Undiscovered,

@@ -3,16 +3,13 @@
 //! A row stores them in a slot that is named after the object, encrypted like its other slots. They are written in
 //! the commit that writes the row, and wiped in the commit that removes the object from it. They never enter the
 //! journal.
-//!
-//! An operation's slots also carry other data that must survive a crash and stay out of the plan. To *hand over* a
-//! value is to put it there.
 
 use crate::Registry;
 use crate::calls::answer::RawResponse;
 use crate::slots::{RowSlotsError, SlotError, of_row};
-use formwork_core_model::group::{Decided, READS, REQUESTED, Requested};
+use formwork_core_model::group::{READS, REQUESTED, Requested};
 use formwork_core_model::{
-    Action, InstanceKey, Json, NativeId, Object, Plan, Row, RowId, Secret, SecretSlots, SlotId, Step, StepId,
+    Action, Handover, InstanceKey, Json, NativeId, Object, Plan, Row, RowId, Secret, SlotId, Step,
     TargetName, TargetRev, TypeName, sha256_hex,
 };
 use formwork_planner::{GroupReads, QuestionKey, data_id};
@@ -20,7 +17,6 @@ use formwork_plugin::{
     CallContext, PluginError, Private, ReadRequest, ReadResult, ResourcePlugin, WithPrivate,
 };
 use formwork_store_core::{RowSlot, Store, StoreError};
-use serde::Deserialize as _;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -38,21 +34,6 @@ fn slot_of(type_name: &TypeName, native_id: &NativeId) -> SlotId {
     SlotId::new(format!("{PREFIX}{}", &digest[..32]))
 }
 
-/// The operation slot that carries the private bytes of the object that a step adopts.
-fn slot_of_step(step: StepId) -> SlotId {
-    SlotId::new(format!("{PREFIX}step:{}", step.0))
-}
-
-/// The operation slot that carries the user's decisions about the unsaved objects of a row's group.
-pub(crate) fn slot_of_decisions(row: &RowId) -> SlotId {
-    SlotId::new(format!("{PREFIX}decided:{row}"))
-}
-
-/// Adds those decisions to the secrets of an operation, where they survive a crash.
-pub fn hand_over_decisions(row: &RowId, decided: &Decided, secrets: &mut SecretSlots) {
-    secrets.insert(slot_of_decisions(row), Secret::new(serde_json::json!(decided)));
-}
-
 /// Puts the reads that a group's plan is to repeat into its target's configuration. A forma cannot declare any.
 pub(crate) fn send_reads(config: &mut Secret<Json>, reads: Option<&Secret<Json>>) {
     let Some(mut members) = config.expose().as_object().cloned() else { return };
@@ -61,50 +42,12 @@ pub(crate) fn send_reads(config: &mut Secret<Json>, reads: Option<&Secret<Json>>
     *config = Secret::new(members.into());
 }
 
-/// The operation slot that carries the objects which the user wants a group's step to replace or import.
-fn slot_of_requests(step: StepId) -> SlotId {
-    SlotId::new(format!("{PREFIX}requested:{}", step.0))
-}
-
-/// Adds those requests to the secrets of an operation. The id of an import may be secret, so no plan has them.
-pub fn hand_over_requests(step: StepId, requested: &Requested, secrets: &mut SecretSlots) {
-    secrets.insert(slot_of_requests(step), Secret::new(serde_json::json!(requested)));
-}
-
-/// The requests that were [handed over](hand_over_requests) for a step.
-pub fn requests_of(step: StepId, secrets: &SecretSlots) -> Option<Requested> {
-    Requested::deserialize(secrets.get(&slot_of_requests(step))?.expose()).ok()
-}
-
 /// Adds requests to the configuration of a group's target.
 pub(crate) fn with_requests(config: Secret<Json>, requested: Option<&Requested>) -> Secret<Json> {
     let Some(requested) = requested else { return config };
     let mut members = config.expose().as_object().cloned().unwrap_or_default();
     members.insert(REQUESTED.to_owned(), serde_json::json!(requested));
     Secret::new(members.into())
-}
-
-/// The operation slot that carries the object which the step of a state edit gives its row.
-fn slot_of_edited(step: StepId) -> SlotId {
-    SlotId::new(format!("{PREFIX}edited:{}", step.0))
-}
-
-/// Adds that object and its private bytes to the secrets of an operation.
-pub fn hand_over_edit(step: StepId, object: &Object, private: &Private, secrets: &mut SecretSlots) {
-    // As text, the object may be nested as deeply as in a row.
-    secrets.insert(slot_of_edited(step), Secret::new(serde_json::json!(object).to_string().into()));
-    secrets.insert(slot_of_step(step), to_slot(private));
-}
-
-/// The object that was [handed over](hand_over_edit) for a step.
-pub(crate) fn edited_object(step: &Step, slots: &SecretSlots) -> Option<Object> {
-    step.edit_role()?;
-    formwork_core_model::read_stored(slots.get(&slot_of_edited(step.id))?.expose().as_str()?).ok()
-}
-
-/// Private bytes as the value of a slot. That holds JSON, so each byte is encoded as one character.
-fn to_slot(private: &Private) -> Secret<Json> {
-    Secret::new(Json::String(private.expose().iter().copied().map(char::from).collect()))
 }
 
 /// The object that a step adds to its row without a call that would return private bytes.
@@ -150,14 +93,13 @@ impl FreshPrivate {
         locked(&self.objects).get(&(type_name.clone(), target.clone(), native_id.clone())).cloned()
     }
 
-    /// Adds the bytes of the objects that a plan adopts, and of the data sources that it records, to the secrets of its
-    /// operation.
-    pub fn hand_over(&self, plan: &Plan, secrets: &mut SecretSlots) {
+    /// Hands over the bytes of the objects that a plan adopts, and of the data sources that it records.
+    pub fn hand_over(&self, plan: &Plan, handover: &mut Handover) {
         for step in &plan.steps {
             let private =
                 adopted_object(step, plan).and_then(|id| self.get(&step.type_name, &step.target.name, &id));
             if let Some(private) = private {
-                secrets.insert(slot_of_step(step.id), to_slot(&private));
+                handover.private_bytes.insert(step.id, Secret::new(private.expose().to_vec()));
             }
         }
     }
@@ -227,23 +169,22 @@ pub(crate) fn split<T>(raw: RawResponse<WithPrivate<T>>) -> (RawResponse<T>, Opt
 pub(crate) struct PendingPrivate(Mutex<HashMap<(RowId, SlotId), Private>>);
 
 impl PendingPrivate {
-    /// Collects the bytes that the operation's slots carry for objects that are not in their rows yet.
-    pub(crate) fn from_slots<'r>(
+    /// Collects the bytes that were handed over for objects that are not in their rows yet.
+    pub(crate) fn from_handover<'r>(
         plan: &Plan,
-        slots: &SecretSlots,
+        handover: &Handover,
         row_of: impl Fn(&Step) -> Option<&'r Row>,
     ) -> Self {
         let pending = Self::default();
         for step in &plan.steps {
-            let edited = edited_object(step, slots).map(|object| object.native_id);
+            let edited = handover.edited.get(&step.id).map(|object| object.native_id.clone());
             let is_edit = edited.is_some();
             let Some(native_id) = edited.or_else(|| adopted_object(step, plan)) else { continue };
-            let text = slots.get(&slot_of_step(step.id)).and_then(|slot| slot.expose().as_str());
-            if let Some((text, row)) =
-                text.zip(row_of(step).filter(|row| is_edit || !row.has(&step.type_name, &native_id)))
+            if let Some(bytes) = handover.private_bytes.get(&step.id)
+                && let Some(row) = row_of(step)
+                && (is_edit || !row.has(&step.type_name, &native_id))
             {
-                let bytes = text.chars().filter_map(|character| u8::try_from(character).ok()).collect();
-                pending.put(&row.id, &step.type_name, &native_id, Private::new(bytes));
+                pending.put(&row.id, &step.type_name, &native_id, Private::new(bytes.expose().clone()));
             }
         }
         pending

@@ -2,7 +2,7 @@
 
 use crate::calls::rate::Share;
 use formwork_core_model::{
-    ActorId, Catalog, Failure, NativeId, OperationId, OperationKind, Plan, ProjectId, Row, RowId,
+    ActorId, Catalog, Failure, Handover, NativeId, OperationId, OperationKind, Plan, ProjectId, Row, RowId,
     SecretSlots, StepId, Timestamp,
 };
 use formwork_store_core::{AuditRecord, HistoryEntry, LeaseHolder, ObjectWrite, StoreError};
@@ -26,6 +26,8 @@ pub struct BeginRequest {
     pub plan: Arc<Plan>,
     /// The plaintexts of the plan's slots.
     pub secrets: SecretSlots,
+    /// The other facts that the operation needs.
+    pub handover: Handover,
     /// All rows of the plan's stacks, and rows of other stacks that steps refer to.
     pub rows: Vec<Row>,
     /// The ids of the plan's new rows: the n-th is `RowRef::New(n)`.

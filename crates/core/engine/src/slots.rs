@@ -189,7 +189,7 @@ pub(crate) fn mentioned(row: &Row) -> BTreeSet<SlotId> {
         add_slots(sent, &mut slots);
     }
     if row.is_live() {
-        slots.extend(formwork_core_model::generator::texts_slot(row.declared_metadata()));
+        slots.extend(row.declared_metadata().texts_slot());
     }
     slots
 }

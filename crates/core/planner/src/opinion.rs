@@ -149,14 +149,6 @@ impl PartialEq for SecretOutputs {
 #[derive(Clone, Debug)]
 pub struct GroupReads(pub Secret<Json>);
 
-impl GroupReads {
-    /// The slot that carries a resource's reads to its operation. The prefix `private:` keeps it from counting
-    /// as a secret to redact.
-    pub fn slot(stack: &StackId, type_name: &TypeName, label: &Label) -> SlotId {
-        SlotId::new(format!("private:reads:{stack}/{type_name}/{label}"))
-    }
-}
-
 impl PartialEq for GroupReads {
     fn eq(&self, other: &Self) -> bool {
         self.0.expose() == other.0.expose()

@@ -2,9 +2,9 @@
 
 use crate::{MoveFacts, Opinions, Question};
 use formwork_core_model::{
-    Catalog, Certainty, Desired, Diagnostics, InstanceKey, NativeId, Object, Observation, OperationKind,
-    Plan, PluginHints, ResourceDesired, Row, RowId, Schema, SecretSlots, StackId, StackKey, Stored,
-    TargetName, TargetRev, Timestamp, TypeName,
+    Catalog, Certainty, Desired, Diagnostics, Handover, InstanceKey, NativeId, Object, Observation,
+    OperationKind, Plan, PluginHints, ResourceDesired, Row, RowId, Schema, SecretSlots, StackId, StackKey,
+    Stored, TargetName, TargetRev, Timestamp, TypeName,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -143,6 +143,8 @@ pub struct PlanOutput {
     pub plan: Plan,
     /// The plaintext of each secret slot in the plan's inputs.
     pub secrets: SecretSlots,
+    /// The other facts that the operation needs.
+    pub handover: Handover,
     /// Warnings for the user.
     pub warnings: Diagnostics,
     /// The strings that can be shown in part, in the order of their rows.

@@ -2,6 +2,7 @@
 
 mod diagnostics;
 mod formulas;
+mod handover;
 mod metadata;
 mod pinned_types;
 mod released;

@@ -90,3 +90,24 @@ fn reserved_members_that_an_author_wrote_keep_their_bytes_and_their_effect() {
         assert_has_released_options(&metadata, Some(&stored));
     }
 }
+
+#[test]
+fn the_digest_of_texts_is_a_field_that_is_stored_before_the_options() {
+    let digest = "8b94c3acb251380f4a2ee42e609b9954";
+    let stored = json!({ "Group": "a", "SecretTexts": digest, "$ignore_changes": ["size"] });
+    let metadata: Metadata = round_trip(&stored.to_string());
+    assert_eq!(metadata.annotations(), Some(&json!({ "Group": "a" })));
+    assert_eq!(metadata.texts_slot(), Some(format!("private:texts:{digest}").into()));
+    assert_eq!(
+        json!(metadata.with_lifecycle(Lifecycle::default())),
+        json!({ "Group": "a", "SecretTexts": digest })
+    );
+}
+
+#[test]
+fn an_author_may_have_an_annotation_named_like_the_texts() {
+    let stored = json!({ "SecretTexts": "none" });
+    let metadata: Metadata = round_trip(&stored.to_string());
+    assert_eq!(metadata.annotations(), Some(&stored));
+    assert_eq!(metadata.texts_slot(), None);
+}

@@ -14,8 +14,8 @@ use crate::refresh::RefreshReport;
 use crate::stages::Assessor;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{
-    Action, Diagnostic, InputLeaf, InputPart, Json, Observation, Plan, PlanHash, Row, RowId, Secret,
-    SecretSlots, SlotId, WireCode,
+    Action, Diagnostic, Handover, InputLeaf, InputPart, Json, Observation, Plan, PlanHash, Row, RowId,
+    Secret, SecretSlots, SlotId, WireCode,
 };
 use formwork_planner::{PartialText, PlanOutput, ProviderValue};
 use formwork_store_core::ObjectWrite;
@@ -30,6 +30,8 @@ pub struct PreparedPlan {
     /// The hash that users approve. For a new formation, it is that of the plan with the placeholder id and name.
     pub hash: PlanHash,
     pub secrets: SecretSlots,
+    /// The other facts that its operation needs.
+    pub handover: Handover,
     /// The rows that the plan was made from.
     pub rows: Vec<Row>,
     pub observed: BTreeMap<RowId, Observation>,
@@ -80,6 +82,7 @@ impl PreparedPlan {
             plan,
             hash,
             secrets: SecretSlots::new(),
+            handover: Handover::default(),
             rows,
             observed: BTreeMap::new(),
             unread: BTreeSet::new(),
@@ -123,12 +126,13 @@ impl Assessor {
     /// # Errors
     /// `SECRET_NOT_DECRYPTABLE`.
     pub async fn prepare(&self, output: PlanOutput, rows: Vec<Row>) -> Result<PreparedPlan, ControlError> {
-        let PlanOutput { plan, mut secrets, warnings, partial_texts, provider_values } = output;
+        let PlanOutput { plan, mut secrets, handover, warnings, partial_texts, provider_values } = output;
         self.add_row_secrets(&plan, &rows, &mut secrets).await?;
         let hash = plan.hash();
         let warnings = warnings.iter().cloned().collect();
         Ok(PreparedPlan {
             secrets,
+            handover,
             warnings,
             partial_texts,
             provider_values,

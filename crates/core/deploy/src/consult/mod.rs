@@ -56,10 +56,10 @@ impl Consultant {
                 return Ok(Consulted::NeedsReads(rows));
             }
             if questions.is_empty() {
-                if let Ok(PlanOutput { plan, secrets, warnings, .. }) = &mut result {
+                if let Ok(PlanOutput { plan, handover, warnings, .. }) = &mut result {
                     warnings.extend(formwork_platform::models::ignored_temperatures(request.desired));
                     // The run needs the providers' private data from these reads.
-                    consultation.fresh.hand_over(plan, secrets);
+                    consultation.fresh.hand_over(plan, handover);
                 }
                 return Ok(Consulted::Done(Box::new(result)));
             }

@@ -36,8 +36,8 @@ use crate::versions::Versions;
 use crate::{Clock, Registry};
 use answer::{CallNotMade, MarkRules, RawResponse, deadline_failure};
 use formwork_core_model::{
-    ActorId, Failure, Fence, Guard, InstanceKey, Json, NativeId, OperationId, Path, Plan, Planned, ProjectId,
-    RowId, Secret, SecretSlots, SlotId, StepId, Stored, TargetName, Timestamp, TypeName, WireCode,
+    ActorId, Failure, Fence, Guard, Handover, InstanceKey, Json, NativeId, OperationId, Path, Plan, Planned,
+    ProjectId, RowId, Secret, SecretSlots, SlotId, StepId, Stored, TargetName, Timestamp, TypeName, WireCode,
 };
 use formwork_engine_core::{
     Answer, Call, CallId, CallKind, ReadAnswer, ReadCall, SecretFill, SecretPiece, is_in_scope,
@@ -69,6 +69,7 @@ pub(crate) struct Calls {
     pub(crate) key: InstanceKey,
     pub(crate) plan: Arc<Plan>,
     pub(crate) slots: SecretSlots,
+    pub(crate) handover: Handover,
     pub(crate) secrets: KnownSecrets,
     pub(crate) private: PendingPrivate,
     pub(crate) targets: ConfigCache,
@@ -509,7 +510,7 @@ impl Calls {
     /// The reads that the plan of a step's group was made with.
     pub(crate) fn shown_reads(&self, step: StepId) -> Option<&Secret<Json>> {
         let step = self.plan.step(step)?;
-        self.slots.get(&formwork_planner::GroupReads::slot(&step.stack, &step.type_name, &step.label))
+        self.handover.group_reads.get(&(step.stack.clone(), step.type_name.clone(), step.label.clone()))
     }
 
     /// The target whose concurrency a step's calls count against.

@@ -1,11 +1,11 @@
 //! A call to a plugin, with its secrets filled in.
 
-use crate::private::{requests_of, send_reads, slot_of_decisions, with_requests};
+use crate::private::{send_reads, with_requests};
 use crate::reads::contents::Transition;
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::SecretPlaces;
 use formwork_core_model::group::{APPROVED, ApprovedChange, DECIDED};
-use formwork_core_model::{Json, NativeId, RowId, Secret, SecretSlots, StepHooks, StepId, TypeName};
+use formwork_core_model::{Handover, Json, NativeId, RowId, Secret, StepHooks, StepId, TypeName};
 use formwork_plugin::{
     CallContext, CreateRequest, DeleteRequest, Private, ResourcePlugin, StatusRequest, UpdateRequest,
 };
@@ -58,16 +58,16 @@ impl Prepared {
 
     /// Tells a group's run what the user decided about its unsaved objects, and requested for others. A delete has no
     /// properties to carry that.
-    pub(crate) fn decide(&mut self, slots: &SecretSlots, step: StepId) {
-        let decided = self.row.as_ref().and_then(|row| slots.get(&slot_of_decisions(row)));
+    pub(crate) fn decide(&mut self, handover: &Handover, step: StepId) {
+        let decided = self.row.as_ref().and_then(|row| handover.decided.get(row));
         let (Request::Create(CreateRequest { target_config, .. })
         | Request::Update(UpdateRequest { target_config, .. })
         | Request::Delete(DeleteRequest { target_config, .. })
         | Request::Status(StatusRequest { target_config, .. })) = &mut self.request;
         let mut members = target_config.expose().as_object().cloned().unwrap_or_default();
         members.shift_remove(DECIDED);
-        members.extend(decided.map(|decisions| (DECIDED.to_owned(), decisions.expose().clone())));
-        *target_config = with_requests(Secret::new(members.into()), requests_of(step, slots).as_ref());
+        members.extend(decided.map(|decisions| (DECIDED.to_owned(), serde_json::json!(decisions))));
+        *target_config = with_requests(Secret::new(members.into()), handover.requested.get(&step));
     }
 }
 

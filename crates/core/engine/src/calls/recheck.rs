@@ -4,7 +4,7 @@
 use crate::calls::Calls;
 use crate::calls::answer::{CallNotMade, QueryError, RawResponse};
 use crate::calls::receipts::OpenCall;
-use crate::private::{requests_of, send_reads, with_requests};
+use crate::private::{send_reads, with_requests};
 use crate::secrets::data::DataSecrecy;
 use crate::secrets::inject::without_secrets;
 use crate::secrets::provider_held::SecretSources;
@@ -68,7 +68,7 @@ impl Calls {
             .private_of(&*plugin, &row, &type_name, &native_id)
             .await
             .map_err(CallNotMade::into_failure)?;
-        let config = with_requests(config, requests_of(step, &self.slots).as_ref());
+        let config = with_requests(config, self.handover.requested.get(&step));
         let mut request =
             PlanChangeRequest::new(type_name, config, properties).with_object(native_id, private);
         request.secret_paths = secret_paths;

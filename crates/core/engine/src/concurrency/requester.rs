@@ -2,14 +2,10 @@
 //!
 //! The requester is task-local, so that it applies to every call of a request, whichever stage or check makes it.
 
-use formwork_core_model::{Json, Secret, SecretSlots, SlotId};
 use std::num::NonZeroU16;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-
-/// The slot in which an operation stores its `parallelism`, so that it still holds after a crash.
-const SLOT: &str = "$parallelism";
 
 static NEXT_ID: AtomicU64 = AtomicU64::new(1);
 
@@ -89,17 +85,8 @@ impl Requester {
         self.bound.as_ref().map(|bound| bound.parallelism)
     }
 
-    /// The slots to store with an operation of this requester.
-    pub(crate) fn to_slots(&self) -> SecretSlots {
-        let slot = |calls: NonZeroU16| (SlotId::from(SLOT), Secret::new(Json::from(calls.get())));
-        self.parallelism().map(slot).into_iter().collect()
-    }
-
-    /// The requester of a recovered operation. The parallelism of the command that resumes it binds too. Its slot
-    /// is removed, because it is no secret.
-    pub(crate) fn take_from(slots: &mut SecretSlots) -> Self {
-        let stored = slots.remove(&SlotId::from(SLOT)).and_then(|slot| slot.expose().as_u64());
-        let stored = stored.and_then(|calls| NonZeroU16::new(u16::try_from(calls).ok()?));
+    /// The requester of a recovered operation. The parallelism of the command that resumes it binds too.
+    pub(crate) fn resumed(stored: Option<NonZeroU16>) -> Self {
         Self::new(stored.into_iter().chain(Self::current().parallelism()).min())
     }
 }

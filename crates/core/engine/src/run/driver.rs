@@ -22,8 +22,8 @@ use crate::shared::Shared;
 use crate::slots::StoredSlots;
 use crate::targets::{ConfigCache, TargetLocation, target_row};
 use formwork_core_model::{
-    ActorId, Failure, OperationId, OperationStatus, Plan, ProjectId, Row, RowId, RowRef, SecretSlots,
-    StackId, StepId, TargetName, TargetRev, Timestamp, TypeName,
+    ActorId, Failure, Handover, OperationId, OperationStatus, Plan, ProjectId, Row, RowId, RowRef,
+    SecretSlots, StackId, StepId, TargetName, TargetRev, Timestamp, TypeName,
 };
 use formwork_engine_core::{Act, Batch, Input, Operation, Records, SecretOutput};
 use formwork_store_core::{Finish, ObjectWrite, StoreError, Unit};
@@ -66,6 +66,7 @@ pub(crate) struct DriverParts {
     pub(crate) plan: Arc<Plan>,
     pub(crate) operation: Operation,
     pub(crate) slots: SecretSlots,
+    pub(crate) handover: Handover,
     pub(crate) stored_slots: StoredSlots,
     pub(crate) lease: Lease,
     pub(crate) start_mode: StartMode,
@@ -134,15 +135,14 @@ impl Driver {
             plan,
             mut operation,
             slots,
+            handover,
             stored_slots,
             lease,
             start_mode,
             requester,
         } = parts;
-        for step in &plan.steps {
-            if let Some(object) = crate::private::edited_object(step, &slots) {
-                operation.set_edited(step.id, object);
-            }
+        for (step, object) in &handover.edited {
+            operation.set_edited(*step, object.clone());
         }
         let options = &shared.options;
         let calls = Arc::new(Calls {
@@ -154,11 +154,12 @@ impl Driver {
             plan: Arc::clone(&plan),
             secrets: KnownSecrets::new(&slots, Recogniser::of(operation.rows(), &shared.key))
                 .with_public(Arc::clone(&plan)),
-            private: PendingPrivate::from_slots(&plan, &slots, |step| operation.row_for(&step.row)),
+            private: PendingPrivate::from_handover(&plan, &handover, |step| operation.row_for(&step.row)),
             targets: ConfigCache::default(),
             places: PlaceChecks::default(),
             limits: FetchedLimits::default(),
             slots,
+            handover,
             clock: Arc::clone(&shared.clock),
             registry: Arc::clone(&shared.registry),
             rates: Arc::clone(&shared.rates),

@@ -7,8 +7,8 @@ use crate::run::lease::Lease;
 use crate::shared::Shared;
 use crate::slots::{SlotError, StoredSlots, open_all};
 use formwork_core_model::{
-    InputLeaf, InputPart, Inputs, OperationId, OperationRecord, Plan, Row, RowId, RowRef, Timestamp,
-    target_stack,
+    Handover, InputLeaf, InputPart, Inputs, OperationId, OperationRecord, Plan, Row, RowId, RowRef,
+    Timestamp, target_stack,
 };
 use formwork_engine_core::{Operation, OperationSpec, ReplayError};
 use formwork_store_core::{LeaseGuard, Reader, StoreError};
@@ -120,7 +120,8 @@ pub(crate) async fn load(
     let Replayed { record, mut operation, stored_slots } = replay(shared, id).await?;
     let sealed = shared.store.reader().slots(id).await.map_err(|error| LoadError::of_store(id, error))?;
     let mut slots = open_all(&shared.key, id, &sealed).map_err(|error| LoadError::unreadable(id, error))?;
-    let requester = Requester::take_from(&mut slots);
+    let handover = Handover::take_from(&mut slots);
+    let requester = Requester::resumed(handover.parallelism);
     if let Resumption::WithoutDeletes { confirmed_undos } = resumption {
         operation.withhold_deletes(confirmed_undos.clone());
     }
@@ -134,6 +135,7 @@ pub(crate) async fn load(
         plan: Arc::clone(&plan),
         operation,
         slots,
+        handover,
         stored_slots,
         lease,
         start_mode: StartMode::Resume { previous_owner },

@@ -243,7 +243,7 @@ impl Work {
                     // plan's reads.
                     if let Some(approved) = approved {
                         prepared.approve(approved.as_deref());
-                        prepared.decide(&calls.slots, id.step);
+                        prepared.decide(&calls.handover, id.step);
                         prepared.repeat(calls.shown_reads(id.step));
                     }
                     turn.sent();

@@ -248,7 +248,7 @@ impl Host {
     /// Deploys a state; `None` if there is nothing to do.
     async fn deploy(&self, desired: &Desired, number: u64) -> Option<Finished> {
         let rows = self.rows().await;
-        let PlanOutput { plan, secrets, .. } = self.plan(desired, &rows).await;
+        let PlanOutput { plan, secrets, handover, .. } = self.plan(desired, &rows).await;
         if plan.is_no_op() {
             return None;
         }
@@ -269,6 +269,7 @@ impl Host {
             trace: None,
             plan: Arc::new(plan),
             secrets,
+            handover,
             rows,
             decisions: BTreeMap::new(),
             elsewhere: BTreeMap::new(),

@@ -17,6 +17,8 @@ use formwork_core_model::{
 };
 
 /// The metadata that marks an adopted object as tainted. The next step replaces it.
+///
+/// It is an annotation and not a field of the step, because the hashes of released plans cover it.
 fn tainted_mark() -> Metadata {
     Metadata::from(Some(serde_json::json!({ "Tainted": true })))
 }

@@ -61,7 +61,9 @@ impl PlanDraft<'_, '_> {
             changed.push(format!("the deletion policy of `{label}` changed"));
         }
         let stored = row.declared_metadata();
-        if !same_metadata(stored.annotations(), resource.metadata.annotations()) {
+        if !same_metadata(stored.annotations(), resource.metadata.annotations())
+            || stored.texts_slot() != resource.metadata.texts_slot()
+        {
             changed.push(format!("the metadata of `{label}` changed"));
         }
         // The names of dependencies are not compared: the references below are, and they follow a rename.

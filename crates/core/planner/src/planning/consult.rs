@@ -12,13 +12,11 @@ use super::request_index::Referent;
 use super::resolve::{Resolver, SecretSource, Sources};
 use crate::ProviderValue;
 use crate::change::{ChangeDecision, DeclaredProperties, ExistingObject, grown, provider};
-use crate::opinion::{
-    GroupReads, Opinion, Opinions, Piece, Question, QuestionKey, QuestionTarget, QuestionValue,
-};
+use crate::opinion::{Opinion, Opinions, Piece, Question, QuestionKey, QuestionTarget, QuestionValue};
 use formwork_core_model::{
-    Action, Certainty, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, ExprLeaf, Json, NativeId,
-    Ownership, Patch, PatchOp, Path, Planned, PlannedLeaf, RefPath, Row, RowRef, Segment, StackId, StepHooks,
-    Stored, StoredLeaf, TargetName, TypeName, omitted_secrets, same,
+    Action, Certainty, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, ExprLeaf, Handover, Json,
+    NativeId, Ownership, Patch, PatchOp, Path, Planned, PlannedLeaf, RefPath, Row, RowRef, Segment, StackId,
+    StepHooks, Stored, StoredLeaf, TargetName, TypeName, omitted_secrets, same,
 };
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::sync::Arc;
@@ -427,15 +425,17 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         })
     }
 
-    /// Adds the reads of the answers that the plan relies on to its secrets.
-    pub(crate) fn keep_group_reads(&mut self) {
+    /// Hands over the reads of the answers that the plan relies on.
+    pub(crate) fn handover(&self) -> Handover {
+        let mut handover = Handover::default();
         for (index, opinion) in &self.consultation.relied_on {
             let Some(reads) = &opinion.reads else { continue };
             let node = self.world.node(*index);
             let stack = &self.world.stack(node.stack).id;
-            let slot = GroupReads::slot(stack, &node.resource.type_name, &node.resource.label);
-            self.slots.secrets.insert(slot, reads.0.clone());
+            let group = (stack.clone(), node.resource.type_name.clone(), node.resource.label.clone());
+            handover.group_reads.insert(group, reads.0.clone());
         }
+        handover
     }
 
     /// The hooks that the dry runs which the plan relies on have announced, by row.

@@ -57,7 +57,7 @@ pub(crate) fn make(
     }
     questions.append(&mut draft.consultation.questions);
     draft.report_opinions();
-    draft.keep_group_reads();
+    let handover = draft.handover();
     // Add the deletes, and the waits that depend on all steps.
     draft.delete_unresolved_children();
     draft.record_gained_policies();
@@ -90,7 +90,7 @@ pub(crate) fn make(
         restore: None,
     };
     add_hooks(&world, &mut plan, &announced);
-    Ok(PlanOutput { plan, secrets: slots.secrets, warnings: found, partial_texts, provider_values })
+    Ok(PlanOutput { plan, secrets: slots.secrets, handover, warnings: found, partial_texts, provider_values })
 }
 
 /// The stacks in id order, with their outputs and metadata.

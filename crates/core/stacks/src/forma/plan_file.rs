@@ -16,9 +16,9 @@ use crate::forma::{AppliedForma, ApplyForma, DestroyForma, PlannedForma};
 use formwork_access::stacks::{APPLY, DESTROY};
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{
-    ErrorCode, Json, Mode, Observation, OperationKind, PLAN_FORMAT, Plan, PlanHash, ProjectId, Row, RowId,
-    RowRef, RowState, Sealed, Secret, SecretSlots, SlotId, StackId, Timestamp, WireCode, canonical_bytes,
-    is_target_stack, read_stored, sha256_hex,
+    ErrorCode, Handover, Json, Mode, Observation, OperationKind, PLAN_FORMAT, Plan, PlanHash, ProjectId, Row,
+    RowId, RowRef, RowState, Sealed, Secret, SecretSlots, SlotId, StackId, Timestamp, WireCode,
+    canonical_bytes, is_target_stack, read_stored, sha256_hex,
 };
 use formwork_deploy::assess::assessment::Intent;
 use formwork_deploy::assess::prepared::PreparedPlan;
@@ -255,7 +255,7 @@ impl Formae {
                 reads,
                 destroy: None,
             };
-            let text = self.seal_parts(public, &prepared.secrets, &rest)?;
+            let text = self.seal_parts(public, &prepared.handover.stored_with(&prepared.secrets), &rest)?;
             Ok((planned, Some(text)))
         })
     }
@@ -343,7 +343,7 @@ impl Formae {
         request: ApplyPlanFile,
     ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
         Box::pin(async move {
-            let PlanFile { public, secrets, rest } = self.decode_plan_file(&request.text)?;
+            let PlanFile { public, mut secrets, rest } = self.decode_plan_file(&request.text)?;
             if let Some(named) = request.project_id.filter(|named| *named != public.project_id) {
                 let message =
                     format!("The plan belongs to the project '{}', not to '{named}'.", public.project_id);
@@ -394,6 +394,7 @@ impl Formae {
             self.check_lookups_unchanged(&public.plan, &public.lookups).await?;
             self.check_answers_unchanged(p, &project, &rest.reads, request.simulate).await?;
             let mut prepared = PreparedPlan {
+                handover: Handover::take_from(&mut secrets),
                 secrets,
                 observed: rest.observed.into_iter().map(|seen| (seen.row().clone(), seen)).collect(),
                 refresh: rest.refresh,

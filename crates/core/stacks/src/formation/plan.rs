@@ -310,7 +310,7 @@ impl Formations {
         if is_saved {
             let kept = SavePlan {
                 hash: prepared.hash,
-                secrets: &prepared.secrets,
+                secrets: &prepared.handover.stored_with(&prepared.secrets),
                 plan: &unnamed,
                 existing: existing.as_ref(),
                 template: checked.to_store(),

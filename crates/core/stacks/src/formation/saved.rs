@@ -14,8 +14,8 @@ use formwork_control_core::records::ids;
 use formwork_control_core::request::environment::EnvironmentName;
 use formwork_control_core::request::input::check_name;
 use formwork_core_model::{
-    Diagnostic, Digest, ErrorCode, Failure, Json, OperationId, OperationKind, Plan, PlanHash, Row, RowState,
-    Sealed, Secret, SecretSlots, SlotId, StackId, StackKey, Timestamp, WireCode, digest_of,
+    Diagnostic, Digest, ErrorCode, Failure, Handover, Json, OperationId, OperationKind, Plan, PlanHash, Row,
+    RowState, Sealed, Secret, SecretSlots, SlotId, StackId, StackKey, Timestamp, WireCode, digest_of,
 };
 use formwork_deploy::approval::first_difference;
 use formwork_deploy::assess::assessment::Intent;
@@ -398,6 +398,7 @@ impl Formations {
             check_rows_unchanged(&plan, &rows)?;
             let p = &p.with_formation_permit(permit, stack.as_str());
             let prepared = PreparedPlan {
+                handover: Handover::take_from(&mut secrets),
                 secrets,
                 records: vec![record],
                 notes,

@@ -16,7 +16,7 @@ use formwork_control_core::error::ControlError;
 use formwork_control_core::query::{Query, RESOURCES, SearchableRow};
 use formwork_control_core::services::{Services, blocking};
 use formwork_control_core::types::catalog::TypeCatalog;
-use formwork_core_model::generator::{GENERATION, is_generator, texts_slot};
+use formwork_core_model::generator::{GENERATION, is_generator};
 use formwork_core_model::target::TargetView;
 use formwork_core_model::{
     Catalog as _, DeletionPolicy, InstanceKey, Json, Lifecycle, ProjectId, Row, Stored, TargetName, WireCode,
@@ -256,7 +256,7 @@ impl Extractor {
                 if row.is_live() && query.passes(&SearchableRow { stack: &label, row }) {
                     let properties = self.stacks.properties_of(project, row, &mut known).await?;
                     let lifecycle = self.stacks.lifecycle_of(project, row, &mut known).await?;
-                    if texts_slot(row.declared_metadata()).is_some() {
+                    if row.declared_metadata().texts_slot().is_some() {
                         input.with_texts.insert((Some(label.to_string()), row.label.to_string()));
                     }
                     match managed(&label, row, properties, lifecycle) {

@@ -50,7 +50,10 @@ fn calls(prepared: &PreparedPlan) -> impl Iterator<Item = ModuleCall<'_>> {
             step,
             object,
             deleted,
-            is_requested: formwork_engine::requests_of(step.id, &prepared.secrets)
+            is_requested: prepared
+                .handover
+                .requested
+                .get(&step.id)
                 .is_some_and(|requested| !requested.replace.is_empty()),
             all: all.iter().map(|(address, _)| address.to_string()).collect(),
         })

@@ -8,7 +8,6 @@ use crate::assess::prepared::PreparedPlan;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::group::{Decided, UNSAVED};
 use formwork_core_model::{Action, Json, NativeId, Observation, Path, RowId, RowRef, Step, WireCode};
-use formwork_engine::requests_of;
 use formwork_engine_core::{decision_names, shortest_name};
 use formwork_rules::{ObjectAddress, shell_word};
 use serde_json::{Map, json};
@@ -84,7 +83,7 @@ fn is_planned_import(prepared: &PreparedPlan, key: &str, id: &NativeId) -> bool 
         let steps = plan.steps.iter().filter(|step| plan.is_group(&step.type_name));
         steps
             .filter(|step| decision_names(plan, step).iter().any(|name| name == call))
-            .filter_map(|step| requests_of(step.id, &prepared.secrets))
+            .filter_map(|step| prepared.handover.requested.get(&step.id))
             .any(|requested| requested.import.get(&address.to_string()).is_some_and(|own| own == id.as_str()))
     })
 }

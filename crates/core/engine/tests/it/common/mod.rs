@@ -4,7 +4,7 @@
 pub mod plans;
 
 use formwork_core_model::{
-    Event, InstanceKey, OperationKind, OperationStatus, Plan, Row, RowId, SecretSlots, Timestamp,
+    Event, Handover, InstanceKey, OperationKind, OperationStatus, Plan, Row, RowId, SecretSlots, Timestamp,
 };
 use formwork_engine::{
     BeginRequest, Engine, EngineOptions, Finished, Hooks, NoHooks, OperationHandle, Registry,
@@ -123,6 +123,7 @@ pub fn request(id: &str, plan: &Arc<Plan>, rows: Vec<Row>) -> BeginRequest {
         trace: None,
         plan: Arc::clone(plan),
         secrets: SecretSlots::new(),
+        handover: Handover::default(),
         rows,
         minted: plans::minted(plan, id),
         objects: Vec::new(),

@@ -93,10 +93,10 @@ impl FormaPlanner {
 
     /// Gives each desired generator its generation, and each desired resource its texts.
     pub(super) async fn prepare_generated(&self, input: &mut FormaPlanInput) -> Result<(), ControlError> {
-        let has_texts = |row: &Row| generator::texts_slot(row.declared_metadata()).is_some();
+        let has_texts = |row: &Row| row.declared_metadata().texts_slot().is_some();
         let is_concerned = input.rows.iter().any(|row| is_generator(&row.type_name) || has_texts(row))
             || resources(&input.desired).any(|resource| {
-                is_generator(&resource.type_name) || generator::texts_slot(&resource.metadata).is_some()
+                is_generator(&resource.type_name) || resource.metadata.texts_slot().is_some()
             });
         if !is_concerned {
             return Ok(());

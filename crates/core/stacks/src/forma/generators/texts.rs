@@ -9,7 +9,7 @@ use crate::forma::FormaPlanner;
 use crate::forma::plan::FormaPlanInput;
 use crate::forma::state::from_rows::{expression, names, relabel};
 use formwork_control_core::error::ControlError;
-use formwork_core_model::generator::{is_generator, texts_slot, with_texts};
+use formwork_core_model::generator::is_generator;
 use formwork_core_model::{
     Desired, Expr, ExprLeaf, InstanceKey, Json, Mode, Part, Path, ProjectId, Ref, RefPath, RefTarget,
     ResourceDesired, Row, RowId, Secret, SecretSlots, Segment, StackId, StackKey, Stored, StoredLeaf, Tree,
@@ -77,16 +77,14 @@ pub(super) fn record(desired: &mut Desired, rows: &[Row], key: &InstanceKey) -> 
                 });
             }
             if texts.is_empty() {
-                if texts_slot(&resource.metadata).is_some() {
-                    resource.metadata = with_texts(&resource.metadata, None);
-                }
+                resource.metadata.set_texts(None);
                 continue;
             }
             texts.sort_by(|left, right| left.path.cmp(&right.path));
             let texts = Secret::new(serde_json::json!(texts));
             // The metadata holds only a digest, which names the slot.
-            resource.metadata = with_texts(&resource.metadata, Some(digest_of(key, texts.expose())));
-            slots.extend(texts_slot(&resource.metadata).map(|slot| (slot, texts)));
+            resource.metadata.set_texts(Some(digest_of(key, texts.expose())));
+            slots.extend(resource.metadata.texts_slot().map(|slot| (slot, texts)));
         }
     }
     slots
@@ -109,7 +107,7 @@ impl SecretCarriers {
         }
         for row in rows.iter().filter(|row| !declared.contains(&key_of_row(row))) {
             let Some(object) = &row.current else { continue };
-            let has_texts = texts_slot(row.declared_metadata()).is_some();
+            let has_texts = row.declared_metadata().texts_slot().is_some();
             open.push((key_of_row(row), expression(&from_stored(&object.sent)), has_texts));
         }
         // A resource that refers to a carrier is one too. Repeat until a pass finds no more.
@@ -169,7 +167,7 @@ impl FormaPlanner {
             let Some(object) = &row.current else { continue };
             let mut keeps = false;
             resource.properties.for_each_leaf(&mut |_, leaf| keeps |= is_kept(leaf));
-            if !keeps || texts_slot(row.declared_metadata()).is_none() {
+            if !keeps || row.declared_metadata().texts_slot().is_none() {
                 continue;
             }
             match self.texts_of(&project, row, &addresses).await? {
@@ -199,7 +197,7 @@ impl FormaPlanner {
         addresses: &PlannedAddresses,
     ) -> Result<Option<Vec<(StoredText, Expr)>>, ControlError> {
         // Decrypt the row's slot.
-        let wanted = texts_slot(row.declared_metadata());
+        let wanted = row.declared_metadata().texts_slot();
         let slots = self.reader.row_slots(&row.id).await?;
         let found = slots.iter().find(|(slot, _)| Some(slot) == wanted.as_ref());
         let opened = found.and_then(|(slot, sealed)| {

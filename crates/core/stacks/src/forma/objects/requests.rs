@@ -4,9 +4,8 @@ use super::split;
 use crate::forma::state::address::{Address, is_named};
 use formwork_control_core::error::ControlError;
 use formwork_core_model::group::{GroupChanges, InnerAction, Requested, is_group};
-use formwork_core_model::{Action, Desired, Plan, SecretSlots, Step, TypeAbilities};
+use formwork_core_model::{Action, Desired, Handover, Plan, Step, TypeAbilities};
 use formwork_deploy::assess::decisions::Decisions;
-use formwork_engine::hand_over_requests;
 use formwork_forma_model::{Forma, Resource};
 use formwork_rules::ObjectAddress;
 use std::collections::BTreeMap;
@@ -76,7 +75,7 @@ pub(in crate::forma) fn apply(
     Ok(())
 }
 
-/// Adds the requests that a plan carries out to its secrets, for its run. An import that the plan does not show is left to
+/// Hands the requests that a plan carries out over to its run. An import that the plan does not show is left to
 /// the guard of decisions, since it may be that of an unsaved object.
 ///
 /// # Errors
@@ -84,7 +83,7 @@ pub(in crate::forma) fn apply(
 pub(in crate::forma) fn hand_over(
     desired: &Desired,
     plan: &Plan,
-    secrets: &mut SecretSlots,
+    handover: &mut Handover,
 ) -> Result<(), ControlError> {
     for stack in &desired.stacks {
         for resource in &stack.resources {
@@ -111,7 +110,7 @@ pub(in crate::forma) fn hand_over(
                     .import
                     .retain(|text, _| ObjectAddress::parse(text).is_some_and(|own| adopted.contains(&own)));
                 if shown != Requested::default() {
-                    hand_over_requests(step.id, &shown, secrets);
+                    handover.requested.insert(step.id, shown);
                 }
             }
         }

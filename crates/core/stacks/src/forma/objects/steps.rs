@@ -6,11 +6,11 @@ use formwork_control_core::error::ControlError;
 use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::group::RESOURCES;
 use formwork_core_model::{
-    Cause, EditRole, Label, OMITTED_SECRETS, Object, Path, Row, Step, Stored, WireCode,
+    Cause, EditRole, Label, OMITTED_SECRETS, Object, Path, Row, Secret, Step, Stored, WireCode,
 };
 use formwork_deploy::assess::prepared::PreparedPlan;
 use formwork_deploy::import::stand_in;
-use formwork_engine::{EditAnswer, hand_over_edit};
+use formwork_engine::EditAnswer;
 use formwork_planner::{RowEdit, add_edit};
 use formwork_plugin::Private;
 use indexmap::IndexMap;
@@ -37,7 +37,7 @@ impl<'a> EditedRow<'a> {
     /// Adds its step to a plan. For a new row, the plan must have the rows of its stack.
     pub(super) fn add_to<'p>(self, prepared: &'p mut PreparedPlan, catalog: &TypeCatalog) -> &'p mut Step {
         let Self { stack, label, row, outcome, role, cause } = self;
-        let PreparedPlan { plan, rows, secrets, .. } = prepared;
+        let PreparedPlan { plan, rows, handover, .. } = prepared;
         let plan = Arc::make_mut(plan);
         let stack = planned_stack(plan, stack).id.clone();
         let before = row.and_then(|row| row.current.as_ref());
@@ -55,8 +55,9 @@ impl<'a> EditedRow<'a> {
                 object.map(|object| object.sent.clone())
             };
         }
-        if let Some((object, private)) = &outcome {
-            hand_over_edit(step.id, object, private, secrets);
+        if let Some((object, private)) = outcome {
+            handover.edited.insert(step.id, object);
+            handover.private_bytes.insert(step.id, Secret::new(private.expose().to_vec()));
         }
         if let Some(row) = row.filter(|row| rows.iter().all(|known| known.id != row.id)) {
             rows.push(row.clone());

@@ -369,7 +369,7 @@ impl FormaPlanner {
         super::lookups::check_no_loss_by_guess(&request.forma, plan, &input.rows)?;
         super::lookups::check_no_loss_by_sight(&request.forma, plan, &input.rows)?;
         self.stacks.check_computable_outputs(p, &whole.forma, plan).await?;
-        requests::hand_over(&input.desired, plan, &mut planned.output.secrets)?;
+        requests::hand_over(&input.desired, plan, &mut planned.output.handover)?;
         let adopt_unchanged = forced::adopt_unchanged(&whole.forma, &planned.consent, &input.desired);
         // Add the changes to the records of stacks and policies, which have no steps.
         let mut changes = self.stacks.records_for(project, request, &stacks, plan).await?;

@@ -8,7 +8,7 @@
 use crate::forma::FormaStacks;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{
-    Expr, ExprLeaf, Json, Lifecycle, Metadata, Part, Path, PlanOverrides, ProjectId, Ref, RefPath, RefTarget,
+    Expr, ExprLeaf, Json, Lifecycle, Part, Path, PlanOverrides, ProjectId, Ref, RefPath, RefTarget,
     ResourceDesired, Row, RowId, StackKey, Stored, StoredLeaf, TargetRev, Visibility,
 };
 use formwork_deploy::secrets::kept_secrecy::rewritten;
@@ -52,7 +52,7 @@ impl FormaStacks {
         let has_target = object.target != TargetRev::default();
         let path = Path::of(["rows", row.id.as_str()]);
         let lifecycle = self.lifecycle_of(project, row, known).await?;
-        let metadata = Metadata::new(row.declared_metadata().annotations().cloned(), lifecycle);
+        let metadata = row.declared_metadata().with_lifecycle(lifecycle);
         Ok(Some(ResourceDesired {
             label: row.label.clone(),
             alias: None,

@@ -1,0 +1,112 @@
+//! The facts that an operation needs beside its plan and its secrets.
+//!
+//! They must survive a crash, and stay out of the plan: most may contain secrets, and none may change its hash. Released
+//! operations and saved plans store them as encrypted slots beside their secrets. Only this file knows that form.
+
+use crate::group::{Decided, Requested};
+use crate::{
+    Json, Label, Object, RowId, Secret, SecretSlots, SlotId, StackId, StepId, TypeName, read_stored,
+};
+use serde::Deserialize as _;
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::num::NonZeroU16;
+
+const PARALLELISM: &str = "$parallelism";
+
+/// The facts that planning and the request hand over to an operation.
+#[derive(Clone, Default)]
+pub struct Handover {
+    /// The `--parallelism` of the request. The engine sets it when the operation begins.
+    pub parallelism: Option<NonZeroU16>,
+    /// The user's decisions about the unsaved objects of each group.
+    pub decided: BTreeMap<RowId, Decided>,
+    /// The objects that the user wants a group's step to replace or import.
+    pub requested: BTreeMap<StepId, Requested>,
+    /// The values that each group read while it was planned, and that its run reuses.
+    pub group_reads: BTreeMap<(StackId, TypeName, Label), Secret<Json>>,
+    /// The object that the step of a state edit gives its row.
+    pub edited: BTreeMap<StepId, Object>,
+    /// The plugin's private bytes for the object that a step adds to its row without a call.
+    pub private_bytes: BTreeMap<StepId, Secret<Vec<u8>>>,
+}
+
+impl Handover {
+    /// The slots to store: these secrets, and one for each fact.
+    pub fn stored_with(&self, secrets: &SecretSlots) -> SecretSlots {
+        let Self { parallelism, decided, requested, group_reads, edited, private_bytes } = self;
+        let mut slots = secrets.clone();
+        let mut add = |name: String, value: Json| slots.insert(SlotId::new(name), Secret::new(value));
+        if let Some(calls) = parallelism {
+            add(PARALLELISM.to_owned(), json!(calls));
+        }
+        for (row, decided) in decided {
+            add(format!("private:decided:{row}"), json!(decided));
+        }
+        for (step, requested) in requested {
+            add(format!("private:requested:{}", step.0), json!(requested));
+        }
+        for ((stack, type_name, label), reads) in group_reads {
+            add(format!("private:reads:{stack}/{type_name}/{label}"), reads.expose().clone());
+        }
+        for (step, object) in edited {
+            // As text, the object may be nested as deeply as in a row.
+            add(format!("private:edited:{}", step.0), json!(object).to_string().into());
+        }
+        for (step, bytes) in private_bytes {
+            // A slot holds JSON, so each byte is encoded as one character.
+            let text = bytes.expose().iter().copied().map(char::from).collect();
+            add(format!("private:step:{}", step.0), Json::String(text));
+        }
+        slots
+    }
+
+    /// Takes the facts out of [stored slots](Self::stored_with), and leaves the secrets.
+    pub fn take_from(slots: &mut SecretSlots) -> Self {
+        let mut handover = Self::default();
+        slots.retain(|slot, value| handover.read_slot(slot.as_str(), value.expose()).is_none());
+        handover
+    }
+
+    /// Adds the fact in a slot. `None` if the slot holds something else.
+    fn read_slot(&mut self, name: &str, value: &Json) -> Option<()> {
+        if name == PARALLELISM {
+            self.parallelism = NonZeroU16::deserialize(value).ok();
+            return Some(());
+        }
+        let (fact, subject) = name.strip_prefix("private:")?.split_once(':')?;
+        let step = subject.parse().ok().map(StepId);
+        match fact {
+            "decided" => {
+                self.decided.insert(subject.into(), Decided::deserialize(value).ok()?);
+            }
+            "requested" => {
+                self.requested.insert(step?, Requested::deserialize(value).ok()?);
+            }
+            "reads" => {
+                // Only the label can contain a slash.
+                let (stack, resource) = subject.split_once('/')?;
+                let (type_name, label) = resource.split_once('/')?;
+                let group = (stack.into(), type_name.into(), label.into());
+                self.group_reads.insert(group, Secret::new(value.clone()));
+            }
+            "edited" => {
+                self.edited.insert(step?, read_stored(value.as_str()?).ok()?);
+            }
+            "step" => {
+                let bytes = value.as_str()?.chars().filter_map(|character| u8::try_from(character).ok());
+                self.private_bytes.insert(step?, Secret::new(bytes.collect()));
+            }
+            _ => return None,
+        }
+        Some(())
+    }
+}
+
+/// Shows no fact, since even the id of an import may be secret.
+impl fmt::Debug for Handover {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_struct("Handover").finish_non_exhaustive()
+    }
+}
