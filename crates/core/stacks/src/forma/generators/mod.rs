@@ -36,7 +36,7 @@ pub struct Rotations {
     pub(crate) behind: BTreeSet<RowId>,
     /// The undeclared rows that are in the plan because they use a generated value.
     pub(crate) followers: BTreeSet<RowId>,
-    /// The slots with the [texts](generator::texts_slot) of the desired resources.
+    /// The slots with the [texts](formwork_core_model::Metadata::texts_slot) of the desired resources.
     pub(super) texts: SecretSlots,
 }
 
