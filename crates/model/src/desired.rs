@@ -1,6 +1,4 @@
 //! The desired state: the output of both front ends (Pkl formas and templates), and the planner's input.
-//!
-//! A *stack* is a group of resources that are applied together. A *row* is the state's record of one resource.
 
 use crate::{
     Expr, Json, Label, NativeId, Path, ProjectId, RowId, SourceMap, StackId, StackKey, TargetName, TypeName,

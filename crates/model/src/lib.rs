@@ -1,8 +1,7 @@
 //! The data types that Formwork shares with plugins and clients of its API.
 //!
 //! A value has one type for each phase, so that phases cannot be confused: [`Expr`] is a declared value, [`Planned`] a
-//! value in a plan, [`Inputs`] one that a step will send, and [`Stored`] one in the state. A *row* is the state's
-//! record of one resource.
+//! value in a plan, [`Inputs`] one that a step will send, and [`Stored`] one in the state.
 //!
 //! The server does not use all of these types. It has its own, which can grow, in place of the following. They stay here
 //! as they were released, and read the records of those releases:
@@ -16,6 +15,12 @@
 //!
 //! **Architecture invariant:** no I/O, no clock, no randomness, no async runtime in this crate or
 //! below it. Time and ids come in as values.
+//!
+//! # Terms
+//!
+//! - A *stack* is a group of resources that are applied together.
+//! - A *row* is the state's record of one resource.
+//! - A *deposed* object has been replaced, but not yet deleted.
 
 mod abilities;
 mod amendment;

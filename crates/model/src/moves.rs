@@ -3,7 +3,7 @@
 //! A move is a step with [`Action::Rename`] whose patch names the old stack or target. The step's own stack, label and
 //! target are the new ones.
 //!
-//! A *row* is the state's record of one resource, and a *patch* is a step's list of property changes.
+//! A *patch* is a step's list of property changes.
 
 use crate::{
     Action, Digest, InstanceKey, Json, Patch, PatchOp, Path, Planned, Row, Step, Stored, TargetName,

@@ -1,5 +1,4 @@
-//! Plans: the complete list of steps that an apply will run. Each step concerns one *row*, the state's record of a
-//! resource. A *deposed* object has been replaced, but not yet deleted.
+//! Plans: the complete list of steps that an apply will run. Each step concerns one row.
 //!
 //! A plan is deterministic (same inputs, same bytes), hashed over everything in it, and self-describing: it renders
 //! without its source, its schemas or its provider. An apply runs exactly these steps or fails. A decision that is

@@ -1,7 +1,6 @@
 //! Rows: the state's record of each resource, and of the provider's objects that belong to it.
 //!
-//! A row stays as a *tombstone* after its resource is deleted. A *deposed* object has been replaced, but not yet
-//! deleted.
+//! A row stays as a *tombstone* after its resource is deleted.
 
 use crate::{
     ClientToken, DeletionPolicy, Digest, Failure, Generation, InstanceKey, IntentKind, Json, Label, NativeId,

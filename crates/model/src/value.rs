@@ -1,7 +1,6 @@
 //! Values by phase: declared, planned, sent, stored.
 //!
-//! A *digest* is the keyed hash by which secrets are compared, and *sealed* means encrypted with the instance key. A
-//! *row* is the state's record of one resource.
+//! A *digest* is the keyed hash by which secrets are compared, and *sealed* means encrypted with the instance key.
 
 use crate::{Digest, Json, Leaf, Path, Ref, RowId, RowRef, Secret, SlotId, Tree};
 use formwork_secret::InstanceKey;

@@ -1,5 +1,5 @@
-//! Protobuf conversions for `PlanChange`, whose response is the provider's *opinion* of what a declaration would
-//! change, and for `ReadData`, which reads a data source.
+//! Protobuf conversions for `PlanChange`, whose response is the provider's opinion, and for `ReadData`, which reads a
+//! data source.
 
 use super::value::{
     WireError, decode_optional, decode_secret, encode_json, encode_secret, non_empty, optional_non_empty,
