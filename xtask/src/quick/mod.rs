@@ -9,8 +9,6 @@ use crate::test::runner::{self, Job};
 use crate::{TaskError, cargo, dependency_cache, other_features, output, process, root, sources, workspace};
 use changes::{Changes, Record};
 use std::collections::BTreeSet;
-use std::path::Path;
-use std::process::Command;
 use std::time::{Instant, SystemTime};
 
 const RECORD: &str = "quick";
@@ -81,13 +79,6 @@ fn lint(changes: &Changes) -> Result<(), TaskError> {
     }
     let packages: Vec<&str> = changes.packages.iter().flat_map(|name| ["--package", name]).collect();
     process::run(cargo::command(&["fmt", "--check"]).args(&packages))?;
-    if changes.packages.contains("formwork-deploy") {
-        // A macro declares these modules, so `cargo fmt` misses them.
-        let mut guards = sources::files()?;
-        guards.retain(|file| file.starts_with("crates/core/deploy/src/guards/"));
-        guards.retain(|file| Path::new(file).extension().is_some_and(|extension| extension == "rs"));
-        process::run(Command::new("rustfmt").arg("--check").args(guards).current_dir(root()))?;
-    }
     let mut clippy = cargo::command(&["clippy", "--quiet", "--locked", "--all-targets"]);
     process::run(clippy.args(&packages).args(["--", "-D", "warnings"]))
 }

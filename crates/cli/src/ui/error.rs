@@ -85,7 +85,8 @@ fn print_response(error: &ApiError, source: Option<&SourceText>) {
     print_details(&details, Severity::Error, source);
     if !super::machine::is_stderr_json() {
         print_summary(error);
-        return print_facts(error);
+        print_facts(error);
+        return other_refusals(error).for_each(|other| print_response(&other, source));
     }
     let mut body = serde_json::json!({ "status": error.status, "error": error.body });
     if !details.is_empty()
@@ -101,15 +102,23 @@ fn print_response(error: &ApiError, source: Option<&SourceText>) {
 fn print_refusal(error: &ApiError, map: &SourceMap) {
     print_details_in(&error.body.known_meta().details, Severity::Error, map);
     print_summary(error);
+    other_refusals(error).for_each(|other| print_refusal(&other, map));
+}
+
+/// The further obstacles that the rejection of a plan lists.
+fn other_refusals(error: &ApiError) -> impl Iterator<Item = ApiError> {
+    let listed = error.body.meta.as_ref().and_then(|meta| meta["other_refusals"].as_array());
+    let bodies = listed.into_iter().flatten().filter_map(|body| serde_json::from_value(body.clone()).ok());
+    bodies.map(|body| ApiError { status: error.status, body })
 }
 
 /// Prints the members of a rejection's `meta` that no other line shows, and each item of a list on a line of its own.
 fn print_facts(error: &ApiError) {
     let meta = error.body.meta.as_ref().and_then(Value::as_object).into_iter().flatten();
     let meta = meta.filter(|(name, _)| *name != "failures" || undeleted(error).is_empty());
-    for (name, value) in
-        meta.filter(|(name, _)| !["details", "dependents", "precise_code"].contains(&name.as_str()))
-    {
+    for (name, value) in meta.filter(|(name, _)| {
+        !["details", "dependents", "other_refusals", "precise_code"].contains(&name.as_str())
+    }) {
         for item in value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice) {
             say(format_args!("  {}: {}", text::lines(&name.replace('_', " ")), text::lines(&in_words(item))));
         }

@@ -1,7 +1,7 @@
 //! The error type of the use cases.
 
 use formwork_core_model::{
-    Diagnostic, Diagnostics, ErrorCode, Failure, Json, ReleasedCode, StepId, WireCode,
+    Diagnostic, Diagnostics, ErrorCode, Failure, Json, ReleasedCode, Step, StepId, Subject, WireCode,
 };
 use formwork_forma_model::is_forma_stack;
 use formwork_identity::IdentityError;
@@ -27,6 +27,10 @@ pub struct ControlError {
     pub meta: Option<Json>,
     /// The problems in the input, each with its location.
     pub diagnostics: Vec<Diagnostic>,
+    /// The resources that its message is about. Each diagnostic has its own.
+    pub subjects: Vec<Subject>,
+    /// For a plan that is not shown: its other obstacles.
+    pub other_refusals: Vec<Failure>,
     /// For a refused read: the entry that the audit log still lacks.
     pub refusal: Option<Refusal>,
     source: Option<Box<dyn std::error::Error + Send + Sync>>,
@@ -45,6 +49,8 @@ impl ControlError {
             message: message.into(),
             meta: None,
             diagnostics: Vec::new(),
+            subjects: Vec::new(),
+            other_refusals: Vec::new(),
             refusal: None,
             source: None,
         }
@@ -91,6 +97,13 @@ impl ControlError {
     #[must_use]
     pub fn with_diagnostics(mut self, diagnostics: impl IntoIterator<Item = Diagnostic>) -> Self {
         self.diagnostics = diagnostics.into_iter().collect();
+        self
+    }
+
+    /// Adds the resource of a step to its subjects.
+    #[must_use]
+    pub fn about(mut self, step: &Step) -> Self {
+        self.subjects.push(Subject::of(step));
         self
     }
 

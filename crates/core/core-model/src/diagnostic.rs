@@ -2,7 +2,7 @@
 //!
 //! The *released* form is `formwork_model::Diagnostic`, which is public API and cannot gain fields.
 
-use crate::{DiagnosticCode, DiagnosticDetail, ErrorCode, Path, Place, Related, Severity};
+use crate::{DiagnosticCode, DiagnosticDetail, ErrorCode, Path, Place, Related, Severity, Step, Subject};
 use serde::{Deserialize, Serialize};
 
 /// The beginning of the note in which the released form holds a precise code.
@@ -32,6 +32,8 @@ pub struct Diagnostic {
     pub related: Vec<Related>,
     /// The facts that other code acts on. The released form has no place for them.
     pub detail: Option<DiagnosticDetail>,
+    /// The resource that it is about.
+    pub subject: Option<Box<Subject>>,
 }
 
 impl Diagnostic {
@@ -51,6 +53,7 @@ impl Diagnostic {
             code,
             precise_code: None,
             message: truncate_message(message),
+            subject: Subject::at(&path).map(Box::new),
             path,
             place: None,
             hint: None,
@@ -65,6 +68,19 @@ impl Diagnostic {
     pub fn at(mut self, place: Option<Place>) -> Self {
         self.place = place;
         self
+    }
+
+    /// Sets the resource that it is about.
+    #[must_use]
+    pub fn about(mut self, subject: Subject) -> Self {
+        self.subject = Some(Box::new(subject));
+        self
+    }
+
+    /// Sets the resource and the source location to those of a step.
+    #[must_use]
+    pub fn at_step(self, step: &Step) -> Self {
+        self.about(Subject::of(step)).at(step.place.clone())
     }
 
     /// Sets the suggested fix.
@@ -146,6 +162,7 @@ impl From<Diagnostic> for formwork_model::Diagnostic {
             mut notes,
             related,
             detail: _,
+            subject: _,
         } = diagnostic;
         notes.extend(precise_code.map(|code| format!("{PRECISE_CODE_NOTE}{code}")));
         Self { severity, code, message, path, place, hint, notes, related }

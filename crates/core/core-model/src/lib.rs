@@ -40,6 +40,7 @@ pub mod restore;
 mod row;
 mod safeguards;
 mod step_inputs;
+mod subject;
 pub mod target;
 mod type_rules;
 mod unknown_type;
@@ -70,6 +71,7 @@ pub use plan::{
 pub use resource_kind::ResourceKind;
 pub use row::{Certainty, Lookup, Object, OpenIntent, Row, TargetRev, UniqueValue};
 pub use safeguards::{GainedSafeguard, stricter};
+pub use subject::Subject;
 pub use type_rules::{Catalog, CheckContext, TypeRules};
 pub use unknown_type::UnknownType;
 

@@ -9,7 +9,7 @@
 //! | `Consultant` | validates and plans with the plugins | `consult/` |
 //! | `Describer` | lists a plan's changes and drift | `describe/` |
 //! | `Assessor` | judges the finished plan, with the list in `guards/` | `assess/` |
-//! | `Starter` | enforces the assessment, starts the operation and records its history | `start.rs`, `history/` |
+//! | `Starter` | starts the operation and records its history | `start.rs`, `history/` |
 //!
 //! Stages and guards share the checks in `host.rs`, `locks.rs`, `approval/`, `rehearsal/` and `rules/`. `stages.rs`
 //! builds all of them.

@@ -43,36 +43,35 @@ pub struct Started {
 }
 
 impl Starter {
-    /// Enforces a plan's assessment, and starts its operation. Once this returns, the operation is durable and
+    /// Starts the operation of an assessed plan. Once this returns, the operation is durable and
     /// continues without the caller.
     ///
     /// The transaction that begins it checks again what may have changed since the assessment: the locks, the revisions
     /// of the rows, and the versions of the review and the other records.
     ///
     /// # Errors
-    /// The first refusal of the assessment; `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`, `SHUTTING_DOWN`.
+    /// `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`, `SHUTTING_DOWN`.
     pub fn start<'a>(
         &'a self,
         assessed: AssessedPlan<'a>,
         operation: NewOperation,
     ) -> BoxFuture<'a, Result<Started, ControlError>> {
         // The future is large, and would be part of that of every front end.
-        Box::pin(self.enforce_and_begin(assessed, operation))
+        Box::pin(self.begin(assessed, operation))
     }
 
     /// The body of [`start`](Self::start). A dry run, and a plan without changes, start no operation.
-    async fn enforce_and_begin(
+    async fn begin(
         &self,
         assessed: AssessedPlan<'_>,
         operation: NewOperation,
     ) -> Result<Started, ControlError> {
         let _phase = progress::enter(Phase::Starting);
-        let AssessedPlan { prepared, request, assessment } = assessed;
+        let AssessedPlan { prepared, request, mut assessment } = assessed;
         let clearance = request.clearance;
         if request.intent != Intent::Run || !clearance.is_for_change() {
             return Err(ControlError::new(WireCode::InternalError, "A preview cannot start an operation."));
         }
-        let mut assessment = assessment.enforce(Intent::Run)?;
         let shown = ShownPlan::take(&prepared, &mut assessment, Intent::Run);
         if request.options.dry_run {
             assessment.check_no_failure_foreseen()?;

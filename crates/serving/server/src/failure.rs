@@ -105,7 +105,11 @@ impl From<ControlError> for ApiFailure {
         }
         let details =
             (!error.diagnostics.is_empty()).then(|| error.diagnostics.iter().map(detail).collect::<Vec<_>>());
-        let meta = with_details(error.meta, details);
+        let mut meta = with_details(error.meta, details);
+        if !error.other_refusals.is_empty() {
+            let others: Vec<_> = error.other_refusals.into_iter().map(listed_refusal).collect();
+            meta.get_or_insert_default()["other_refusals"] = json!(others);
+        }
         if let Some(code) = error.registered {
             return Self::of(code, error.message, meta);
         }
@@ -192,4 +196,16 @@ impl IntoResponse for ApiFailure {
 /// Converts a diagnostic to its form in a response.
 pub(crate) fn detail(diagnostic: &formwork_core_model::Diagnostic) -> Detail {
     Detail::from(&diagnostic.to_released())
+}
+
+/// Gives the diagnostics of a refusal the form that they have in an error.
+pub(crate) fn listed_refusal(mut refusal: Failure) -> ErrorDetail {
+    if let Some(meta) = refusal.meta.as_mut().and_then(Json::as_object_mut)
+        && let Some(found) = meta.shift_remove(formwork_control::REFUSAL_DIAGNOSTICS)
+    {
+        let found: Vec<formwork_core_model::Diagnostic> = serde_json::from_value(found).unwrap_or_default();
+        let details: Vec<Detail> = found.iter().map(detail).collect();
+        meta.insert("details".to_owned(), json!(details));
+    }
+    refusal.into()
 }

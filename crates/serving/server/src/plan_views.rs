@@ -32,7 +32,7 @@ pub(crate) fn saved(saved: &control::SavedPlanView) -> Json {
 /// Plan details that hold only these refusals.
 fn refusing(refusals: &[Failure]) -> wire::PlanDetails {
     let mut further = wire::PlanDetails::default();
-    further.refusals = refusals.iter().cloned().map(with_details).map(Into::into).collect();
+    further.refusals = refusals.iter().cloned().map(crate::failure::listed_refusal).collect();
     further
 }
 
@@ -62,18 +62,6 @@ fn rule_checks(checks: control::RuleChecks) -> wire::RuleChecks {
     view.rules = checks.rules;
     view.changes = checks.changes;
     view
-}
-
-/// Gives the diagnostics of a refusal the form that they have in an error.
-fn with_details(mut refusal: Failure) -> Failure {
-    if let Some(meta) = refusal.meta.as_mut().and_then(Json::as_object_mut)
-        && let Some(found) = meta.shift_remove(control::REFUSAL_DIAGNOSTICS)
-    {
-        let found: Vec<formwork_core_model::Diagnostic> = serde_json::from_value(found).unwrap_or_default();
-        let details: Vec<wire::Detail> = found.iter().map(crate::failure::detail).collect();
-        meta.insert("details".to_owned(), serde_json::json!(details));
-    }
-    refusal
 }
 
 /// The response to a command on a forma. `answer` wraps the converted plan in the response's type.

@@ -1,6 +1,6 @@
 //! The refusals, warnings and facts that the guards collect about a plan.
 //!
-//! A preview prints them, a review stores them, and a start enforces them.
+//! Unless a refusal stops the request, a preview prints them and a review stores them.
 
 use crate::approval::AppliedReview;
 use crate::approval::emergency::Emergency;
@@ -13,7 +13,7 @@ use crate::locate::displacement::Displacements;
 use crate::locate::places::Places;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::group::Decided;
-use formwork_core_model::{Diagnostic, Failure, NativeId, RowId, StepId, WireCode};
+use formwork_core_model::{Diagnostic, Diagnostics, Failure, NativeId, RowId, StepId, WireCode};
 use formwork_engine::ClosedScopes;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,11 +38,19 @@ impl Intent {
     pub fn of_simulation(simulate: bool) -> Self {
         if simulate { Self::Preview } else { Self::Run }
     }
+
+    /// Whether the guards go on after a refusal that stops the request. Otherwise they would call plugins and write to
+    /// the audit log for a change that cannot happen.
+    pub(crate) fn lists_all_obstacles(self) -> bool {
+        matches!(self, Self::Preview | Self::Save)
+    }
 }
 
 /// Classifies a refusal by what must change for the plan to run. The kind decides which requests it stops.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RefusalKind {
+    /// The plan itself, which breaks a safety law or cannot work. It stops every request, so the plan is not shown.
+    Invalid,
     /// The plan itself. It stops a run and a review, and a preview lists it.
     Rejected,
     /// Something outside the plan, such as unfinished work. It stops only a run, and a preview lists it.
@@ -61,6 +69,7 @@ impl RefusalKind {
     /// Whether a refusal of this kind makes a request with this intent fail.
     fn stops(self, intent: Intent) -> bool {
         match self {
+            Self::Invalid => true,
             Self::Rejected => matches!(intent, Intent::Review | Intent::Run),
             Self::Blocked | Self::NeedsApproval => intent == Intent::Run,
             Self::NeedsFlag => intent != Intent::Preview,
@@ -146,6 +155,15 @@ impl Assessment {
         self.refusals.push(PlanRefusal { kind, error });
     }
 
+    /// Refuses the plan as [invalid](RefusalKind::Invalid) for the errors among some findings, or else adds the warnings.
+    pub(crate) fn report(&mut self, found: &Diagnostics) {
+        if found.has_errors() {
+            self.refuse(RefusalKind::Invalid, ControlError::invalid_template(found));
+        } else {
+            self.warn(found.iter().cloned());
+        }
+    }
+
     /// Adds warnings that a preview and a run both show.
     pub fn warn(&mut self, warnings: impl IntoIterator<Item = Diagnostic>) {
         for diagnostic in warnings {
@@ -163,9 +181,14 @@ impl Assessment {
         self.refusals.iter().any(|refusal| refusal.error.code == code)
     }
 
-    /// Whether an earlier guard has found a refusal that a preview lists.
-    pub(crate) fn has_listed_refusal(&self) -> bool {
-        self.refusals.iter().any(|refusal| refusal.kind.is_listed())
+    /// Whether an earlier guard has found an obstacle that a rehearsal may run into again.
+    pub(crate) fn has_failing_step(&self) -> bool {
+        self.refusals.iter().any(|refusal| match refusal.kind {
+            RefusalKind::Invalid | RefusalKind::Blocked => true,
+            // A rehearsal calls no plugin.
+            RefusalKind::Foreseen => refusal.error.code != WireCode::PluginUnavailable,
+            RefusalKind::Rejected | RefusalKind::NeedsFlag | RefusalKind::NeedsApproval => false,
+        })
     }
 
     /// Whether the plan itself must change before it may run.
@@ -178,12 +201,20 @@ impl Assessment {
         self.refusals.iter().any(|refusal| refusal.kind.stops(intent))
     }
 
-    /// Fails with the first refusal that stops a request with this intent.
+    /// Fails with the first refusal that stops a request with this intent. The error of a request that only plans lists
+    /// the others.
     pub(crate) fn enforce(mut self, intent: Intent) -> Result<Self, ControlError> {
-        match self.refusals.iter().position(|refusal| refusal.kind.stops(intent)) {
-            Some(first) => Err(self.refusals.swap_remove(first).error),
-            None => Ok(self),
+        let Some(first) = self.refusals.iter().position(|refusal| refusal.kind.stops(intent)) else {
+            return Ok(self);
+        };
+        let mut error = self.refusals.remove(first).error;
+        if intent.lists_all_obstacles() {
+            // Nobody should be sent for an approval of a plan that is refused.
+            let others =
+                self.refusals.into_iter().filter(|refusal| refusal.kind != RefusalKind::NeedsApproval);
+            error.other_refusals = others.map(|refusal| with_diagnostics(refusal.error)).collect();
         }
+        Err(error)
     }
 
     /// Fails with the first failure that the engine is foreseen to run into.

@@ -44,7 +44,7 @@ pub struct AssessRequest<'a> {
 /// The checks that need a front end's source or records, which the pipeline does not know. Guards call them.
 #[async_trait]
 pub trait FrontEndChecks: Sync {
-    /// Adds the warnings of planning, and runs the command's own checks. The plan has passed the safety laws.
+    /// Adds the warnings of planning, and runs the command's own checks.
     async fn check_request(&self, _: &GuardContext<'_>, _: &mut Assessment) -> Result<(), ControlError> {
         Ok(())
     }
@@ -100,7 +100,7 @@ pub struct GuardContext<'a> {
     pub(crate) front_end: &'a dyn FrontEndChecks,
 }
 
-/// A plan with its assessment.
+/// A plan with its assessment, in which no refusal stops its request.
 pub struct AssessedPlan<'a> {
     pub(crate) prepared: PreparedPlan,
     pub(crate) request: AssessRequest<'a>,
@@ -157,8 +157,7 @@ impl Assessor {
     /// Runs the guards over a plan. Nothing is changed, apart from the audit record of a denied permission.
     ///
     /// # Errors
-    /// That of the first guard which finds the plan not even worth showing, such as `FORBIDDEN`, or `VALIDATION_FAILED`
-    /// with a diagnostic for each violation of a safety law.
+    /// The first refusal that stops the request; that of a guard on which the later ones depend, such as `FORBIDDEN`.
     pub fn assess<'s, 'a: 's>(
         &'s self,
         mut prepared: PreparedPlan,
@@ -167,8 +166,7 @@ impl Assessor {
     ) -> BoxFuture<'s, Result<AssessedPlan<'a>, ControlError>> {
         Box::pin(async move {
             self.observe_unsettled(request.clearance, &mut prepared).await?;
-            let mut assessment = Assessment::default();
-            guards::run_all(&self.context(&prepared, request, front_end), &mut assessment).await?;
+            let assessment = guards::run(&self.context(&prepared, request, front_end), |_| true).await?;
             Ok(AssessedPlan { prepared, request, assessment })
         })
     }
@@ -184,8 +182,8 @@ impl Assessor {
         request: AssessRequest<'_>,
     ) -> Result<SavedFindings, ControlError> {
         let front_end = FrontEndWarnings(Vec::new());
-        let mut assessment = Assessment::default();
-        guards::run_on_state(&self.context(prepared, request, &front_end), &mut assessment).await?;
+        let context = self.context(prepared, request, &front_end);
+        let assessment = guards::run(&context, |guard| guard.is_repeated_for(request.options)).await?;
         Ok(SavedFindings::of(assessment))
     }
 
@@ -222,15 +220,11 @@ impl GuardContext<'_> {
 }
 
 impl AssessedPlan<'_> {
-    /// Enforces the refusals, and converts the plan to the form that is shown, saved or submitted.
-    ///
-    /// # Errors
-    /// The first refusal that stops the request.
-    pub fn preview(self) -> Result<Preview, ControlError> {
-        let Self { prepared, request, assessment } = self;
-        let mut assessment = assessment.enforce(request.intent)?;
+    /// Converts the plan to the form that is shown, saved or submitted.
+    pub fn preview(self) -> Preview {
+        let Self { prepared, request, mut assessment } = self;
         let shown = ShownPlan::take(&prepared, &mut assessment, request.intent);
-        Ok(Preview { shown, prepared, places: assessment.facts.places })
+        Preview { shown, prepared, places: assessment.facts.places }
     }
 
     pub fn intent(&self) -> Intent {

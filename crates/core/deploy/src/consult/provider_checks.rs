@@ -5,7 +5,7 @@ use crate::stages::Consultant;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Json, Path,
-    ResourceDesired, Schema, Secret, Segment, SourceMap, WireCode,
+    ResourceDesired, Schema, Secret, Segment, SourceMap, Subject, WireCode,
 };
 use formwork_engine::PartRedactor;
 use formwork_engine::progress::{self, Phase};
@@ -209,7 +209,9 @@ pub(crate) fn failed(
     if let Some(facts) = meta.as_object_mut() {
         facts.insert("logical_id".to_owned(), resource.label.as_str().into());
     }
-    ControlError::new(code, message).with_meta(meta)
+    let mut error = ControlError::new(code, message).with_meta(meta);
+    error.subjects.extend(Subject::at(&resource.path));
+    error
 }
 
 /// Removes a declaration's secrets, and the parts of them, from a message.

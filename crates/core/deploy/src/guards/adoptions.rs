@@ -2,7 +2,7 @@
 //! resource's label. Changing it needs an explicit import in the source.
 
 use crate::assess::GuardContext;
-use crate::assess::assessment::Assessment;
+use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::assess::overwrite::{ResourceKey, key_of};
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{Action, Diagnostic, DiagnosticCode, NativeId, Patch, Path, Plan, RowRef, Step};
@@ -13,16 +13,17 @@ use std::collections::{BTreeMap, BTreeSet};
 const MAX_NAMED: usize = 5;
 
 /// Rejects each update of an object that may only be adopted unchanged.
-///
-/// # Errors
-/// `VALIDATION_FAILED`, with a diagnostic for each such object that the plan changes.
-pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Result<(), ControlError> {
+pub(super) async fn check(
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<(), ControlError> {
     let found = changed_adoptions(context.plan, &context.prepared.adopt_unchanged);
     if found.is_empty() {
         return Ok(());
     }
     let message = "The plan would overwrite objects that the source does not import. Nothing was changed.";
-    Err(ControlError::validation(message).with_diagnostics(found))
+    assessment.refuse(RefusalKind::Invalid, ControlError::validation(message).with_diagnostics(found));
+    Ok(())
 }
 
 /// An error for each resource in `unchanged` that the plan both adopts and updates.
@@ -55,5 +56,5 @@ fn changed_adoption(step: &Step, native_id: &NativeId) -> Diagnostic {
         shell_word(label)
     );
     let path = Path::of(["resources"]).key(label);
-    Diagnostic::error(DiagnosticCode::ImportRefused, path, message).at(step.place.clone()).hint(hint)
+    Diagnostic::error(DiagnosticCode::ImportRefused, path, message).at_step(step).hint(hint)
 }

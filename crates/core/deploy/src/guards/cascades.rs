@@ -6,7 +6,7 @@ use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::assess::overwrite::stack_name;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{
-    Action, Diagnostic, DiagnosticCode, Json, Path, RowId, StackId, Step, WireCode, is_target_stack,
+    Action, Diagnostic, DiagnosticCode, Json, Path, RowId, StackId, Step, Subject, WireCode, is_target_stack,
 };
 use std::collections::BTreeSet;
 
@@ -86,8 +86,9 @@ fn refusal(cascaded: &[CascadedChange<'_>]) -> ControlError {
         ),
     };
     let message = format!("{} {remedy}", summary(cascaded));
-    ControlError::new(WireCode::StillReferenced, message)
-        .with_meta(serde_json::json!({ "dependents": listed }))
+    let mut error = ControlError::new(WireCode::StillReferenced, message);
+    error.subjects = cascaded.iter().map(|change| Subject::of(change.step)).collect();
+    error.with_meta(serde_json::json!({ "dependents": listed }))
 }
 
 /// A warning that lists the cascaded changes.

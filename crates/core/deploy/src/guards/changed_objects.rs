@@ -66,7 +66,7 @@ pub(super) async fn check(
         let (Some(object), Some(seen)) = (&row.current, observed.get(&row.id)) else { continue };
         if let Some(failure) = failure(plan, first_steps[&row.id], object, seen) {
             let kind = if is_review { RefusalKind::Rejected } else { RefusalKind::Foreseen };
-            assessment.refuse(kind, failure);
+            assessment.refuse(kind, failure.about(first_steps[&row.id]));
         }
     }
     Ok(())

@@ -13,7 +13,7 @@ mod judge;
 mod parents;
 
 use crate::assess::GuardContext;
-use crate::assess::assessment::Assessment;
+use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::assess::prepared::PreparedPlan;
 use crate::effects::Clearance;
 use crate::locate::places::Places;
@@ -45,8 +45,7 @@ type TargetKey<'a> = (Option<&'a StackId>, &'a TargetName);
 
 /// Warns of each delete that takes unmanaged objects along.
 ///
-/// # Errors
-/// `VALIDATION_FAILED` if a delete would take along a resource that must stay, or if its plugin cannot find out.
+/// Refuses one that would take along a resource that must stay, or whose plugin cannot find out.
 pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
@@ -54,9 +53,10 @@ pub(super) async fn check(
     let found =
         context.assessor.contents_of(context.clearance, context.prepared, &assessment.facts.places).await?;
     if found.has_errors() {
-        return Err(ControlError::invalid_template(&found).with_diagnostics(judge::errors(&found)));
+        let error = ControlError::invalid_template(&found).with_diagnostics(judge::errors(&found));
+        assessment.refuse(RefusalKind::Invalid, error);
     }
-    assessment.warn(found.iter().cloned());
+    assessment.warn(found.warnings().cloned());
     Ok(())
 }
 

@@ -15,10 +15,10 @@ use formwork_planner::IgnoredChanges;
 use std::collections::{HashMap, HashSet};
 
 /// Checks the update of each resource that the plan renames or moves.
-///
-/// # Errors
-/// `VALIDATION_FAILED` with each resource whose update would overwrite such a value.
-pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Result<(), ControlError> {
+pub(super) async fn check(
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<(), ControlError> {
     let prepared = context.prepared;
     let steps = &context.plan.steps;
     let renames = steps.iter().filter(|step| matches!(step.action, Action::Rename { .. }));
@@ -36,7 +36,8 @@ pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Res
             found.push(refusal(step, row, &path));
         }
     }
-    if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
+    assessment.report(&found);
+    Ok(())
 }
 
 /// A path at which an update changes a value that its row ignores.
@@ -100,6 +101,6 @@ fn refusal(step: &Step, row: &Row, path: &Path) -> Diagnostic {
     let message =
         format!("`{label}` {change}, and would overwrite a value in `{path}` that is ignored so far");
     Diagnostic::error(DiagnosticCode::ProtectedResource, Path::of(["resources", label.as_str()]), message)
-        .at(step.place.clone())
+        .at_step(step)
         .hint("keep its ignored paths for this apply; to set the declared value, remove them in the next")
 }

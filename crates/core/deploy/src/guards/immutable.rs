@@ -38,5 +38,5 @@ fn rejected_update(plan: &Plan, step: &Step) -> Option<ControlError> {
         step.label, change.path
     );
     let meta = serde_json::json!({ "logical_id": step.label, "resource_type": step.type_name });
-    Some(ControlError::validation(message).with_meta(meta))
+    Some(ControlError::validation(message).with_meta(meta).about(step))
 }

@@ -47,7 +47,7 @@ pub(super) async fn check(
         let message = format!("`{}`: {}", step.label, used.message);
         assessment.refuse(
             RefusalKind::Blocked,
-            ControlError::new(WireCode::StillReferenced, message).with_meta(meta),
+            ControlError::new(WireCode::StillReferenced, message).with_meta(meta).about(step),
         );
     }
     // The refusal to delete a formation already names the objects that their history keeps.
@@ -123,5 +123,5 @@ fn kept_by_history(step: &Step, id: &NativeId, kept: &KeptByHistory) -> ControlE
         format!("`{}`: {reason} {} To delete it with its history, {remedy}.", step.label, how_to_keep(step));
     let meta =
         json!({ "logical_id": step.label, "resource_type": step.type_name, "physical_resource_id": id });
-    ControlError::new(*code, message).with_meta(meta)
+    ControlError::new(*code, message).with_meta(meta).about(step)
 }

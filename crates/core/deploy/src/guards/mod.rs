@@ -2,103 +2,164 @@
 //! `docs/concepts/guarantees.md`.
 //!
 //! A guard is a file with the function `check`. It gathers its facts through a [`GuardContext`], and adds its refusals
-//! and warnings to an [`Assessment`]. If it returns an error, the plan is not even shown.
+//! and warnings to an [`Assessment`]. Each names its resource, so that a restore can leave that one out.
+//!
+//! A guard returns an error only if the later ones cannot do their work: the caller lacks a permission, the objects were
+//! not seen in the right place, or the plan is outdated.
 
 #![allow(clippy::unused_async, reason = "all guards have one signature, and some need no I/O")]
 
+mod adoptions;
+mod approval;
+mod approved_hash;
+mod blockers;
+pub mod cascades;
+mod changed_objects;
+mod contents;
+mod deleted_history;
+mod displaced;
+pub mod drift;
+mod effects;
+mod environments;
+mod generators;
+mod host;
+mod ignored_values;
+mod immutable;
+mod in_use;
+mod locks;
+pub mod modules;
+mod namesakes;
+mod one_owner;
+mod outdated;
+mod owed_restore;
+mod own_checks;
+pub(crate) mod place;
+mod plugin_reviews;
+mod provider_versions;
+mod refresh;
+mod rehearsed;
+mod replaced_history;
+pub mod reviewed_objects;
+pub(crate) mod rules;
+pub mod step_permissions;
+mod unknown_outcomes;
+pub(crate) mod unread;
+mod unused_targets;
+mod unverified_targets;
+
 use crate::assess::GuardContext;
 use crate::assess::assessment::Assessment;
+use crate::options::RequestOptions;
 use formwork_control_core::error::ControlError;
 use formwork_engine::progress::{self, OpenPhase, Phase};
+use futures_util::future::BoxFuture;
 use std::time::Instant;
 
-/// Declares each guard's module, and `run_all`, which runs them in this order.
-macro_rules! guards {
-    ($($guard:ident,)*) => {
-        $(pub mod $guard;)*
+/// One entry of [`GUARDS`].
+pub(crate) struct Guard {
+    check: for<'a> fn(&'a GuardContext<'a>, &'a mut Assessment) -> BoxFuture<'a, Result<(), ControlError>>,
+    repeat: Repeat,
+}
 
-        /// Runs the guards up to the first refusal that stops the request. The later ones may call plugins, and their
-        /// errors must not hide that refusal.
-        pub(crate) async fn run_all(context: &GuardContext<'_>, assessment: &mut Assessment) -> Result<(), ControlError> {
-            $(
-                let timer = Timer::start();
-                Box::pin($guard::check(context, assessment)).await?;
-                drop(timer);
-                if assessment.stops(context.intent) {
-                    return Ok(());
-                }
-            )*
-            Ok(())
-        }
+/// Whether a guard runs again when the saved plan of a template is only looked at. All run when it is applied.
+enum Repeat {
+    Never,
+    /// Its findings change while the plan waits. Unless it is a dry run, it needs only the stored state.
+    Always,
+    /// A missing approval is never listed, but a forbidden emergency is.
+    InEmergency,
+}
+
+macro_rules! guard {
+    ($module:ident) => {
+        guard!($module, Repeat::Never)
+    };
+    ($module:ident, $repeat:expr) => {
+        Guard { check: |context, assessment| Box::pin($module::check(context, assessment)), repeat: $repeat }
     };
 }
 
-// The order decides which error users see first.
-guards! {
+/// All guards. The order decides which error users see first.
+static GUARDS: &[Guard] = &[
     // No plugin is called for a caller who lacks a permission on a stack or a target.
-    effects,
-    provider_versions,
+    guard!(effects),
+    guard!(provider_versions),
     // If a target leads to the wrong account or cluster, the later guards would examine the wrong objects.
-    place,
-    displaced,
-    refresh,
-    unread,
-    adoptions,
-    modules,
-    ignored_values,
-    one_owner,
-    namesakes,
-    contents,
-    replaced_history,
-    deleted_history,
-    own_checks,
-    environments,
+    guard!(place),
+    guard!(displaced),
+    guard!(refresh),
+    guard!(unread),
+    guard!(adoptions),
+    guard!(modules),
+    guard!(ignored_values),
+    guard!(one_owner),
+    guard!(namesakes),
+    guard!(contents),
+    guard!(replaced_history),
+    guard!(deleted_history),
+    guard!(own_checks),
+    guard!(environments),
     // Dependents and drift explain why a plan is not the approved one, so they come before the hash.
-    cascades,
-    drift,
+    guard!(cascades),
+    guard!(drift),
     // A denied permission is reported before temporary obstacles, such as a lock.
-    step_permissions,
-    approved_hash,
-    plugin_reviews,
-    locks,
-    owed_restore,
-    unknown_outcomes,
-    immutable,
-    blockers,
-    in_use,
-    rehearsed,
-    unverified_targets,
-    unused_targets,
-    rules,
+    guard!(step_permissions),
+    guard!(approved_hash),
+    guard!(plugin_reviews),
+    guard!(locks, Repeat::Always),
+    guard!(owed_restore),
+    guard!(unknown_outcomes, Repeat::Always),
+    guard!(immutable, Repeat::Always),
+    guard!(blockers),
+    guard!(in_use, Repeat::Always),
+    guard!(unverified_targets),
+    guard!(unused_targets),
+    guard!(rules),
     // As late as it can be, so that little time is left for another operation to come between.
-    outdated,
-    generators,
-    changed_objects,
-    reviewed_objects,
-    // Nobody should be sent for an approval of a plan that a guard above refuses. Add new guards above this comment.
-    approval,
-    host,
+    guard!(outdated, Repeat::Always),
+    guard!(generators),
+    guard!(changed_objects, Repeat::Always),
+    guard!(reviewed_objects),
+    // The guards above explain a failing step better.
+    guard!(rehearsed, Repeat::Always),
+    // Nobody should be sent for an approval of a plan that a guard above refuses.
+    guard!(approval, Repeat::InEmergency),
+    guard!(host),
+];
+
+impl Guard {
+    /// Whether it runs for a request that looks at a saved plan.
+    pub(crate) fn is_repeated_for(&self, options: &RequestOptions) -> bool {
+        match self.repeat {
+            Repeat::Never => false,
+            Repeat::Always => true,
+            Repeat::InEmergency => options.emergency.is_some(),
+        }
+    }
 }
 
-/// Runs the guards whose findings change while a saved plan waits. Unless it is a dry run, they need only the stored
-/// state.
-pub(crate) async fn run_on_state(
+/// Runs the selected guards in order.
+///
+/// # Errors
+/// The first refusal that stops the request, or else the error that a guard returns.
+pub(crate) async fn run(
     context: &GuardContext<'_>,
-    assessment: &mut Assessment,
-) -> Result<(), ControlError> {
-    let _phase = progress::enter(Phase::Checking);
-    locks::check(context, assessment).await?;
-    unknown_outcomes::check(context, assessment).await?;
-    immutable::check(context, assessment).await?;
-    in_use::check(context, assessment).await?;
-    outdated::check(context, assessment).await?;
-    changed_objects::check(context, assessment).await?;
-    rehearsed::check(context, assessment).await?;
-    // A missing approval is never listed, but a forbidden emergency is.
-    if context.options.emergency.is_some() {
-        Box::pin(approval::check(context, assessment)).await?;
+    is_selected: impl Fn(&Guard) -> bool,
+) -> Result<Assessment, ControlError> {
+    let mut assessment = Assessment::default();
+    for guard in GUARDS {
+        if !is_selected(guard) {
+            continue;
+        }
+        let _timer = Timer::start();
+        let result = (guard.check)(context, &mut assessment).await;
+        // A later guard's error must not hide the refusal.
+        if assessment.stops(context.intent) && (result.is_err() || !context.intent.lists_all_obstacles()) {
+            break;
+        }
+        result?;
     }
-    Ok(())
+    assessment.enforce(context.intent)
 }
 
 /// Counts the time until it is dropped for the safety check, and logs it. `cargo xtask bench safety` adds up these

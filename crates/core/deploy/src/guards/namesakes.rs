@@ -24,8 +24,7 @@ const ACTOR: &str = "agent:plan";
 /// Searches for the namesakes of the plan's creates. A certain conflict is an error, and a possible one is a warning.
 ///
 /// # Errors
-/// `VALIDATION_FAILED`, with a diagnostic for each such create. `PLAN_OUTDATED` if a saved plan would create a file in
-/// another directory than it was made for.
+/// `PLAN_OUTDATED` if a saved plan would create a file in another directory than it was made for.
 pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
@@ -102,7 +101,8 @@ pub(super) async fn check(
             assessment.warn([may_overwrite(step, &owner)]);
         }
     }
-    if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
+    assessment.report(&found);
+    Ok(())
 }
 
 /// The targets that a plan creates or changes, as far as their configurations are known.
@@ -126,7 +126,7 @@ fn overwrites(step: &Step, namesake: &Namesake, owner: &str) -> Diagnostic {
     let message = format!("Cannot create `{label}`: it would overwrite the {object} of {owner}");
     Diagnostic::error(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message)
         .refined(ErrorCode::SharedObject)
-        .at(step.place.clone())
+        .at_step(step)
 }
 
 /// The warning for a create that overwrites the object of `owner` if their targets lead to the same place.
@@ -137,7 +137,7 @@ fn may_overwrite(step: &Step, owner: &str) -> Diagnostic {
     );
     Diagnostic::warning(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message)
         .refined(ErrorCode::SharedObject)
-        .at(step.place.clone())
+        .at_step(step)
         .hint("the targets do not show whether they are; if in doubt, give the object another name")
 }
 
@@ -148,7 +148,7 @@ fn inherits(step: &Step, owner: &str) -> Diagnostic {
         format!("The new `{label}` has the name of the retained object of {owner}, and may overwrite it");
     Diagnostic::warning(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message)
         .refined(ErrorCode::SharedObject)
-        .at(step.place.clone())
+        .at_step(step)
         .hint("to keep the old object as it is, give the new one another name")
 }
 

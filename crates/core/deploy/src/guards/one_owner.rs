@@ -33,9 +33,8 @@ struct Deletion<'p> {
 
 /// Adds a warning for each object that is only forgotten, because another resource has it.
 ///
-/// # Errors
-/// `VALIDATION_FAILED` if that is uncertain, if the other resource retains it, or if a replacement deletes an object
-/// that another resource is about to create.
+/// Refuses the plan if that is uncertain, if the other resource retains it, or if a replacement deletes an object that
+/// another resource is about to create.
 pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
@@ -57,11 +56,7 @@ pub(super) async fn check(
         owners.extend(join_all(searches).await.into_iter().map(Result::unwrap_or_default));
     }
     clearance.hide_owner_names(&mut owners).await?;
-    let found = judge(&prepared.plan, &deletions, &owners, &*assessor.catalog);
-    if found.has_errors() {
-        return Err(ControlError::invalid_template(&found));
-    }
-    assessment.warn(found.iter().cloned());
+    assessment.report(&judge(&prepared.plan, &deletions, &owners, &*assessor.catalog));
     Ok(())
 }
 
@@ -137,7 +132,7 @@ fn judge(
         } else {
             continue;
         };
-        found.push(diagnostic.refined(ErrorCode::SharedObject).at(step.place.clone()));
+        found.push(diagnostic.refined(ErrorCode::SharedObject).at_step(step));
     }
     found
 }

@@ -6,7 +6,7 @@ use crate::describe::changes::{PlanChange, mark_overwritten_drift};
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Action, Condition, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Observation, Path, RowRef,
-    Segment, Step,
+    Segment, Step, Subject,
 };
 use formwork_engine::ReviewPlan;
 use formwork_plugin::PropertyProblem;
@@ -14,7 +14,7 @@ use formwork_plugin::PropertyProblem;
 /// Lists the changes of a plan, with the warnings of their plugins.
 ///
 /// # Errors
-/// `VALIDATION_FAILED` with every change that a plugin rejects; `RATE_LIMITED`.
+/// `RATE_LIMITED`.
 pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
@@ -26,15 +26,18 @@ pub(super) async fn check(
         && !context.options.dry_run
         && prepared.is_of_formation(assessor.conventions);
     if !prepared.is_unattended && !deploys_formation {
-        assessment.changes = reviewed_changes(context).await?;
+        assessment.changes = reviewed_changes(context, assessment).await?;
         mark_overwritten_drift(&mut assessment.changes, context.plan, &assessment.drift);
     }
     Ok(())
 }
 
-/// Describes the plan's changes, and adds the plugins' warnings to them. Fails if a plugin rejects an unconditional
-/// step.
-async fn reviewed_changes(context: &GuardContext<'_>) -> Result<Vec<PlanChange>, ControlError> {
+/// Describes the plan's changes, and adds the plugins' warnings to them. Refuses an unconditional step that a plugin
+/// rejects.
+async fn reviewed_changes(
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<Vec<PlanChange>, ControlError> {
     let GuardContext { prepared, clearance, assessor, .. } = *context;
     let mut changes = assessor.describer.changes(prepared);
     let steps: Vec<&Step> = prepared.plan.steps.iter().filter(|step| is_reviewed(context, step)).collect();
@@ -61,7 +64,7 @@ async fn reviewed_changes(context: &GuardContext<'_>) -> Result<Vec<PlanChange>,
             change.details.warnings.extend(review.warnings);
             for problem in review.rejections {
                 if step.when == Condition::Always {
-                    found.push(rejection(change, &problem));
+                    found.push(rejection(change, &problem).about(Subject::of(step)));
                 } else {
                     // The step may turn out to be unnecessary.
                     change.details.warnings.push(format!("fails if it is needed: {}", problem.message));
@@ -69,7 +72,8 @@ async fn reviewed_changes(context: &GuardContext<'_>) -> Result<Vec<PlanChange>,
             }
         }
     }
-    if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(changes) }
+    assessment.report(&found);
+    Ok(changes)
 }
 
 /// Whether a step changes an object of a plugin. An object that could not be read has a warning already.

@@ -20,7 +20,7 @@ pub(super) async fn check(
     let revision = prepared.notes.origin.as_ref().and_then(|origin| origin.revision);
     // An ordinary run finds the refusals by itself. If an earlier guard has refused the plan, its message is better.
     let is_needless =
-        context.intent == Intent::Run && !context.options.dry_run || assessment.has_listed_refusal();
+        context.intent == Intent::Run && !context.options.dry_run || assessment.has_failing_step();
     if is_needless && revision.is_none() || prepared.is_incomplete || assessment.facts.is_locked {
         return Ok(());
     }
@@ -51,7 +51,7 @@ pub(super) async fn check(
             errors.push(Diagnostic { severity: Severity::Error, ..warning });
         } else {
             let meta = json!({ "logical_id": step.label, "resource_type": step.type_name });
-            let error = ControlError::new(refused.code, &warning.message).with_meta(meta);
+            let error = ControlError::new(refused.code, &warning.message).with_meta(meta).about(step);
             assessment.refuse(RefusalKind::Foreseen, error);
             assessment.warn_before_start(warning);
         }
@@ -77,5 +77,5 @@ fn warning(context: &GuardContext<'_>, step: &Step, refused: &RefusedStep) -> Di
     };
     let message = format!("{failure} `{}`: {}.", step.label, refused.message.trim_end_matches('.'));
     let warning = Diagnostic::warning(code, Path::of(["resources", step.label.as_str()]), message);
-    Diagnostic { hint: advice::hint(context, step, refused), ..warning.at(step.place.clone()) }
+    Diagnostic { hint: advice::hint(context, step, refused), ..warning.at_step(step) }
 }

@@ -2,17 +2,17 @@
 //! property of an agent's session must not delete the session's messages.
 
 use crate::assess::GuardContext;
-use crate::assess::assessment::Assessment;
+use crate::assess::assessment::{Assessment, RefusalKind};
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{
-    Action, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Path, RowRef, Step,
+    Action, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Path, RowRef, Step, Subject,
 };
 
 /// Rejects a plan that replaces one of the platform's objects and so deletes its history.
-///
-/// # Errors
-/// `VALIDATION_FAILED`, with one diagnostic for each such object.
-pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Result<(), ControlError> {
+pub(super) async fn check(
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<(), ControlError> {
     let GuardContext { prepared, assessor, .. } = *context;
     let mut found = Vec::new();
     let steps: Vec<&Step> = prepared.plan.steps.iter().filter(|step| deletes_replaced(step)).collect();
@@ -31,14 +31,17 @@ pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Res
                 "Replacing `{label}` would delete the {type_name} '{id}' with {history}. Undo the change. To \
                  start anew, remove the resource from the source and deploy, then declare it again."
             );
-            found.push(Diagnostic::error(DiagnosticCode::ImmutableProperty, Path::root(), message));
+            found.push(
+                Diagnostic::error(DiagnosticCode::ImmutableProperty, Path::root(), message)
+                    .about(Subject::of(step)),
+            );
         }
     }
-    if found.is_empty() {
-        return Ok(());
+    if !found.is_empty() {
+        let error = ControlError::validation("A replacement would delete history. Nothing was changed.");
+        assessment.refuse(RefusalKind::Invalid, error.with_diagnostics(found));
     }
-    Err(ControlError::validation("A replacement would delete history. Nothing was changed.")
-        .with_diagnostics(found))
+    Ok(())
 }
 
 /// Whether a step deletes an object that this plan replaces.

@@ -72,7 +72,8 @@ pub(super) async fn check(
                     "The object of `{}` {change} outside Formwork since the plan was made. Plan again.",
                     step.label
                 );
-                assessment.refuse(RefusalKind::Rejected, ControlError::new(WireCode::Drifted, message));
+                assessment
+                    .refuse(RefusalKind::Rejected, ControlError::new(WireCode::Drifted, message).about(step));
             }
         }
     }

@@ -12,7 +12,7 @@ use formwork_access::authorise::{self, AccessRequest};
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Action, Catalog as _, DeletionPolicy, Json, Label, NativeId, ProjectId, Row, RowId, RowRef, Step,
-    TypeName, WireCode,
+    Subject, TypeName, WireCode,
 };
 use formwork_iam::Context;
 use formwork_identity::Principal;
@@ -36,6 +36,8 @@ pub struct DeniedAction {
 #[derive(Default)]
 struct PlanPermissions<'a> {
     denied: Vec<DeniedAction>,
+    /// The resources of the denied steps.
+    subjects: Vec<Subject>,
     counts: BTreeMap<String, usize>,
     /// Deduplicates `denied`: a replacement may have two delete steps for one resource.
     reported: BTreeSet<(&'a Label, TypeName, String)>,
@@ -67,11 +69,13 @@ pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
 ) -> Result<(), ControlError> {
-    let PlanPermissions { denied, counts, .. } = plan_permissions(context).await?;
+    let PlanPermissions { denied, subjects, counts, .. } = plan_permissions(context).await?;
     if !denied.is_empty() && context.clearance.is_for_change() {
         let meta = serde_json::json!({ "denied_actions": to_json(&denied) });
         context.clearance.audit_denial(meta.clone()).await?;
-        return Err(ControlError::new(WireCode::Forbidden, denial_message(&denied)).with_meta(meta));
+        let mut error = ControlError::new(WireCode::Forbidden, denial_message(&denied));
+        error.subjects = subjects;
+        return Err(error.with_meta(meta));
     }
     assessment.unauthorized = denied;
     assessment.facts.required_actions = counts;
@@ -114,11 +118,12 @@ async fn plan_permissions<'a>(context: &GuardContext<'a>) -> Result<PlanPermissi
 
 impl<'a> PlanPermissions<'a> {
     /// Counts a required action, and lists it as denied unless it is `allowed`.
-    fn note(&mut self, label: &'a Label, type_name: &TypeName, action: &str, allowed: bool) {
+    fn note(&mut self, step: &'a Step, type_name: &TypeName, action: &str, allowed: bool) {
         *self.counts.entry(action.to_owned()).or_default() += 1;
-        if !allowed && self.reported.insert((label, type_name.clone(), action.to_owned())) {
+        if !allowed && self.reported.insert((&step.label, type_name.clone(), action.to_owned())) {
+            self.subjects.push(Subject::of(step));
             self.denied.push(DeniedAction {
-                logical_id: label.to_string(),
+                logical_id: step.label.to_string(),
                 resource_type: type_name.clone(),
                 action: action.to_owned(),
             });
@@ -128,7 +133,7 @@ impl<'a> PlanPermissions<'a> {
 
 /// An existing object that the plan imports.
 struct Adoption<'a> {
-    label: &'a Label,
+    step: &'a Step,
     type_name: &'a TypeName,
     native_id: &'a NativeId,
 }
@@ -138,16 +143,15 @@ impl<'a> PermissionCheck<'a> {
     fn adopted(&self, plan: &'a formwork_core_model::Plan, decisions: &'a Decisions) -> Vec<Adoption<'a>> {
         let mut adopted = Vec::new();
         for step in &plan.steps {
-            let label = &step.label;
             match &step.action {
                 Action::Adopt { native_id } => {
-                    adopted.push(Adoption { label, type_name: &step.type_name, native_id });
+                    adopted.push(Adoption { step, type_name: &step.type_name, native_id });
                 }
                 Action::Resolve => {
                     let Some(intent) = self.row(step).and_then(|row| row.intent.as_ref()) else { continue };
                     let decided = crate::assess::decisions::adopted_by(plan, step, decisions);
                     let type_name = &intent.type_name;
-                    adopted.extend(decided.map(|native_id| Adoption { label, type_name, native_id }));
+                    adopted.extend(decided.map(|native_id| Adoption { step, type_name, native_id }));
                 }
                 _ => {}
             }
@@ -207,7 +211,7 @@ impl<'a> PermissionCheck<'a> {
                 None => authorise::may(self.principal, &self.access_request(&access, step, verb, None)?),
             };
             self.decided.insert(action.clone(), allowed);
-            required.note(&step.label, &step.type_name, &action, allowed);
+            required.note(step, &step.type_name, &action, allowed);
             return Ok(());
         }
         let request = self.access_request(&access, step, verb, native_id)?;
@@ -218,7 +222,7 @@ impl<'a> PermissionCheck<'a> {
         {
             allowed &= authorise::may(self.principal, &request);
         }
-        required.note(&step.label, &step.type_name, &action, allowed);
+        required.note(step, &step.type_name, &action, allowed);
         Ok(())
     }
 
@@ -275,7 +279,7 @@ impl<'a> PermissionCheck<'a> {
             access.writing(self.principal, verb, object.project.as_ref(), Target::Stored(object))?;
         for request in [access.getting(self.principal, object), changing] {
             let allowed = authorise::may(self.principal, &request);
-            required.note(adopted.label, adopted.type_name, &request.action, allowed);
+            required.note(adopted.step, adopted.type_name, &request.action, allowed);
         }
         Ok(())
     }
@@ -294,7 +298,7 @@ impl<'a> PermissionCheck<'a> {
             .filter(|step| verb(step) == Some(Verb::Delete))
             .filter_map(|step| {
                 let id = self.native_id(step)?;
-                Some((&step.label, (step.type_name.clone(), id.clone())))
+                Some((step, (step.type_name.clone(), id.clone())))
             })
             .collect();
         if deleted.is_empty() {

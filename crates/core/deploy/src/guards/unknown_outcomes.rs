@@ -87,7 +87,7 @@ fn report_undecided(context: &GuardContext<'_>, step: &Step, row: &Row, assessme
             json!({ "logical_id": step.label, "resource_type": step.type_name, "unknown_outcome": name });
         assessment.refuse(
             RefusalKind::Foreseen,
-            ControlError::new(WireCode::OutcomeUnknown, message).with_meta(meta),
+            ControlError::new(WireCode::OutcomeUnknown, message).with_meta(meta).about(step),
         );
     }
 }

@@ -8,7 +8,7 @@ use crate::assess::assessment::Assessment;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Action, Condition, Diagnostic, DiagnosticCode, InputLeaf, Observation, Path, Plan, Row, RowId, Step,
-    is_target_stack,
+    Subject, is_target_stack,
 };
 use formwork_rules::Law;
 use std::collections::{BTreeMap, BTreeSet};
@@ -103,6 +103,7 @@ fn diagnostic(target: &str, rows: &[(&Row, &str)]) -> Option<Diagnostic> {
     let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
     let message = format!("`{}`{more}{place} could not be read: {reason}", row.label);
     let path = Path::of(["resources"]).key(row.label.as_str());
-    let error = Diagnostic::error(DiagnosticCode::UnreadableResource, path, message);
+    let error = Diagnostic::error(DiagnosticCode::UnreadableResource, path, message)
+        .about(Subject::Row(row.id.clone()));
     Some(error.hint("restore access and try again; `formwork explain unreadable-resource` lists other ways"))
 }

@@ -88,6 +88,6 @@ fn warning(step: &Step, reason: &str) -> Diagnostic {
         format!("The target `{target}` cannot be reached, so creating `{label}` may fail: {reason}");
     Diagnostic::warning(DiagnosticCode::UnreadableResource, Path::of(["resources", label]), message)
         .refined(ErrorCode::CheckFailed)
-        .at(step.place.clone())
+        .at_step(step)
         .hint("check the target's settings, or make it reachable before you apply")
 }

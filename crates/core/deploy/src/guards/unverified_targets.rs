@@ -25,7 +25,7 @@ pub(super) async fn check(
                 "`{}` would fail, because the target `{target}` cannot be checked: {}. Restore access and plan again.",
                 step.label, failure.message
             );
-            errors.push(ControlError::new(WireCode::PluginUnavailable, message));
+            errors.push(ControlError::new(WireCode::PluginUnavailable, message).about(step));
         }
     }
     for error in errors {

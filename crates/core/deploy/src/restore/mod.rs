@@ -124,7 +124,7 @@ impl AssessedPlan<'_> {
     pub fn add_report(&mut self, apply: &OperationId, mut report: ReportDoc) {
         for warning in self.assessment.warnings(Intent::Run) {
             if warning.precise_code == Some(ErrorCode::PluginWarning) {
-                report.note_on_delete(warning);
+                report.note_on_delete(&self.prepared.plan, warning);
             }
         }
         self.prepared.records.push(report.insertion(apply));

@@ -5,8 +5,8 @@ use super::RestoreNote;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::restore::restore_id;
 use formwork_core_model::{
-    Action, Diagnostic, Entry, JournalEntry, OperationId, OperationRecord, OperationStatus, Outcome, Path,
-    Plan, StepId,
+    Action, Diagnostic, Entry, JournalEntry, OperationId, OperationRecord, OperationStatus, Outcome, Plan,
+    StepId, Subject,
 };
 use formwork_store_core::{ObjectWrite, Reader, Record};
 use serde::{Deserialize, Serialize};
@@ -103,15 +103,16 @@ impl ReportDoc {
         Self { skipped: Some(reason.into()), entries: Vec::new() }
     }
 
-    /// Adds a warning to the deleted resource that it is about, unless several have that label.
-    pub(super) fn note_on_delete(&mut self, warning: &Diagnostic) {
-        let mut deleted = self.entries.iter_mut().map(|entry| &mut entry.resource).filter(|resource| {
-            resource.outcome == RestoreOutcome::Deleted
-                && warning.path == Path::of(["resources", resource.label.as_str()])
-        });
-        if let (Some(resource), None) = (deleted.next(), deleted.next()) {
-            let earlier = resource.reason.take().map(|reason| reason + "; ").unwrap_or_default();
-            resource.reason = Some(earlier + &warning.message);
+    /// Adds a warning to the resource that it is about, if the restore's plan deletes that.
+    pub(super) fn note_on_delete(&mut self, plan: &Plan, warning: &Diagnostic) {
+        let Some(subject) = warning.subject.as_deref() else { return };
+        for ReportEntry { resource, steps } in &mut self.entries {
+            let is_subject =
+                steps.iter().filter_map(|id| plan.step(*id)).any(|step| Subject::of(step) == *subject);
+            if is_subject && resource.outcome == RestoreOutcome::Deleted {
+                let earlier = resource.reason.take().map(|reason| reason + "; ").unwrap_or_default();
+                resource.reason = Some(earlier + &warning.message);
+            }
         }
     }
 

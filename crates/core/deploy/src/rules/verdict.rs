@@ -9,7 +9,7 @@ use formwork_control_core::services::rule_engine::{
     Finding, FindingKind, LoadedRule, RuleChange, RuleSettings,
 };
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, ErrorCode, Patch, Path, Place, Planned, Segment, Severity,
+    Diagnostic, DiagnosticCode, ErrorCode, Patch, Path, Place, Planned, Segment, Severity, Subject,
 };
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
@@ -46,7 +46,8 @@ impl RuleInputs<'_> {
         let describe = |finding: &Finding| {
             let subject = finding.change.and_then(|index| self.subjects.get(index));
             let found = diagnostic(name, settings, &finding.kind, subject);
-            found.at(subject.and_then(|subject| place(subject, finding.path.as_deref(), self.notes)))
+            let Some(subject) = subject else { return found };
+            found.about(Subject::of(subject.step)).at(place(subject, finding.path.as_deref(), self.notes))
         };
         // An import and the update that follows it have the same declaration.
         let mut seen = HashSet::new();

@@ -10,7 +10,7 @@ use super::draft::{CleanupDraft, PlanDraft, blank_step};
 use super::request_index::ReadResult;
 use formwork_core_model::{
     Action, Cause, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Guard, IntentKind, Object,
-    OpenIntent, OperationKind, Patch, Path, Row, Step, StepId, TargetRev, TypeName, is_target_stack,
+    OpenIntent, OperationKind, Patch, Path, Row, Step, StepId, Subject, TargetRev, TypeName, is_target_stack,
     stricter,
 };
 use rustc_hash::FxHashMap;
@@ -266,7 +266,8 @@ impl PlanDraft<'_, '_> {
     fn reject_deletion(&mut self, row: &Row) {
         let path = Path::of(["resources"]).key(row.label.as_str());
         let text = format!("`{}` is protected and would have to be deleted", row.label);
-        let error = Diagnostic::error(DiagnosticCode::ProtectedResource, path, text);
+        let error = Diagnostic::error(DiagnosticCode::ProtectedResource, path, text)
+            .about(Subject::Row(row.id.clone()));
         self.found.push(error.hint("deploy it with the deletion policy `delete` or `retain` first"));
     }
 

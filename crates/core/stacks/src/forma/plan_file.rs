@@ -195,7 +195,7 @@ impl Formae {
             let p = &self.planner.authorise(p, &project, Purpose::Plan, &request.forma).await?;
             let after_operation = Some(SavedAt::latest_operation(&*self.reader, &project).await?);
             let Preview { shown, prepared, places } =
-                self.assess_forma(p, &project, request, intent).await?.preview()?;
+                self.assess_forma(p, &project, request, intent).await?.preview();
             if !ModuleDecisions::are_all_planned(&prepared, &request.options.decisions) {
                 return Err(ControlError::validation(
                     "A saved plan cannot include decisions about `unknown_outcomes`: give them when you apply it.",

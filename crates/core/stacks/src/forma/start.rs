@@ -24,7 +24,7 @@ pub fn show_or_start<'a>(
 ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
     Box::pin(async move {
         if assessed.intent() != Intent::Run {
-            return Ok(AppliedForma { operation: None, planned: assessed.preview()?.shown.into() });
+            return Ok(AppliedForma { operation: None, planned: assessed.preview().shown.into() });
         }
         let plan = assessed.plan();
         // A plan that changes only records may have no stack.

@@ -101,7 +101,7 @@ impl Formations {
                 .assessor
                 .assess(prepared, AssessRequest { clearance, options, intent }, &checks)
                 .await?;
-            Ok(assessed.preview()?.shown)
+            Ok(assessed.preview().shown)
         })
     }
 

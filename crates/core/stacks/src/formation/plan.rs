@@ -306,7 +306,7 @@ impl Formations {
             .assessor
             .assess(prepared, AssessRequest { clearance: p, options, intent }, &checks)
             .await?;
-        let Preview { shown, prepared, places } = assessed.preview()?;
+        let Preview { shown, prepared, places } = assessed.preview();
         if is_saved {
             let kept = SavePlan {
                 hash: prepared.hash,

@@ -112,7 +112,7 @@ impl Loss<'_> {
             }
         };
         Diagnostic::error(DiagnosticCode::ProtectedResource, path_of(step), cannot(safeguard))
-            .at(step.place.clone())
+            .at_step(step)
             .hint(format!("retain `{outer}` too, or first apply `{label}` without that safeguard"))
     }
 
@@ -165,7 +165,7 @@ pub(super) fn answer(deletion: &Deletion<'_>, contents: &Contents) -> Vec<Diagno
     if let Some(reason) = &contents.refusal {
         let message = format!("Cannot delete `{label}`: {reason}");
         let refusal = Diagnostic::error(DiagnosticCode::BlockedDeletion, path_of(step), message);
-        found.push(refusal.at(step.place.clone()));
+        found.push(refusal.at_step(step));
     }
     if contents.unmanaged.is_empty() {
         return found;
@@ -243,7 +243,7 @@ pub(super) fn errors(found: &Diagnostics) -> Vec<Diagnostic> {
     for listed in
         found.warnings().filter(|warning| warning.precise_code == Some(ErrorCode::UnmanagedContents))
     {
-        if let Some(error) = errors.iter_mut().find(|error| error.path == listed.path) {
+        if let Some(error) = errors.iter_mut().find(|error| error.subject == listed.subject) {
             error.notes.insert(0, listed.message.clone());
         }
     }
@@ -255,9 +255,7 @@ fn path_of(step: &Step) -> Path {
 }
 
 fn error(step: &Step, code: ErrorCode, message: String) -> Diagnostic {
-    Diagnostic::error(DiagnosticCode::BlockedDeletion, path_of(step), message)
-        .refined(code)
-        .at(step.place.clone())
+    Diagnostic::error(DiagnosticCode::BlockedDeletion, path_of(step), message).refined(code).at_step(step)
 }
 
 fn warning(step: &Step, code: ErrorCode, message: String) -> Diagnostic {
@@ -267,5 +265,5 @@ fn warning(step: &Step, code: ErrorCode, message: String) -> Diagnostic {
     } else {
         DiagnosticCode::BlockedDeletion
     };
-    Diagnostic::warning(released, path_of(step), message).refined(code).at(step.place.clone())
+    Diagnostic::warning(released, path_of(step), message).refined(code).at_step(step)
 }

@@ -23,14 +23,15 @@ use formwork_control_core::error::ControlError;
 use formwork_core_model::{Action, Certainty, Diagnostics, Row, RowRef, Step};
 
 /// Checks the safeguards of groups, and the objects that a group shares with another resource.
-///
-/// # Errors
-/// `VALIDATION_FAILED`, with a diagnostic for each violation.
-pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Result<(), ControlError> {
+pub(super) async fn check(
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<(), ControlError> {
     let mut found = Diagnostics::default();
     found.extend(safeguards::violations(context.prepared));
     found.extend(context.assessor.shared_with_groups(context.clearance, context.prepared).await?);
-    if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
+    assessment.report(&found);
+    Ok(())
 }
 
 impl Assessor {

@@ -211,7 +211,7 @@ fn unidentified(step: &Step, reason: &str) -> Diagnostic {
     Diagnostic::error(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message)
         .refined(ErrorCode::ContentsUnknown)
         .hint("run `formwork plugin list`, and repair or upgrade the plugin that runs this project's modules")
-        .at(step.place.clone())
+        .at_step(step)
 }
 
 /// The deletes of the types whose providers plan. Only those can have an object that a group has.
@@ -456,7 +456,7 @@ impl Conflict<'_, '_> {
             let message = format!("Cannot delete {}: {reason}", affected.description());
             let error =
                 Diagnostic::error(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message);
-            error.refined(code).at(step.place.clone()).hint(hint)
+            error.refined(code).at_step(step).hint(hint)
         };
         if matches!(relation, Relation::Overwritten | Relation::Imported) {
             let object = affected.description();
@@ -477,7 +477,7 @@ impl Conflict<'_, '_> {
                 message,
             )
             .refined(ErrorCode::SharedObject)
-            .at(step.place.clone())
+            .at_step(step)
             .hint(hint);
         }
         if *relation == Relation::Inside {

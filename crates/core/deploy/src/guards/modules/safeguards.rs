@@ -149,9 +149,7 @@ impl ModuleCall<'_> {
         let label = self.step.label.as_str();
         let path = Path::of(["resources", label]);
         let message = format!("`{label}` {text}");
-        Diagnostic::error(DiagnosticCode::ProtectedResource, path, message)
-            .at(self.step.place.clone())
-            .hint(hint)
+        Diagnostic::error(DiagnosticCode::ProtectedResource, path, message).at_step(self.step).hint(hint)
     }
 }
 

@@ -186,6 +186,6 @@ impl ModuleCall<'_> {
         );
         let meta =
             json!({ "logical_id": self.step.label, "resource_type": self.step.type_name, "unsaved": open });
-        ControlError::new(WireCode::OutcomeUnknown, message).with_meta(meta)
+        ControlError::new(WireCode::OutcomeUnknown, message).with_meta(meta).about(self.step)
     }
 }

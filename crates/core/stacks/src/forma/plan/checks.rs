@@ -15,7 +15,7 @@ use formwork_deploy::assess::{FrontEndChecks, GuardContext};
 use formwork_forma_model::Forma;
 use std::collections::BTreeSet;
 
-/// The checks of a planned desired state that wait until it has passed the safety laws.
+/// The checks of a planned desired state that its guards call.
 pub struct CommandChecks<'a> {
     pub(super) planner: &'a FormaPlanner,
     pub(super) command: Command<'a>,
@@ -36,7 +36,7 @@ impl FrontEndChecks for CommandChecks<'_> {
                 assessment.warn(self.planner.managed_elsewhere(context.clearance, context.plan).await?);
             }
             Command::Restore(survey) => survey.check_nothing_lost(context, assessment).await?,
-            Command::Rotate(request) => request.check_no_replacement(context.plan)?,
+            Command::Rotate(request) => request.refuse_replacements(context.plan, assessment),
             Command::RollBack(_) | Command::Policy => {}
         }
         Ok(())

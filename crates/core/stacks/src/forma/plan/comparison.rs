@@ -34,8 +34,7 @@ impl Formae {
             }
             let purpose = if request.options.dry_run { Purpose::Plan } else { Purpose::Apply };
             let clearance = self.planner.authorise(p, project, purpose, &request.forma).await?;
-            let preview =
-                self.assess_forma(&clearance, project, request, Intent::Preview).await?.preview()?;
+            let preview = self.assess_forma(&clearance, project, request, Intent::Preview).await?.preview();
             let difference = self.difference(&saved, &preview.prepared);
             if difference.is_none() || saved.may_connect || !clearance.may_connect() {
                 return Ok(difference);
@@ -44,7 +43,7 @@ impl Formae {
             drop(preview);
             clearance.forgo_connecting();
             let assessed = self.assess_forma(&clearance, project, request, Intent::Preview).await;
-            Ok(match assessed.and_then(AssessedPlan::preview) {
+            Ok(match assessed.map(AssessedPlan::preview) {
                 Ok(preview) => self.difference(&saved, &preview.prepared),
                 Err(_) => difference,
             })

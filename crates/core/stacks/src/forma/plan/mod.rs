@@ -247,7 +247,7 @@ impl Formae {
         Box::pin(async move {
             let project = authorise::project_of(p, request.project_id.as_ref())?;
             let p = &self.planner.authorise(p, &project, Purpose::Plan, &request.forma).await?;
-            let shown = self.assess_forma(p, &project, request, Intent::Preview).await?.preview()?.shown;
+            let shown = self.assess_forma(p, &project, request, Intent::Preview).await?.preview().shown;
             Ok(PlannedForma { lookups: request.forma.lookups.clone(), ..shown.into() })
         })
     }

@@ -91,8 +91,7 @@ impl FormaPlanner {
                     step.label, owner.label
                 );
                 let path = Path::of(["resources"]).key(step.label.as_str());
-                let warning =
-                    Diagnostic::warning(DiagnosticCode::LooksRenamed, path, message).at(step.place.clone());
+                let warning = Diagnostic::warning(DiagnosticCode::LooksRenamed, path, message).at_step(step);
                 warnings.push(
                     warning.hint(format!("to move it here, add `alias = \"{stack}/{}\"`", owner.label)),
                 );

@@ -87,5 +87,5 @@ fn finding(p: &Clearance, origin: &Origin, step: &Step, stack: &StackRecord) -> 
              `--take-over` to change the target for all of them",
         )
     };
-    diagnostic.refined(ErrorCode::StackAppliedElsewhere).at(step.place.clone())
+    diagnostic.refined(ErrorCode::StackAppliedElsewhere).at_step(step)
 }

@@ -275,7 +275,7 @@ fn loss_error(plan: &Plan, step: &Step, suspects: &[&WholeNumber<'_>]) -> Diagno
             format!("To replace it, pass `--replace {}`", shell_word(&format!("{stack}/{label}")));
         diagnostic(&format!("`{label}` would be replaced"), suspects, &other_way)
     };
-    error.at(step.place.clone())
+    error.at_step(step)
 }
 
 /// Builds an error that names the suspect variables and says how to avoid the `loss`. `other_way` says how to

@@ -17,7 +17,6 @@ pub(super) enum RestoreAction {
 }
 
 /// A resource that the apply has changed.
-#[derive(Clone)]
 pub(super) struct ChangedResource {
     /// Its row before the apply, if it had an object.
     pub(super) then: Option<Row>,

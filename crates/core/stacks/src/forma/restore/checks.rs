@@ -2,19 +2,18 @@
 //! only warn.
 
 use super::change::RestoreAction;
-use super::refusals::{refuse, refuse_as, refuse_with};
+use super::refusals::{refuse, refuse_as};
 use super::survey::{Survey, UNCONFIRMED};
 use super::{RestoreDeletes, limits};
 use crate::forma::plan::FormaPlanInput;
 use formwork_control_core::error::ControlError;
 use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::group::{GroupChanges, InnerAction};
-use formwork_core_model::{
-    Action, Diagnostic, DiagnosticCode, ErrorCode, Observation, Path, Plan, RowId, Step,
-};
+use formwork_core_model::{Action, DiagnosticCode, ErrorCode, Observation, Plan, RowId, Step, Subject};
 use formwork_deploy::assess::GuardContext;
 use formwork_deploy::assess::assessment::{Assessment, Intent};
 use formwork_deploy::assess::overwrite::key_of;
+use std::collections::BTreeSet;
 
 impl Survey {
     /// Refuses the resources whose drift the restore would overwrite, and deletes of objects with unmanaged contents.
@@ -35,16 +34,17 @@ impl Survey {
                 reasons.push((row.id.clone(), "it was changed outside Formwork meanwhile".to_owned()));
             }
         }
-        refuse(reasons)?;
         let deletes = context.plan.steps.iter().filter(|step| step.deletes_object());
-        let deleted: Vec<Path> = deletes.map(|step| Path::of(["resources", step.label.as_str()])).collect();
-        let contents = assessment.warnings(Intent::Run).filter(|warning| {
-            warning.precise_code == Some(ErrorCode::UnmanagedContents) && deleted.contains(&warning.path)
-        });
-        let refusals = contents.map(|warning| {
-            Diagnostic::error(DiagnosticCode::InvalidValue, warning.path.clone(), warning.message.clone())
-        });
-        refuse_with(refusals.collect())
+        let deleted: BTreeSet<&RowId> = deletes.filter_map(|step| step.row.existing()).collect();
+        for warning in assessment.warnings(Intent::Run) {
+            if warning.precise_code == Some(ErrorCode::UnmanagedContents)
+                && let Some(Subject::Row(row)) = warning.subject.as_deref()
+                && deleted.contains(row)
+            {
+                reasons.push((row.clone(), warning.message.clone()));
+            }
+        }
+        refuse(reasons)
     }
 
     /// Refuses the resources that could not be read. If their target is to be returned, that stays first: the apply may have

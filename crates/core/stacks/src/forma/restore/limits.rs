@@ -64,7 +64,7 @@ pub(super) fn warnings(
         );
         let path = Path::of(["resources", step.label.as_str()]);
         let warning = Diagnostic::warning(DiagnosticCode::InvalidValue, path, message);
-        warnings.push(warning.refined(ErrorCode::CannotBeUndone).at(step.place.clone()));
+        warnings.push(warning.refined(ErrorCode::CannotBeUndone).at_step(step));
     }
     warnings
 }

@@ -2,17 +2,12 @@
 
 use super::change::{ChangedResource, RestoreAction};
 use super::survey::Survey;
-use super::view::mask_of;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::restore::Reinstatement;
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, ErrorCode, Path, RefTarget, Row, RowId, Segment, Stored, StoredLeaf,
+    Diagnostic, DiagnosticCode, ErrorCode, RefTarget, Row, RowId, Stored, StoredLeaf, Subject,
 };
 use formwork_engine_core::names;
-use std::collections::{BTreeMap, BTreeSet};
-
-/// The first key in the path of a declaration that was rebuilt from a row.
-const ROWS: &str = "rows";
 
 /// The error by which a restore refuses to change some rows, each for a reason. `Ok` if there are none.
 pub(super) fn refuse(reasons: Vec<(RowId, String)>) -> Result<(), ControlError> {
@@ -21,17 +16,12 @@ pub(super) fn refuse(reasons: Vec<(RowId, String)>) -> Result<(), ControlError> 
 
 /// [`refuse`], with this code.
 pub(super) fn refuse_as(code: DiagnosticCode, reasons: Vec<(RowId, String)>) -> Result<(), ControlError> {
-    let diagnostic =
-        |(row, reason): (RowId, String)| Diagnostic::error(code, Path::of([ROWS, row.as_str()]), reason);
-    refuse_with(reasons.into_iter().map(diagnostic).collect())
-}
-
-/// [`refuse`], with diagnostics that name the resources.
-pub(super) fn refuse_with(diagnostics: Vec<Diagnostic>) -> Result<(), ControlError> {
-    if diagnostics.is_empty() {
+    if reasons.is_empty() {
         return Ok(());
     }
-    Err(ControlError::validation("Some resources cannot be restored.").with_diagnostics(diagnostics))
+    let errors =
+        reasons.into_iter().map(|(row, reason)| Diagnostic::error(code, Subject::rebuilt_path(&row), reason));
+    Err(ControlError::validation("Some resources cannot be restored.").with_diagnostics(errors))
 }
 
 /// Whether an error says that objects could not be reached, which may pass or be the fault of one command's settings.
@@ -42,57 +32,18 @@ pub(super) fn is_about_access(error: &ControlError) -> bool {
     })
 }
 
-/// The path of a resource that an error is about, and the reason.
-#[derive(Clone, PartialEq)]
-struct RefusedResource {
-    path: Path,
-    reason: String,
-}
-
-/// The search for the resource that a refusal means. It names only a label, which resources of other types or stacks may
-/// share, as those of a chart do. So the restore of each is reduced in turn, until the refusal ends.
-pub(super) struct Trial {
-    subject: RefusedResource,
-    /// How often the error had the subject.
-    count: usize,
-    /// The changes before any was reduced.
-    changes: BTreeMap<RowId, ChangedResource>,
-    /// The resources with the label, the likeliest first.
-    suspects: Vec<RowId>,
-    tried: usize,
-}
-
 impl Survey {
     /// Takes the resources that an error names out of the restore. If it names none, the targets go, or else the deletes, or
-    /// else all. So each call narrows the restore, or advances a [`Trial`] that ends by doing so.
+    /// else all. So each call narrows the restore.
     pub(super) fn narrow_after(&mut self, error: &ControlError) {
-        let subjects = subjects(error);
-        let count = |subject: &RefusedResource| subjects.iter().filter(|other| *other == subject).count();
-        // If the refusal that a trial is about persists, its last suspect was the wrong one.
-        if let Some(trial) = self.trial.take().filter(|trial| count(&trial.subject) >= trial.count) {
-            return self.advance(trial);
-        }
-        let suspects: Vec<Vec<RowId>> = subjects.iter().map(|subject| self.suspects(&subject.path)).collect();
-        // First reduce the resources that a refusal identifies beyond doubt.
-        let mut named = BTreeSet::new();
-        for (subject, suspects) in subjects.iter().zip(&suspects) {
-            if let [only] = suspects.as_slice()
-                && named.insert(only)
-            {
-                self.reduce_restore(only, &subject.reason);
+        let mut has_narrowed = false;
+        for change in self.changes.values_mut().filter(|change| !change.is_staying()) {
+            if let Some(reason) = reason_against(change, error) {
+                change.reduce_restore(&reason);
+                has_narrowed = true;
             }
         }
-        if named.is_empty() {
-            if let Some((subject, suspects)) = subjects.iter().zip(&suspects).find(|(_, rows)| rows.len() > 1)
-            {
-                return self.advance(Trial {
-                    subject: subject.clone(),
-                    count: count(subject),
-                    changes: self.changes.clone(),
-                    suspects: suspects.clone(),
-                    tried: 0,
-                });
-            }
+        if !has_narrowed {
             let reason = error.diagnostics.first().map_or_else(|| error.message.clone(), reason_of);
             let is_returned_target =
                 |change: &ChangedResource| change.is_target() && change.intended == RestoreAction::Return;
@@ -101,36 +52,6 @@ impl Survey {
             }
         }
         self.keep_used();
-    }
-
-    /// The resources that a path may name, first those that lose an object.
-    fn suspects(&self, path: &Path) -> Vec<RowId> {
-        let mut suspects: Vec<&ChangedResource> =
-            self.changes.values().filter(|change| !change.is_staying() && is_named(change, path)).collect();
-        suspects.sort_by_key(|change| !change.is_losing_object());
-        suspects.into_iter().map(|change| change.now.id.clone()).collect()
-    }
-
-    /// Reduces the restore of the next suspect instead of the last one, or of all if no single one was enough.
-    fn advance(&mut self, mut trial: Trial) {
-        self.changes.clone_from(&trial.changes);
-        if let Some(suspect) = trial.suspects.get(trial.tried) {
-            self.reduce_restore(suspect, &trial.subject.reason);
-            trial.tried += 1;
-            self.trial = Some(trial);
-        } else {
-            for suspect in &trial.suspects {
-                self.reduce_restore(suspect, &trial.subject.reason);
-            }
-        }
-        self.keep_used();
-    }
-
-    /// Drops the smallest part of a row's restore that may satisfy a refusal.
-    fn reduce_restore(&mut self, row: &RowId, reason: &str) {
-        if let Some(change) = self.changes.get_mut(row) {
-            change.reduce_restore(reason);
-        }
     }
 
     /// Keeps every object that the restore would delete. Returns whether there were any.
@@ -235,23 +156,19 @@ fn has_value_of(properties: &[Stored], row: &Row) -> bool {
     has_value
 }
 
-/// The resources that an error is about: by its diagnostics, and by the labels in its details.
-fn subjects(error: &ControlError) -> Vec<RefusedResource> {
-    let subject = |diagnostic: &Diagnostic| RefusedResource {
-        path: diagnostic.path.clone(),
-        reason: reason_of(diagnostic),
+/// The first reason that an error gives against restoring a resource, if it names that.
+fn reason_against(change: &ChangedResource, error: &ControlError) -> Option<String> {
+    let is_named = |subject: &Subject| match subject {
+        Subject::Row(row) => *row == change.now.id,
+        Subject::New(stack, type_name, label) => change
+            .destination()
+            .is_some_and(|row| (&row.stack, &row.type_name, &row.label) == (stack, type_name, label)),
     };
-    let mut subjects: Vec<RefusedResource> = error.diagnostics.iter().map(subject).collect();
-    if let Some(meta) = &error.meta {
-        let denied = meta["denied_actions"].as_array().into_iter().flatten();
-        for label in denied.chain([meta]).filter_map(|about| about["logical_id"].as_str()) {
-            subjects.push(RefusedResource {
-                path: Path::of(["resources", label]),
-                reason: error.message.clone(),
-            });
-        }
+    let mut diagnostics = error.diagnostics.iter();
+    match diagnostics.find(|diagnostic| diagnostic.subject.as_deref().is_some_and(is_named)) {
+        Some(diagnostic) => Some(reason_of(diagnostic)),
+        None => error.subjects.iter().any(is_named).then(|| error.message.clone()),
     }
-    subjects
 }
 
 /// The reason to report for a diagnostic. Anyone who may see the apply can read it, so it names no resource of another
@@ -263,17 +180,5 @@ fn reason_of(diagnostic: &Diagnostic) -> String {
         "a safeguard keeps it, or an object in it".to_owned()
     } else {
         diagnostic.message.clone()
-    }
-}
-
-/// Whether the path of a diagnostic names a resource: by its row's id, its mask, or its earlier or present label.
-fn is_named(change: &ChangedResource, path: &Path) -> bool {
-    match path.segments() {
-        [Segment::Key(first), Segment::Key(row), ..] if &**first == ROWS => change.now.id.as_str() == &**row,
-        [_, Segment::Key(label), ..] => {
-            mask_of(&change.now.id).as_str() == &**label
-                || change.then.iter().chain([&change.now]).any(|row| row.label.as_str() == &**label)
-        }
-        _ => false,
     }
 }

@@ -2,7 +2,6 @@
 
 use super::arming::RestoreInputs;
 use super::change::{ChangedResource, RestoreAction};
-use super::refusals::Trial;
 use super::{RestoreDeletes, Restorer, limits};
 use formwork_control_core::error::ControlError;
 use formwork_core_model::restore::{LastSteps, Reinstatement};
@@ -30,7 +29,6 @@ pub struct Survey {
     pub(super) plan: Arc<Plan>,
     pub(super) deletes: RestoreDeletes,
     pub(super) changes: BTreeMap<RowId, ChangedResource>,
-    pub(super) trial: Option<Trial>,
 }
 
 /// The journal's facts about the apply's steps.
@@ -77,7 +75,7 @@ impl Restorer {
             }
         }
         let changes = self.changes(&plan, &progress, earlier, rows);
-        let mut survey = Survey { apply: apply.clone(), plan, deletes, changes, trial: None };
+        let mut survey = Survey { apply: apply.clone(), plan, deletes, changes };
         // Each action so far was chosen for one resource alone. Now keep what others need.
         survey.leave_replaced_targets();
         if deletes == RestoreDeletes::Withheld {

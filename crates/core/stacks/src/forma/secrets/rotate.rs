@@ -12,7 +12,7 @@ use formwork_control_core::query::Query;
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::{Action, Desired, OnFailure, OperationKind, Plan, ProjectId, Row};
 use formwork_deploy::assess::AssessRequest;
-use formwork_deploy::assess::assessment::Intent;
+use formwork_deploy::assess::assessment::{Assessment, Intent, RefusalKind};
 use formwork_deploy::assess::prepared::PreparedPlan;
 use formwork_deploy::effects::{Clearance, Effect, Purpose};
 use formwork_deploy::options::RequestOptions;
@@ -166,11 +166,13 @@ impl Formae {
 
 impl Rotate {
     /// Rejects the plan of a rotation if it replaces a resource.
-    pub(in crate::forma) fn check_no_replacement(&self, plan: &Plan) -> Result<(), ControlError> {
-        let Some(step) = plan.steps.iter().find(|step| step.action == Action::Replace) else { return Ok(()) };
-        Err(ControlError::validation(format!(
-            "Cannot rotate `{}`: that would replace `{}`. Apply the forma that declares it, then try again.",
-            self.generator, step.label
-        )))
+    pub(in crate::forma) fn refuse_replacements(&self, plan: &Plan, assessment: &mut Assessment) {
+        if let Some(step) = plan.steps.iter().find(|step| step.action == Action::Replace) {
+            let message = format!(
+                "Cannot rotate `{}`: that would replace `{}`. Apply the forma that declares it, then try again.",
+                self.generator, step.label
+            );
+            assessment.refuse(RefusalKind::Invalid, ControlError::validation(message).about(step));
+        }
     }
 }

@@ -9,7 +9,7 @@ use crate::forma::FormaStacks;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Expr, ExprLeaf, Json, Lifecycle, Part, Path, PlanOverrides, ProjectId, Ref, RefPath, RefTarget,
-    ResourceDesired, Row, RowId, StackKey, Stored, StoredLeaf, TargetRev, Visibility,
+    ResourceDesired, Row, RowId, StackKey, Stored, StoredLeaf, Subject, TargetRev, Visibility,
 };
 use formwork_deploy::secrets::kept_secrecy::rewritten;
 use formwork_forma_model::extract::{Observed, ObservedLeaf, ObservedPart};
@@ -50,7 +50,7 @@ impl FormaStacks {
     ) -> Result<Option<ResourceDesired>, ControlError> {
         let Some(object) = &row.current else { return Ok(None) };
         let has_target = object.target != TargetRev::default();
-        let path = Path::of(["rows", row.id.as_str()]);
+        let path = Subject::rebuilt_path(&row.id);
         let lifecycle = self.lifecycle_of(project, row, known).await?;
         let metadata = row.declared_metadata().with_lifecycle(lifecycle);
         Ok(Some(ResourceDesired {
