@@ -14,7 +14,7 @@ use formwork_core_model::{
     Action, Certainty, ClientToken, Failure, InputLeaf, InputPart, Inputs, Json, NativeId, Object, Outcome,
     Patch, Path, Row, RowId, Step, StepId, Stored, TargetRev, Timestamp, TypeAbilities, TypeName, sha256_hex,
 };
-use formwork_planner::{data_id, is_null_output, moved_only_as_declared};
+use formwork_planner::{data_id, is_null_output};
 use std::convert::Infallible;
 use std::sync::Arc;
 
@@ -129,26 +129,6 @@ impl Operation {
             Ok(Some(nulled(leaf).unwrap_or_else(|| Inputs::Leaf(leaf.clone()))))
         });
         mapped
-    }
-
-    /// Whether an object's only changes since the plan are to the values that its step would send, or to foreign members.
-    pub(crate) fn moved_as_declared(
-        &self,
-        step: &Step,
-        prepared: &ResolvedProperties,
-        seen: &Stored,
-    ) -> bool {
-        let object = self.row_for(&step.row).and_then(|row| row.current.as_ref());
-        // Renaming an object also changes the objects that refer to it.
-        let mut awaited = step.after_steps.iter().filter_map(|on| self.step(*on));
-        let follows_rename = awaited.any(|on| formwork_planner::renames_object(&self.plan, on));
-        let applies = step.has_inputs() && (follows_rename || self.abilities(&step.type_name).plans);
-        object.zip(step.before.as_ref()).is_some_and(|(object, planned)| {
-            let is_foreign = self.pinned(&step.type_name).is_some_and(|pinned| {
-                formwork_planner::differ_only_in_foreign(&pinned.schema, &object.sent, planned, seen)
-            });
-            is_foreign || applies && moved_only_as_declared(&object.sent, planned, seen, &prepared.sent)
-        })
     }
 
     /// Stores the values that a data source had when the plan was made, or reads it now.

@@ -12,6 +12,7 @@ use formwork_core_model::{
     Action, Attempt, Entry, Event, Failure, Guard, NativeId, OperationErrorCode as Code, Outcome, Path, Plan,
     RetryRule, Step, StepId, Stored, Timestamp, WireCode,
 };
+use formwork_planner::Reread;
 use std::sync::Arc;
 
 /// The output by which a plugin says that its create took over an object.
@@ -41,12 +42,10 @@ impl Operation {
         let Some(Activity::Reading(prepared)) = self.take_live(key) else { return };
         match answer {
             ReadAnswer::Present { properties, mark } => {
-                // The object has drifted since the plan, unless its only changes are ones that the step would make or
-                // that concern other owners' members. The fingerprint does not cover all secrets, so those are compared
-                // apart.
-                let moved = differs_from_baseline(&step.guard, &mark)
-                    && !self.moved_as_declared(step, &prepared, &properties)
-                    || self.has_other_secrets(step, &properties);
+                let object = self.row_for(&step.row).and_then(|row| row.current.as_ref());
+                let sent = object.map(|object| &object.sent);
+                let reread = Reread { seen: &properties, mark: &mark, sent, sending: Some(&prepared.sent) };
+                let moved = reread.has_drifted(&plan, step);
                 self.on_object_present(now, &plan, step, *prepared, properties, moved);
             }
             ReadAnswer::Gone | ReadAnswer::Failed { code: Some(Code::NotFound), .. } => {
@@ -61,15 +60,6 @@ impl Operation {
             }
             ReadAnswer::Failed { code, failure } => self.read_failed(now, step, code, failure),
         }
-    }
-
-    /// Whether a secret that reads leave out was changed since the plan saw the object.
-    fn has_other_secrets(&self, step: &Step, seen: &Stored) -> bool {
-        let object = self.row_for(&step.row).and_then(|row| row.current.as_ref());
-        matches!(step.guard, Guard::Unchanged { baseline: Some(_), .. })
-            && object.zip(step.before.as_ref()).is_some_and(|(object, planned)| {
-                formwork_planner::has_other_secrets(&object.sent, planned, seen)
-            })
     }
 
     /// Continues a step whose object was read as `seen`. `moved` means that it has changed since the plan was made.
@@ -237,12 +227,4 @@ impl Operation {
 fn is_unconditional_delete(step: &Step) -> bool {
     matches!(step.action, Action::Delete { .. })
         && matches!(step.guard, Guard::Unchanged { baseline: None, .. })
-}
-
-/// Whether a read's fingerprint differs from the one in the guard. `false` if the guard has none.
-fn differs_from_baseline(guard: &Guard, mark: &str) -> bool {
-    match guard {
-        Guard::Unchanged { baseline: Some(baseline), .. } => mark != baseline,
-        _ => false,
-    }
 }

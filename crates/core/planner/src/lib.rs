@@ -40,13 +40,13 @@ mod request;
 mod secrecy;
 
 pub use change::{
-    ChangeDecision, Comparison, Derivation, DerivationOperand, IgnoredChanges, UndeclaredChanges,
-    changed_inner_secrets, changed_secrets, declared_fingerprint, diff, drift, has_other_secrets,
-    is_create_only, is_same, is_seen_as, moved_only_as_declared, newly_secret, observed_as_declared,
-    unabsorbed, until_ready, with_declared_secrecy, with_fixed_secrecy, with_values,
+    ChangeDecision, Comparison, Derivation, DerivationOperand, IgnoredChanges, Reread, UndeclaredChanges,
+    baseline, changed_inner_secrets, changed_secrets, declared_fingerprint, diff, drift, is_create_only,
+    is_same, is_seen_as, newly_secret, observed_as_declared, unabsorbed, until_ready, with_declared_secrecy,
+    with_fixed_secrecy, with_values,
 };
 pub use change::{appeared, unset_properties, with_appeared, without_shared};
-pub use change::{differ_only_in_foreign, with_foreign, without_foreign, without_system_members};
+pub use change::{with_foreign, without_foreign, without_system_members};
 pub use check::{PlanFault, check};
 pub use graph::{GraphEdge, GraphNode, Order, order};
 pub use moves::{Move, MoveFacts, matched_rows, possible_moves, referred_operand, referred_value};

@@ -7,12 +7,11 @@ use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{
-    Action, Condition, Guard, Object, Observation, Plan, Planned, Row, RowId, Step, Stored, WireCode,
-    fingerprint, same,
+    Action, Condition, Guard, Object, Observation, Plan, Planned, Row, RowId, Step, Stored, WireCode, same,
 };
 use formwork_engine::Share;
 use formwork_engine::progress::{self, Phase};
-use formwork_planner::{IgnoredChanges, declared_fingerprint, has_other_secrets, moved_only_as_declared};
+use formwork_planner::{IgnoredChanges, Reread, baseline};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -133,30 +132,12 @@ pub(super) fn redirected_rows<'a>(plan: &Plan, rows: &'a [Row]) -> BTreeSet<&'a 
     rows.iter().filter(is_redirected).map(|row| &row.id).collect()
 }
 
-/// Whether the live properties still satisfy the step's precondition (its `guard`). This mirrors the engine's test.
-fn is_as_planned(plan: &Plan, step: &Step, object: &Object, live: &Stored) -> bool {
-    let Guard::Unchanged { baseline: Some(baseline), .. } = &step.guard else { return true };
-    if step.before.as_ref().is_some_and(|before| has_other_secrets(&object.sent, before, live)) {
-        return false;
-    }
-    let provider_plans = plan.abilities(&step.type_name).plans;
-    let now = match IgnoredChanges::of_guard(&step.guard) {
-        Some(ignored) => ignored.baseline(live, &object.sent),
-        None if provider_plans => declared_fingerprint(live, &object.sent),
-        None => fingerprint(live),
-    };
-    let is_foreign =
-        plan.types.get(&step.type_name).zip(step.before.as_ref()).is_some_and(|(pinned, before)| {
-            formwork_planner::differ_only_in_foreign(&pinned.schema, &object.sent, before, live)
-        });
-    if now == *baseline || is_foreign {
-        return true;
-    }
-    let (Some(before), Some(after)) = (&step.before, step.after.as_ref().and_then(Planned::comparable))
-    else {
-        return false;
-    };
-    provider_plans && moved_only_as_declared(&object.sent, before, live, &Stored::Plain(after))
+/// Whether the live properties still satisfy the step's precondition.
+fn is_as_planned(plan: &Plan, step: &Step, object: &Object, seen: &Stored) -> bool {
+    let ignored = IgnoredChanges::of_guard(&step.guard);
+    let mark = baseline(plan.abilities(&step.type_name).plans, ignored.as_ref(), seen, &object.sent);
+    let sending = step.after.as_ref().and_then(Planned::comparable).map(Stored::Plain);
+    !Reread { seen, mark: &mark, sent: Some(&object.sent), sending: sending.as_ref() }.has_drifted(plan, step)
 }
 
 /// The names of the properties that differ from what the plan saw, in parentheses after a space.

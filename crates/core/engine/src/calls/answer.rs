@@ -2,9 +2,7 @@
 
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::{Secrecy, conceal};
-use formwork_core_model::{
-    Digest, Failure, INPUT_DEPTH, Json, Path, Segment, Stored, WireCode, depth, fingerprint,
-};
+use formwork_core_model::{Digest, Failure, INPUT_DEPTH, Json, Path, Segment, Stored, WireCode, depth};
 use formwork_engine_core::{Answer, ReadAnswer};
 use formwork_planner::IgnoredChanges;
 use formwork_plugin::{
@@ -100,8 +98,8 @@ fn deleted_nothing(result: &ProgressResult) -> bool {
 /// The inputs for the *mark* of a read: a fingerprint of the object, which a step compares with the one in its plan.
 #[derive(Clone, Copy)]
 pub(crate) struct MarkRules<'a> {
-    /// If given, the mark covers only these sent properties, without the `ignored` ones.
-    pub(crate) sent: Option<&'a Stored>,
+    pub(crate) provider_plans: bool,
+    pub(crate) sent: &'a Stored,
     pub(crate) ignored: Option<&'a IgnoredChanges>,
     /// The sent properties and the response to them, if the plugin's reads may leave out secrets.
     pub(crate) written: Option<(&'a Stored, &'a Stored)>,
@@ -121,11 +119,7 @@ pub(crate) fn read(
 ) -> ReadAnswer {
     let mark_of = |live: &LiveProperties| {
         let observed = live.clone().concealed(Secrecy { redactor: observing, declared: None, ..*secrecy });
-        match (rules.sent, rules.ignored) {
-            (Some(sent), Some(ignored)) => ignored.baseline(&observed, sent),
-            (Some(sent), None) => formwork_planner::declared_fingerprint(&observed, sent),
-            (None, _) => fingerprint(&observed),
-        }
+        formwork_planner::baseline(rules.provider_plans, rules.ignored, &observed, rules.sent)
     };
     match read_result(raw) {
         Ok(None) => ReadAnswer::Gone,

@@ -434,13 +434,12 @@ impl Calls {
         }
         let (sent, echo, ignored) =
             owner.map(|owner| (owner.sent, owner.echo, owner.ignored)).unwrap_or_default();
-        // Choose the parts of the object that its fingerprint covers, so that it is comparable with the plan's.
-        let marks_only_sent = plugin.abilities(&read.type_name).plans || ignored.is_some();
         let sent = sent.unwrap_or_else(Stored::empty_object);
         // The read after an unanswered update has other prior properties. Whether its secrets arrived is not known.
         let may_omit = echo == read.prior && !self.registry.has_complete_reads(&read.type_name);
         let rules = MarkRules {
-            sent: marks_only_sent.then_some(&sent),
+            provider_plans: plugin.abilities(&read.type_name).plans,
+            sent: &sent,
             ignored: ignored.as_ref(),
             written: may_omit.then_some(&sent).zip(echo.as_ref()),
             baseline: match self.plan.step(read.step).map(|step| &step.guard) {

@@ -44,7 +44,7 @@ pub fn changed_secrets(schema: &Schema, object: &Object, observed: &Stored) -> V
 }
 
 /// Whether two reads of an object differ in a declared secret that they leave out. A guard's fingerprint has no such secret.
-pub fn has_other_secrets(sent: &Stored, before: &Stored, now: &Stored) -> bool {
+pub(super) fn has_other_secrets(sent: &Stored, before: &Stored, now: &Stored) -> bool {
     let mut changes = Changes::new();
     if let Some(before) = omitted_secrets(before) {
         add_omitted(

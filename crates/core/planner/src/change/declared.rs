@@ -17,7 +17,12 @@ pub fn declared_fingerprint(observed: &Stored, sent: &Stored) -> String {
 
 /// Whether each guarded property has the value that the plan saw, or already the value that the step would
 /// send.
-pub fn moved_only_as_declared(sent: &Stored, planned: &Stored, observed: &Stored, sending: &Stored) -> bool {
+pub(super) fn moved_only_as_declared(
+    sent: &Stored,
+    planned: &Stored,
+    observed: &Stored,
+    sending: &Stored,
+) -> bool {
     let [planned, observed, sending] = [planned, observed, sending].map(|state| guarded(state, sent));
     let mut names = View::<StoredLeaf>::of(sent).members().map(|(name, _)| name);
     names.all(|name| same(&observed[name], &planned[name]) || same(&observed[name], &sending[name]))

@@ -2,10 +2,9 @@
 
 use super::request_index::{Node, ReadResult};
 use super::resolve::SecretSource;
-use crate::change::{ChangeDecision, IgnoredChanges, declared_fingerprint, until_ready};
+use crate::change::{ChangeDecision, baseline, until_ready};
 use formwork_core_model::{
     Certainty, Guard, Object, ResourceDesired, Row, Schema, SecretKeeping, Stored, TypeCapabilities,
-    fingerprint,
 };
 
 /// A declared resource with everything that is needed to plan it.
@@ -92,9 +91,9 @@ impl<'a> DeclaredResource<'_, 'a> {
         Guard::Unchanged {
             native_id: object.native_id.clone(),
             generation: row.generation,
-            baseline: self
-                .live()
-                .map(|seen| baseline(self.node.abilities.plans, self.node.ignored.as_ref(), seen, object)),
+            baseline: self.live().map(|seen| {
+                baseline(self.node.abilities.plans, self.node.ignored.as_ref(), seen, &object.sent)
+            }),
         }
     }
 
@@ -104,19 +103,5 @@ impl<'a> DeclaredResource<'_, 'a> {
             SecretKeeping::Provider => SecretSource::Provider,
             SecretKeeping::Ledger => SecretSource::Lost,
         }
-    }
-}
-
-/// The fingerprint of an observation for a guard. Where the provider plans, it covers declared properties only.
-pub(crate) fn baseline(
-    provider_plans: bool,
-    ignored: Option<&IgnoredChanges>,
-    observed: &Stored,
-    object: &Object,
-) -> String {
-    match ignored {
-        Some(ignored) => ignored.baseline(observed, &object.sent),
-        None if provider_plans => declared_fingerprint(observed, &object.sent),
-        None => fingerprint(observed),
     }
 }

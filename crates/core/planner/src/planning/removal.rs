@@ -3,11 +3,11 @@
 //!
 //! Also plans the steps that resolve open intents.
 
-use super::case::baseline;
 use super::cleanup::DELETES;
 use super::declare::existing;
 use super::draft::{CleanupDraft, PlanDraft, blank_step};
 use super::request_index::ReadResult;
+use crate::change::baseline;
 use formwork_core_model::{
     Action, Cause, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Guard, IntentKind, Object,
     OpenIntent, OperationKind, Patch, Path, Row, Step, StepId, Subject, TargetRev, TypeName, is_target_stack,
@@ -189,7 +189,7 @@ impl PlanDraft<'_, '_> {
             step.guard = Guard::Unchanged {
                 native_id: object.native_id.clone(),
                 generation: row.generation,
-                baseline: observed.map(|seen| baseline(plans, ignored.as_ref(), seen, object)),
+                baseline: observed.map(|seen| baseline(plans, ignored.as_ref(), seen, &object.sent)),
             };
         }
         step.cause = self.removal_cause(row);

@@ -79,7 +79,7 @@ pub fn with_foreign(
 }
 
 /// Whether two observations of an object differ only in the foreign members of co-owned collections.
-pub fn differ_only_in_foreign(schema: &Schema, sent: &Stored, before: &Stored, now: &Stored) -> bool {
+pub(crate) fn differ_only_in_foreign(schema: &Schema, sent: &Stored, before: &Stored, now: &Stored) -> bool {
     let own = |seen: &Stored| without_foreign(schema, seen, &[sent]).comparable();
     !CoOwned::all_in(schema).is_empty() && same(&own(before), &own(now))
 }

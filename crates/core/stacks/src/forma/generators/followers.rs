@@ -7,11 +7,11 @@ use crate::forma::FormaPlanner;
 use crate::forma::plan::FormaPlanInput;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::generator::draws_again;
-use formwork_core_model::{Desired, Object, OnFailure, Plan, Planned, ProjectId, Row, RowId, StackId, same};
+use formwork_core_model::{Desired, OnFailure, Plan, Planned, ProjectId, Row, RowId, same};
 use formwork_deploy::assess::overwrite::ResourceKey;
 use formwork_deploy::effects::{Clearance, each_ref};
+use formwork_deploy::secrets::users::with_users;
 use formwork_planner::{Opinions, plan_with};
-use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -31,7 +31,7 @@ impl FormaPlanner {
         if sources.is_empty() {
             return Ok(Vec::new());
         }
-        let mut followers = self.with_users(&plan.project, sources).await?;
+        let mut followers = with_users(&*self.reader, &plan.project, sources).await?;
         if let Some(row) = input.exclusion.rows().find(|row| followers.contains_key(&row.id)) {
             return Err(ControlError::validation(format!(
                 "Cannot exclude `{}`: it uses a generated value that the plan changes. Exclude the generator too, or neither.",
@@ -51,7 +51,7 @@ impl FormaPlanner {
         project: &ProjectId,
         generator: &Row,
     ) -> Result<BTreeSet<RowId>, ControlError> {
-        let mut users = self.with_users(project, BTreeSet::from([generator.id.clone()])).await?;
+        let mut users = with_users(&*self.reader, project, BTreeSet::from([generator.id.clone()])).await?;
         let sources: BTreeSet<ResourceKey> = users.values().map(key_of_row).collect();
         users.remove(&generator.id);
         if users.is_empty() {
@@ -102,50 +102,4 @@ impl FormaPlanner {
         }
         Ok(behind)
     }
-
-    /// The `sources`, and all rows that were sent their secrets, directly or not. Rows on a reaped target are skipped.
-    async fn with_users(
-        &self,
-        project: &ProjectId,
-        sources: BTreeSet<RowId>,
-    ) -> Result<BTreeMap<RowId, Row>, ControlError> {
-        let reaped = self.stacks.reaped(project).await?;
-        let mut open = Vec::new();
-        for id in &sources {
-            open.extend(self.reader.row(id).await?);
-        }
-        let mut neighbours: BTreeMap<StackId, Neighbours> = BTreeMap::new();
-        let mut found = BTreeMap::new();
-        while let Some(source) = open.pop() {
-            if found.contains_key(&source.id) || reaped.hides(&source) || source.is_reaped() {
-                continue;
-            }
-            let near = match neighbours.entry(source.stack.clone()) {
-                Entry::Occupied(known) => known.into_mut(),
-                Entry::Vacant(unknown) => unknown.insert(Neighbours {
-                    rows: self.reader.rows(&source.stack).await?,
-                    inbound: self.reader.inbound(&source.stack).await?,
-                }),
-            };
-            // A target passes no secret on, although all of its resources refer to it.
-            if source.current.as_ref().is_some_and(Object::lends_secrets) {
-                open.extend(near.rows.iter().filter(|row| row.takes_secret_of(&source.id)).cloned());
-                for (referrer, referred) in &near.inbound {
-                    if *referred == source.id {
-                        open.extend(
-                            self.reader.row(referrer).await?.filter(|row| row.takes_secret_of(referred)),
-                        );
-                    }
-                }
-            }
-            found.insert(source.id.clone(), source);
-        }
-        Ok(found)
-    }
-}
-
-/// The rows of a stack, and the references to them from other stacks.
-struct Neighbours {
-    rows: Vec<Row>,
-    inbound: Vec<(RowId, RowId)>,
 }

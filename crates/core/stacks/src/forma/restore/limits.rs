@@ -3,13 +3,14 @@
 //! The plan of the apply warns of each such step.
 
 use super::defaults::{Overridden, overridden};
+use super::obstacle::Obstacle;
 use crate::forma::state::from_rows::by_id;
 use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::group::{GroupChanges, InnerAction};
 use formwork_core_model::restore::LastSteps;
 use formwork_core_model::{
-    Action, Catalog as _, Certainty, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode,
-    IntentKind, Json, Metadata, Patch, Path, Plan, Row, RowRef, Step, StepId, Tree, stricter,
+    Action, Catalog as _, Certainty, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode, Json,
+    Metadata, Object, Patch, Path, Plan, Row, RowRef, Step, StepId, Tree, stricter,
 };
 use formwork_deploy::assess::overwrite::stack_name;
 use formwork_deploy::assess::prepared::PreparedPlan;
@@ -32,10 +33,12 @@ pub(super) fn warnings(
     let mut warnings = Vec::new();
     for step in plan.steps.iter().filter(|step| !last.contains(step) && !plan.is_data_source(&step.type_name))
     {
-        let mut reasons = Vec::from_iter(limit(plan, step, adopted.contains(&step.row)));
+        let row = step.row.existing().and_then(|id| rows.get(id));
+        let earlier = row.and_then(|row| row.current.as_ref());
+        let mut reasons = Vec::from_iter(limit(plan, step, earlier, adopted.contains(&step.row)));
         reasons.extend(runs(plan, step));
         reasons.extend(losses(plan, step, catalog));
-        if let Some(row) = step.row.existing().and_then(|id| rows.get(id)) {
+        if let Some(row) = row {
             reasons.extend(limit_of_row(step, row, catalog));
             reasons.extend(lost_drift(step, row));
             if let (Some(object), Some(rules)) = (&row.current, catalog.get(&step.type_name)) {
@@ -70,13 +73,22 @@ pub(super) fn warnings(
 }
 
 /// Why a restore cannot return to the state before a step that does not wait for the others.
-fn limit(plan: &Plan, step: &Step, is_adopted: bool) -> Option<String> {
+fn limit(plan: &Plan, step: &Step, earlier: Option<&Object>, is_adopted: bool) -> Option<String> {
+    // A resource may have several steps, and its obstacle is named at the one that meets it.
+    let meets_obstacle = match step.action {
+        Action::Create | Action::Resolve => earlier.is_none(),
+        Action::Update | Action::Replace | Action::Record | Action::Rename { .. } => earlier.is_some(),
+        Action::Forget => earlier.is_some() && step.deletion_policy == DeletionPolicy::Retain,
+        _ => false,
+    };
+    if meets_obstacle && let Some(obstacle) = Obstacle::of(earlier, &[step], step.deletion_policy) {
+        return Some(obstacle.warning().to_owned());
+    }
     let reason = match (&step.action, step.deletion_policy) {
         (Action::Replace, _) if step.is_target() => {
             "a restore leaves a replaced target and its resources as they are"
         }
         _ if step.is_target() => return None,
-        _ if formwork_core_model::generator::draws_again(step) => "it keeps its new value",
         (Action::Delete { replacing: true }, _) if matches!(step.when, Condition::Collided(_)) => {
             "if the new object cannot exist beside the old one, that is deleted first, with its data"
         }
@@ -87,9 +99,6 @@ fn limit(plan: &Plan, step: &Step, is_adopted: bool) -> Option<String> {
             "it cannot wait for the other steps; a restore creates the object again, without its data"
         }
         (Action::Cleanup { .. }, _) => "the old object cannot wait for the other steps",
-        (Action::Forget, DeletionPolicy::Retain) => "it leaves the state before the other steps have ended",
-        (Action::Create, DeletionPolicy::Protect) => "it is protected, so a restore keeps it",
-        (Action::Create, DeletionPolicy::Retain) => "it is retained, so a restore keeps it",
         (Action::Replace, DeletionPolicy::Retain) if !matches!(step.when, Condition::Collided(_)) => {
             "it is retained, so a restore does not delete the new object"
         }
@@ -109,17 +118,9 @@ fn limit(plan: &Plan, step: &Step, is_adopted: bool) -> Option<String> {
 
 /// Why a restore cannot return a row to the state that it has before a step.
 fn limit_of_row(step: &Step, row: &Row, catalog: &TypeCatalog) -> Option<String> {
-    if step.action == Action::Resolve
-        && row.intent.as_ref().is_some_and(|intent| intent.kind == IntentKind::Create)
-    {
-        return Some("an earlier operation may have created the object, so a restore keeps it".to_owned());
-    }
     let object = row.current.as_ref()?;
     if !matches!(step.action, Action::Update | Action::Replace | Action::Record | Action::Rename { .. }) {
         return None;
-    }
-    if object.certainty == Certainty::Tainted {
-        return Some("its earlier object was never complete".to_owned());
     }
     if gains_safeguard(row, step.deletion_policy, &step.metadata) {
         return Some("its new safeguard stays, since only an edit of the source lifts one".to_owned());

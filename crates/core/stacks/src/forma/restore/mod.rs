@@ -11,6 +11,7 @@ mod change;
 mod checks;
 mod defaults;
 mod limits;
+mod obstacle;
 mod planning;
 mod records;
 mod refusals;

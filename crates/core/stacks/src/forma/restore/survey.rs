@@ -2,12 +2,13 @@
 
 use super::arming::RestoreInputs;
 use super::change::{ChangedResource, RestoreAction};
+use super::obstacle::Obstacle;
 use super::{RestoreDeletes, Restorer, limits};
 use formwork_control_core::error::ControlError;
 use formwork_core_model::restore::{LastSteps, Reinstatement};
 use formwork_core_model::{
-    Action, Catalog as _, Certainty, DeletionPolicy, Entry, IntentKind, JournalEntry, Lookup, Object,
-    OperationId, Outcome, Plan, Row, RowId, RowRef, StackId, Step, StepId, TargetName,
+    Action, Catalog as _, Entry, IntentKind, JournalEntry, Lookup, Object, OperationId, Outcome, Plan, Row,
+    RowId, RowRef, StackId, Step, StepId, TargetName,
 };
 use formwork_deploy::approval::changes_state;
 use formwork_deploy::assess::overwrite::stack_name;
@@ -248,16 +249,16 @@ fn action_for(plan: &Plan, row: &PlannedRow<'_>, effective: &[&Step], is_taken_o
     let PlannedRow { then, now, .. } = row;
     let has = |is_such: fn(&Action) -> bool| effective.iter().any(|step| is_such(&step.action));
     let stay = |reason: &str| RestoreAction::Stay(reason.to_owned());
+    let earlier = then.as_ref().and_then(|then| then.current.as_ref());
+    let policy = now.current.as_ref().map(|object| object.deletion_policy);
+    let policy = policy.or(now.intent.as_ref().map(|intent| intent.deletion_policy)).unwrap_or_default();
+    let obstacle = Obstacle::of(earlier, effective, policy);
     // A resource that existed returns to its earlier declaration, unless that is impossible.
-    if let Some(earlier) = then.as_ref().and_then(|then| then.current.as_ref()) {
+    if earlier.is_some() {
         return if now.intent.as_ref().is_some_and(|intent| intent.kind == IntentKind::Create) {
             stay("the outcome of its create is unknown")
-        } else if earlier.certainty == Certainty::Tainted {
-            stay("its earlier object was never complete")
-        } else if has(|action| *action == Action::Forget) {
-            stay("it has left the state")
-        } else if effective.iter().copied().any(formwork_core_model::generator::draws_again) {
-            stay("its earlier value is gone")
+        } else if let Some(obstacle) = obstacle {
+            stay(obstacle.reason())
         } else if is_taken_over && has(|action| *action == Action::Replace) {
             stay("its replacement took over an existing object, or may have")
         } else {
@@ -271,15 +272,12 @@ fn action_for(plan: &Plan, row: &PlannedRow<'_>, effective: &[&Step], is_taken_o
     if is_taken_over || has(|action| matches!(action, Action::Adopt { .. })) {
         return RestoreAction::Release;
     }
-    let policy = now.current.as_ref().map(|object| object.deletion_policy);
-    match policy.or(now.intent.as_ref().map(|intent| intent.deletion_policy)).unwrap_or_default() {
-        _ if has(|action| *action == Action::Resolve) => stay("an earlier operation may have created it"),
-        DeletionPolicy::Protect => stay("it is protected"),
-        DeletionPolicy::Retain => stay("it is retained"),
-        DeletionPolicy::Delete if needs_decision(plan, now) || needs_lookup(now) => {
+    match obstacle {
+        Some(obstacle) => stay(obstacle.reason()),
+        None if needs_decision(plan, now) || needs_lookup(now) => {
             stay("the outcome of its create is unknown")
         }
-        DeletionPolicy::Delete => RestoreAction::Delete,
+        None => RestoreAction::Delete,
     }
 }
 

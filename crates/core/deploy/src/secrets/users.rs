@@ -1,0 +1,54 @@
+//! Finds the resources that were sent another resource's secret, in any stack.
+
+use formwork_control_core::error::ControlError;
+use formwork_core_model::{Object, ProjectId, Row, RowId, StackId, target_stack};
+use formwork_store_core::Reader;
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The `sources`, and all rows that were sent their secrets, directly or not. Rows on a reaped target are skipped.
+pub async fn with_users(
+    reader: &dyn Reader,
+    project: &ProjectId,
+    sources: BTreeSet<RowId>,
+) -> Result<BTreeMap<RowId, Row>, ControlError> {
+    let targets = reader.rows(&target_stack(project)).await?;
+    let reaped: BTreeSet<&str> =
+        targets.iter().filter(|row| row.is_reaped()).map(|row| row.label.as_str()).collect();
+    let mut open = Vec::new();
+    for id in &sources {
+        open.extend(reader.row(id).await?);
+    }
+    let mut neighbours: BTreeMap<StackId, Neighbours> = BTreeMap::new();
+    let mut found = BTreeMap::new();
+    while let Some(source) = open.pop() {
+        let is_on_reaped = source.target().is_some_and(|target| reaped.contains(target.as_str()));
+        if found.contains_key(&source.id) || is_on_reaped || source.is_reaped() {
+            continue;
+        }
+        let near = match neighbours.entry(source.stack.clone()) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(unknown) => unknown.insert(Neighbours {
+                rows: reader.rows(&source.stack).await?,
+                inbound: reader.inbound(&source.stack).await?,
+            }),
+        };
+        // A target passes no secret on, although all of its resources refer to it.
+        if source.current.as_ref().is_some_and(Object::lends_secrets) {
+            open.extend(near.rows.iter().filter(|row| row.takes_secret_of(&source.id)).cloned());
+            for (referrer, referred) in &near.inbound {
+                if *referred == source.id {
+                    open.extend(reader.row(referrer).await?.filter(|row| row.takes_secret_of(referred)));
+                }
+            }
+        }
+        found.insert(source.id.clone(), source);
+    }
+    Ok(found)
+}
+
+/// The rows of a stack, and the references to them from other stacks.
+struct Neighbours {
+    rows: Vec<Row>,
+    inbound: Vec<(RowId, RowId)>,
+}
