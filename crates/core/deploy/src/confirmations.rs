@@ -3,12 +3,13 @@
 //! Such an apply starts no operation, and so has no history entry. It still supersedes older plans: a plan that was
 //! saved earlier must not change what the apply declared. Each stack has one record, which numbers its confirmations.
 
+use crate::conventions::StackConventions;
 use crate::describe::changes::PlanChange;
 use crate::describe::details::ShownAction;
 use crate::stages::Assessor;
 use formwork_control_core::error::ControlError;
 use formwork_control_core::records::damaged::to_replace;
-use formwork_core_model::{Json, Plan, ProjectId, RowId, StackId, TARGET_STACK, is_target_stack};
+use formwork_core_model::{Plan, ProjectId, RowId, StackId, TARGET_STACK, is_target_stack};
 use formwork_store_core::{DomainError, DomainTx, ObjectWrite, Record};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -89,38 +90,31 @@ pub fn delete_all(tx: &mut dyn DomainTx, project: &ProjectId) -> Result<(), Doma
     Ok(())
 }
 
-impl Assessor {
-    /// Records the confirmation of an apply that has changed nothing.
-    ///
-    /// # Errors
-    /// The store fails.
-    pub async fn confirm(&self, project: &ProjectId, parts: PartsByStack) -> Result<(), ControlError> {
-        if parts.is_empty() {
-            return Ok(());
+/// Records the confirmation of an apply that has changed nothing.
+pub(crate) fn confirm(
+    tx: &mut dyn DomainTx,
+    conventions: &dyn StackConventions,
+    project: &ProjectId,
+    parts: PartsByStack,
+) -> Result<(), DomainError> {
+    for (name, parts) in parts {
+        let stack = conventions.stack_id(project, &name);
+        // A forma may declare a stack that has never had a resource.
+        if name != TARGET_STACK && tx.get(stack.as_str())?.is_none() {
+            continue;
         }
-        let project = project.clone();
-        let conventions = self.conventions;
-        let job = Box::new(move |tx: &mut dyn DomainTx| {
-            for (name, parts) in parts {
-                let stack = conventions.stack_id(&project, &name);
-                // A forma may declare a stack that has never had a resource.
-                if name != TARGET_STACK && tx.get(stack.as_str())?.is_none() {
-                    continue;
-                }
-                let id = record_id(&stack);
-                let (doc, original) = to_replace::<ConfirmationDoc>(tx.get(&id)?);
-                let mut doc = doc.unwrap_or_default();
-                // Starting from the time keeps the numbers rising, even where a damaged record is replaced.
-                let number = u64::try_from(tx.now()?.0).unwrap_or(0).max(doc.latest() + 1);
-                doc.add(parts, number);
-                doc.write(&id, Some(&project), original.as_ref()).apply(tx)?;
-            }
-            Ok(Json::Null)
-        });
-        self.store.domain(None, None, job).await?;
-        Ok(())
+        let id = record_id(&stack);
+        let (doc, original) = to_replace::<ConfirmationDoc>(tx.get(&id)?);
+        let mut doc = doc.unwrap_or_default();
+        // Starting from the time keeps the numbers rising, even where a damaged record is replaced.
+        let number = u64::try_from(tx.now()?.0).unwrap_or(0).max(doc.latest() + 1);
+        doc.add(parts, number);
+        doc.write(&id, Some(project), original.as_ref()).apply(tx)?;
     }
+    Ok(())
+}
 
+impl Assessor {
     /// The parts of stacks that a plan changes. Its creates do not count, since they undo nothing.
     pub fn changed_parts(&self, plan: &Plan, changes: &[PlanChange]) -> PartsByStack {
         let mut parts = PartsByStack::new();

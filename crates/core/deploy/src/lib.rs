@@ -57,6 +57,7 @@ pub mod secrets;
 
 pub mod guards;
 pub mod rules;
+pub mod saved_plan;
 mod side_records;
 pub mod stages;
 pub mod start;

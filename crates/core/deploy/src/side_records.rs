@@ -1,11 +1,13 @@
-//! The records that a run keeps beside the rows: the places of its targets, the resources left behind there, its reads
-//! and its versions of providers.
+//! The records that a run keeps beside the rows: the places of its targets, the resources left behind there, its reads,
+//! its versions of providers, its file, and its confirmations.
 //!
 //! They are written in one transaction, which is the operation's first if there is one. A target's new place without its
 //! displaced resources would let another environment's destroy run there.
 
+use crate::approval::Requirements;
 use crate::assess::assessment::GuardFacts;
 use crate::assess::prepared::PreparedPlan;
+use crate::confirmations::confirm;
 use crate::refresh::read_log::Beginning;
 use crate::stages::Starter;
 use formwork_control_core::error::ControlError;
@@ -17,7 +19,7 @@ use formwork_store_core::{DomainError, DomainTx, ObjectWrite};
 pub(crate) struct SideRecords {
     /// Those that later guards depend on.
     places: Vec<ObjectWrite>,
-    /// Those that only save later work, each with its stack. Any apply of the stack writes them again.
+    /// Those that may be left out, each with its stack. Any apply of the stack writes them again.
     notes: Vec<(StackId, ObjectWrite)>,
 }
 
@@ -43,18 +45,55 @@ impl Starter {
                 notes.push((stack, write));
             }
         }
+        notes.extend(self.file_writes(prepared).await?);
         Ok(SideRecords { places, notes })
     }
 
+    /// The plan's [file changes](PreparedPlan::file_changes) that still apply.
+    async fn file_writes(
+        &self,
+        prepared: &PreparedPlan,
+    ) -> Result<Vec<(StackId, ObjectWrite)>, ControlError> {
+        let mut writes = Vec::new();
+        if prepared.file_changes.is_empty() {
+            return Ok(writes);
+        }
+        let project = &prepared.plan.project;
+        let required = Requirements::load(&*self.reader, project).await?;
+        for change in &prepared.file_changes {
+            let stack = StackId::from(change.id.as_str());
+            // A stack that requires approval keeps its file, which decides whose empty declaration deletes its resources.
+            let is_guarded =
+                required.stacks.keys().any(|name| self.conventions.stack_id(project, name) == stack);
+            // An operation that writes the record, this one or one since planning, records its own file.
+            let is_written =
+                prepared.records.iter().filter_map(expected_version).any(|(id, _)| id == change.id)
+                    || self.reader.object(&change.id).await?.map(|record| record.version)
+                        != change.expected_version;
+            if !is_guarded && !is_written {
+                writes.push((stack, ObjectWrite::Update(change.clone())));
+            }
+        }
+        Ok(writes)
+    }
+
     /// Stores the side records of a plan that needs no operation, and so holds no lock.
-    pub(crate) async fn commit_without_operation(&self, records: SideRecords) -> Result<(), ControlError> {
+    pub(crate) async fn commit_without_operation(
+        &self,
+        prepared: &PreparedPlan,
+        records: SideRecords,
+    ) -> Result<(), ControlError> {
         let SideRecords { places, notes } = records;
-        let has_only_notes = places.is_empty();
+        let confirms = prepared.confirms.clone();
+        let has_only_notes = places.is_empty() && confirms.is_empty();
         if has_only_notes && notes.is_empty() {
             return Ok(());
         }
+        let project = prepared.plan.project.clone();
+        let conventions = self.conventions;
         let job = Box::new(move |tx: &mut dyn DomainTx| {
             write_all(tx, places)?;
+            confirm(tx, conventions, &project, confirms)?;
             for (stack, write) in notes {
                 // The stack may have been destroyed meanwhile. A record that has changed is newer, and stays.
                 if tx.get(stack.as_str())?.is_some() && is_current(tx, &write)? {

@@ -81,7 +81,7 @@ impl Starter {
         // A plan without changes starts no operation, but what planning has learnt is still recorded.
         if !prepared.needs_operation(self.conventions) {
             let records = self.side_records(&prepared, &facts, None).await?;
-            self.commit_without_operation(records).await?;
+            self.commit_without_operation(&prepared, records).await?;
             return Ok(Started { operation: None, shown });
         }
         let mut audit = audit_records(request, &operation, &shown, &facts);

@@ -6,6 +6,7 @@
 //! A row's *writer* is the provider version that last wrote it.
 
 use crate::assess::prepared::PreparedPlan;
+use crate::saved_plan::SavedInputs;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Action, Desired, EditRole, Plan, PlannedStack, Row, StackId, Step, TypeName, is_target_stack,
@@ -70,19 +71,14 @@ impl VersionKeeper {
         }
     }
 
-    /// [`restore`](Self::restore), for a plan. One of an earlier release has only the text of its providers' `builds`.
+    /// [`restore`](Self::restore), for a plan. One of an earlier release has only the text of its providers' builds.
     ///
     /// # Errors
     /// The store fails.
-    pub async fn restore_plan(
-        &self,
-        plan: &Plan,
-        saved: Option<SavedVersions>,
-        builds: &str,
-    ) -> Result<(), ControlError> {
-        let saved = saved.unwrap_or_else(|| {
+    pub async fn restore_plan(&self, plan: &Plan, inputs: &SavedInputs) -> Result<(), ControlError> {
+        let saved = inputs.versions.clone().unwrap_or_else(|| {
             let stacks = plan.stacks.iter().map(|stack| stack.id.clone()).collect();
-            self.versions().saved_as_builds(builds, stacks)
+            self.versions().saved_as_builds(&inputs.provider_versions, stacks)
         });
         self.restore(Some(&saved)).await
     }

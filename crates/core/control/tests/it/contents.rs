@@ -2,7 +2,7 @@
 
 use crate::world::{Cloud, World, forma};
 use formwork_control::{ControlError, DestroyForma, DestroySelector, RequestOptions};
-use formwork_core_model::{Json, WireCode};
+use formwork_core_model::{Subject, Json, WireCode};
 use formwork_plugin::{Contents, ContentsRequest, Fate, ManagedObject, PluginError};
 use serde_json::json;
 
@@ -152,3 +152,32 @@ async fn contents_are_read_with_the_credentials_that_the_plan_declares() {
     world.apply(rotated).await.unwrap();
     assert_eq!(world.provider.names(), ["item"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_refused_preview_lists_its_other_obstacles() {
+    let world = world(stack("app", &["box", "item", "other"])).await;
+    world.control.rules().store(&world.admin, None, "private", "public".to_owned()).await.unwrap();
+    world.put("other", "by hand");
+    let edited = stack("app", &["item", "other", "public"]);
+
+    let refused = world.control.formae().plan(&world.admin, &world.request(edited.clone())).await.unwrap_err();
+    assert_eq!(only_error(&refused).0, "declared-contents");
+    let [drift, rule] = &refused.other_refusals[..] else { panic!("two more: {refused:?}") };
+    assert_eq!(drift.code, WireCode::Drifted.as_str());
+    assert_eq!(rule.message, "The rule `private` rejects `public`: forbidden");
+
+    let of_run = world.apply(edited).await.unwrap_err();
+    assert_eq!(only_error(&of_run), only_error(&refused));
+    assert!(of_run.other_refusals.is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_finding_has_the_id_of_its_resource() {
+    let declared = stack("app", &["box", "item"]);
+    let world = world(declared.clone()).await;
+    let plan = world.control.formae().plan(&world.admin, &world.request(declared)).await.unwrap().plan;
+    let row = plan.steps.iter().find(|step| step.label.as_str() == "box").unwrap().row.existing().unwrap();
+    let refused = world.apply(stack("app", &["item"])).await.unwrap_err();
+    assert_eq!(refused.diagnostics[0].subject.as_deref(), Some(&Subject::Row(row.clone())));
+}
+

@@ -320,13 +320,22 @@ async fn a_scheduled_rotation_waits_for_approval_in_a_review() {
 
 #[tokio::test(start_paused = true)]
 async fn a_saved_draw_is_outdated_by_a_user_that_was_bound_since() {
+    assert_outdates_saved_draw(generated()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_saved_draw_is_outdated_by_a_new_indirect_user() {
+    assert_outdates_saved_draw(secret_of(THING, "role")).await;
+}
+
+async fn assert_outdates_saved_draw(bound: Json) {
     let world = applied(&json!({})).await;
     let reviews = world.control.reviews();
     let proposal = Proposal::Apply(world.request(with_generator(&json!({ "length": 40 }))));
     let submission = Submission { proposal, plan_hash: None, environment: None, source: String::new() };
     let review = reviews.submit(&world.admin, submission, |_| json!({})).await.unwrap();
     reviews.approve(&world.approver().await, &review.id, None, None).await.unwrap();
-    world.apply(stack("c", &[("late", generated())])).await.unwrap();
+    world.apply(stack("c", &[("late", bound)])).await.unwrap();
     let error = reviews.apply(&world.admin, &review.id, &RequestOptions::default()).await.unwrap_err();
     assert_eq!(error.code, WireCode::PlanOutdated);
     assert_eq!(password(&world).len(), 32);

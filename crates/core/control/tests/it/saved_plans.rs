@@ -290,3 +290,43 @@ async fn the_outputs_of_a_failed_apply_are_not_looked_up() {
         assert_eq!(look_up(&world).await.unwrap().values, json!({ "name": name }));
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_rule_judges_a_saved_template_by_the_objects_that_its_plan_saw() {
+    let world = World::with(Cloud::default(), forma("a", 0)).await;
+    let formations = world.control.formations();
+    let template = |resources: Json| TemplateInput::Json(json!({ "resources": resources }));
+    let target = json!({ "type": "target", "properties": { "namespace": "MEM", "config": {} } });
+    let thing = json!({ "type": "MEM::Test::Thing", "target": "There", "properties": { "name": "x", "value": "old" } });
+    let creation = CreateFormation {
+        project_id: None,
+        name: "things".to_owned(),
+        template: template(json!({ "There": target, "Thing": thing })),
+        metadata: None,
+        parameters: None,
+        on_failure: OnFailure::Continue,
+        options: RequestOptions::default(),
+    };
+    let created = formations.create(&world.admin, creation).await.unwrap();
+    world.succeeds(&created.operation).await;
+    world.put("x", "precious");
+    let removal = PlanFormation {
+        project_id: None,
+        formation_id: Some(created.formation),
+        template: Some(template(json!({ "There": target }))),
+        revision: None,
+        parameters: None,
+        observe: ObservePolicy::Live,
+        on_failure: OnFailure::Continue,
+        options: RequestOptions::default(),
+    };
+    let hash = formations.save_plan(&world.admin, removal).await.unwrap().hash;
+    let stored = formations.saved_inputs(&world.admin, hash).await.unwrap();
+    assert!(!stored.to_string().contains("precious"), "observations are encrypted");
+
+    world.control.rules().store(&world.admin, None, "keep", "keep precious".to_owned()).await.unwrap();
+    let refused = formations.apply_plan(&world.admin, hash, None, &RequestOptions::default()).await.unwrap_err();
+    assert_eq!(refused.diagnostics[0].precise_code, Some(ErrorCode::RuleViolated));
+    assert_eq!(world.provider.names(), ["x"]);
+}
+

@@ -3,6 +3,7 @@
 //! A plan refers to each secret by a slot, and has no plaintext itself.
 
 use crate::assess::overwrite::ResourceKey;
+use crate::confirmations::PartsByStack;
 use crate::conventions::StackConventions;
 use crate::guards::cascades::RequestScope;
 use crate::guards::drift::OverwriteConsent;
@@ -18,7 +19,7 @@ use formwork_core_model::{
     Secret, SecretSlots, SlotId, WireCode,
 };
 use formwork_planner::{PartialText, PlanOutput, ProviderValue};
-use formwork_store_core::ObjectWrite;
+use formwork_store_core::{ObjectChange, ObjectWrite};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -53,6 +54,10 @@ pub struct PreparedPlan {
     pub provider_values: Vec<ProviderValue>,
     /// The writes to the front end's own records, which begin with the operation.
     pub records: Vec<ObjectWrite>,
+    /// The changes that record its file on the stacks which it leaves as they are. They need no operation.
+    pub file_changes: Vec<ObjectChange>,
+    /// The parts of stacks that it confirms, if it needs no operation.
+    pub confirms: PartsByStack,
     /// The facts about its source that the history keeps.
     pub notes: Notes,
     /// The places that planning has checked, or that a saved plan was made for.
@@ -94,6 +99,8 @@ impl PreparedPlan {
             partial_texts: Vec::new(),
             provider_values: Vec::new(),
             records: Vec::new(),
+            file_changes: Vec::new(),
+            confirms: PartsByStack::new(),
             notes: Notes::default(),
             known_places: Places::default(),
             adopt_unchanged: BTreeSet::new(),

@@ -72,13 +72,6 @@ impl Formae {
         // Watch the operation, in order to restore the previous state if it fails and the request asks for
         // that.
         self.restorer.attend_started(&applied);
-        // An apply without changes starts no operation, so record here that it has confirmed the declarations.
-        if applied.operation.is_none() && !request.options.dry_run {
-            let parts = super::stacks::confirmed_parts::of(request, &applied.planned.plan);
-            self.pipeline.assessor.confirm(&project, parts).await?;
-        }
-        let file_changes = self.file_changes(&project, request, &applied.planned.warnings).await?;
-        self.record_files(&project, file_changes).await;
         applied.planned.lookups.clone_from(&request.forma.lookups);
         Ok(applied)
     }

@@ -3,8 +3,6 @@
 //! The plan itself is readable. Its secrets and the other inputs for starting it are encrypted with the
 //! instance key and bound to the digest of the rest of the file, so a file that was edited, damaged or created
 //! by another instance is rejected.
-//!
-//! To *confirm* a part of a stack is to record that an apply without changes has found it to match its source.
 
 use super::Formae;
 use super::destroy::saved_destroy::SavedDestroy;
@@ -16,29 +14,23 @@ use crate::forma::{AppliedForma, ApplyForma, DestroyForma, PlannedForma};
 use formwork_access::stacks::{APPLY, DESTROY};
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{
-    ErrorCode, Handover, Json, Mode, Observation, OperationKind, PLAN_FORMAT, Plan, PlanHash, ProjectId, Row,
-    RowId, RowRef, RowState, Sealed, Secret, SecretSlots, SlotId, StackId, Timestamp, WireCode,
-    canonical_bytes, is_target_stack, read_stored, sha256_hex,
+    ErrorCode, Json, Mode, OperationKind, PLAN_FORMAT, Plan, PlanHash, ProjectId, Sealed, Secret,
+    SecretSlots, SlotId, StackId, Timestamp, WireCode, canonical_bytes, read_stored, sha256_hex,
 };
 use formwork_deploy::assess::assessment::Intent;
-use formwork_deploy::assess::prepared::PreparedPlan;
-use formwork_deploy::assess::{AssessRequest, FrontEndWarnings, Preview};
-use formwork_deploy::confirmations::{LatestConfirmations, PartsByStack};
-use formwork_deploy::describe::changes::{PlanChange, StoredSettings};
+use formwork_deploy::assess::{AssessRequest, FrontEndWarnings};
+use formwork_deploy::describe::changes::StoredSettings;
 use formwork_deploy::effects::{Effects, Purpose};
 use formwork_deploy::guards::modules::ModuleDecisions;
-use formwork_deploy::history::Notes;
-use formwork_deploy::locate::displacement::TargetConsent;
-use formwork_deploy::locate::places::Arrivals;
 use formwork_deploy::options::{RequestOptions, SavedAt};
+use formwork_deploy::saved_plan::{Saved, SavedInputs};
 use formwork_engine::progress::{self, Phase};
-use formwork_engine::versions::SavedVersions;
 use formwork_identity::Principal;
 use formwork_secret::KeyId;
-use formwork_store_core::{ObjectChange, ObjectWrite};
+use formwork_store_core::ObjectWrite;
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// The version of the file format.
 const FORMAT: u64 = 1;
@@ -52,7 +44,7 @@ const FORMAT_WITH_RESTORE: u64 = 4;
 const MARK: &str = "formwork_plan";
 /// The member with the secrets to send. Each is encrypted separately, so no plaintext buffer holds them all.
 const SLOTS: &str = "sealed_secrets";
-/// The member with the encrypted [`SealedPart`].
+/// The member with the encrypted [`Saved`] inputs.
 const REST: &str = "sealed_rest";
 
 /// A request to apply a plan file.
@@ -83,70 +75,27 @@ struct PublicPart {
     lookups: Vec<formwork_forma_model::Lookup>,
 }
 
-/// The encrypted inputs for starting the plan, other than its secrets.
+/// The encrypted inputs that only the plan of a forma has.
 #[derive(Default, Serialize, Deserialize)]
 struct SealedPart {
     /// The stacks whose rows it needs.
     stacks: BTreeSet<StackId>,
-    /// The rows that it uses and does not change, with their revisions at planning time.
-    used: BTreeMap<RowId, u64>,
-    /// The writes to the records of stacks and policies.
-    records: Vec<ObjectWrite>,
-    /// The live state at planning time.
-    observed: Vec<Observation>,
-    /// The resources that it has not read.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    refresh: Option<formwork_deploy::refresh::RefreshReport>,
-    /// Whether its author was allowed to ask providers with a target's new settings.
-    #[serde(default)]
-    may_connect: bool,
-    /// The versions of all providers at planning time, since a call of a module pins none.
-    #[serde(default)]
-    provider_versions: String,
-    /// The choice among the installed versions, which it runs with.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    versions: Option<SavedVersions>,
     /// The owners of its stacks at planning time.
     #[serde(default)]
     owners: Option<Owners>,
     /// The origin of its request. Another environment may have come to use a target that it changes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     origin: Option<Origin>,
-    /// The places that it was made for, where they were not the recorded ones.
-    #[serde(default)]
-    places: Arrivals,
-    #[serde(default)]
-    target_consent: TargetConsent,
-    /// The strings that can be shown in part.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    partial_texts: Vec<formwork_planner::PartialText>,
-    /// The providers' defaults for its new objects.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    provider_values: Vec<formwork_planner::ProviderValue>,
     /// The extent to which rules checked it when it was made.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     rule_checks: Option<formwork_deploy::rules::RuleChecks>,
     /// The effects of its request, which are authorised again for whoever applies it.
     #[serde(default)]
     effects: Effects,
-    #[serde(default)]
-    notes: Notes,
-    /// The changes that record its file on stacks which it leaves as they are.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    file_changes: Vec<ObjectChange>,
-    /// The number of the project's latest operation when planning began.
-    #[serde(default)]
-    after_operation: Option<u64>,
-    /// The latest confirmations of the stacks that it changes.
-    #[serde(default)]
-    confirmations: LatestConfirmations,
-    /// If it changes nothing: the parts of stacks that applying it confirms.
-    #[serde(default)]
-    confirms: PartsByStack,
     /// The reads of data sources that it repeats.
     #[serde(default)]
     reads: Vec<SavedRead>,
-    /// The request of a destroy, which needs no other members but `after_operation` and `confirmations`.
+    /// The request of a destroy, which needs no other inputs but `after_operation` and `confirmations`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     destroy: Option<SavedDestroy>,
 }
@@ -155,6 +104,7 @@ struct SealedPart {
 struct PlanFile {
     public: PublicPart,
     secrets: SecretSlots,
+    inputs: SavedInputs,
     rest: SealedPart,
 }
 
@@ -193,27 +143,22 @@ impl Formae {
         Box::pin(async move {
             let project = formwork_access::authorise::project_of(p, request.project_id.as_ref())?;
             let p = &self.planner.authorise(p, &project, Purpose::Plan, &request.forma).await?;
-            let after_operation = Some(SavedAt::latest_operation(&*self.reader, &project).await?);
-            let Preview { shown, prepared, places } =
-                self.assess_forma(p, &project, request, intent).await?.preview();
-            if !ModuleDecisions::are_all_planned(&prepared, &request.options.decisions) {
+            let after_operation = SavedAt::latest_operation(&*self.reader, &project).await?;
+            let preview = self.assess_forma(p, &project, request, intent).await?.preview();
+            if !ModuleDecisions::are_all_planned(&preview.prepared, &request.options.decisions) {
                 return Err(ControlError::validation(
                     "A saved plan cannot include decisions about `unknown_outcomes`: give them when you apply it.",
                 ));
             }
+            let of_rows = preview.prepared.rows.iter().map(|row| row.stack.clone());
+            let loaded_stacks =
+                of_rows.chain(preview.shown.plan.stacks.iter().map(|stack| stack.id.clone())).collect();
+            let (shown, inputs, secrets) = self.pipeline.assessor.save(preview, after_operation).await?;
             let planned = PlannedForma { lookups: request.forma.lookups.clone(), ..shown.into() };
             if planned.is_rejected {
                 return Ok((planned, None));
             }
-            let stacks = self.stacks.stacks_labelled(&project, &labels_of(&prepared.plan)).await?;
-            let file_changes = self.file_changes(&project, request, &planned.warnings).await?;
-            let confirmations = self.confirmations_before(&prepared.plan, &planned.changes).await?;
-            let reads = self.reads_to_repeat(p, request, &prepared.plan, &planned.changes).await?;
-            let confirms = if prepared.plan.is_no_op() {
-                super::stacks::confirmed_parts::of(request, &prepared.plan)
-            } else {
-                PartsByStack::new()
-            };
+            let stacks = self.stacks.stacks_labelled(&project, &labels_of(&planned.plan)).await?;
             let public = PublicPart {
                 formwork_plan: format_of(request),
                 lookups: request.forma.lookups.clone(),
@@ -222,40 +167,19 @@ impl Formae {
                 created_at: self.clock.now(),
                 mode: request.mode,
                 force: request.options.force,
-                plan_hash: prepared.hash,
-                plan: Plan::clone(&prepared.plan),
+                plan_hash: planned.hash,
+                plan: Plan::clone(&planned.plan),
             };
-            let rest = SealedPart {
-                stacks: prepared
-                    .rows
-                    .iter()
-                    .map(|row| row.stack.clone())
-                    .chain(own_stacks(&prepared.plan))
-                    .collect(),
-                used: used(&prepared.plan, &prepared.rows),
-                records: prepared.records,
-                observed: prepared.observed.into_values().collect(),
-                refresh: prepared.refresh,
-                may_connect: prepared.may_connect,
-                provider_versions: self.catalog.provider_versions(),
-                versions: self.pipeline.versions.saved(),
+            let own = SealedPart {
+                stacks: loaded_stacks,
                 owners: Owners::of(&request.origin(), NamedStack::docs(&stacks)),
                 origin: Some(request.origin()),
-                places: places.arrivals(),
-                target_consent: prepared.target_consent,
-                partial_texts: prepared.partial_texts,
-                provider_values: prepared.provider_values,
                 rule_checks: planned.rule_checks,
                 effects: p.effects(),
-                notes: prepared.notes,
-                file_changes,
-                after_operation,
-                confirmations,
-                confirms,
-                reads,
+                reads: self.reads_to_repeat(p, request, &planned.plan, &planned.changes).await?,
                 destroy: None,
             };
-            let text = self.seal_parts(public, &prepared.handover.stored_with(&prepared.secrets), &rest)?;
+            let text = self.seal_parts(public, &secrets, &Saved { inputs, own })?;
             Ok((planned, Some(text)))
         })
     }
@@ -288,26 +212,15 @@ impl Formae {
                 plan: Plan::clone(&planned.plan),
             };
             let destroy = Some(SavedDestroy::of(request, self.pipeline.versions.saved()));
-            let confirmations = self.confirmations_before(&planned.plan, &planned.changes).await?;
-            let rest = SealedPart {
-                after_operation,
-                confirmations,
-                destroy,
-                rule_checks: planned.rule_checks,
-                ..SealedPart::default()
+            let assessor = &self.pipeline.assessor;
+            let changed = assessor.changed_parts(&planned.plan, &planned.changes);
+            let confirmations = assessor.latest_confirmations(&planned.plan.project, &changed).await?;
+            let saved = Saved {
+                inputs: SavedInputs { after_operation, confirmations, ..SavedInputs::default() },
+                own: SealedPart { destroy, rule_checks: planned.rule_checks, ..SealedPart::default() },
             };
-            Ok((planned, Some(self.seal_parts(public, &SecretSlots::new(), &rest)?)))
+            Ok((planned, Some(self.seal_parts(public, &SecretSlots::new(), &saved)?)))
         })
-    }
-
-    /// The latest confirmations of the parts that a plan changes. A later one makes the saved plan outdated.
-    async fn confirmations_before(
-        &self,
-        plan: &Plan,
-        changes: &[PlanChange],
-    ) -> Result<LatestConfirmations, ControlError> {
-        let assessor = &self.pipeline.assessor;
-        assessor.latest_confirmations(&plan.project, &assessor.changed_parts(plan, changes)).await
     }
 
     /// Writes the text of a plan file: the public part, then each secret and the rest, encrypted.
@@ -315,7 +228,7 @@ impl Formae {
         &self,
         public: PublicPart,
         secrets: &SecretSlots,
-        rest: &SealedPart,
+        rest: &Saved<SealedPart>,
     ) -> Result<String, ControlError> {
         let mut document = serde_json::to_value(public).map_err(|_| unwritable())?;
         let seal =
@@ -343,17 +256,15 @@ impl Formae {
         request: ApplyPlanFile,
     ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
         Box::pin(async move {
-            let PlanFile { public, mut secrets, rest } = self.decode_plan_file(&request.text)?;
+            let PlanFile { public, secrets, mut inputs, rest } = self.decode_plan_file(&request.text)?;
             if let Some(named) = request.project_id.filter(|named| *named != public.project_id) {
                 let message =
                     format!("The plan belongs to the project '{}', not to '{named}'.", public.project_id);
                 return Err(ControlError::validation(message));
             }
             let options = RequestOptions {
-                saved_at: Some(SavedAt::of(rest.after_operation, public.created_at)),
-                saved_confirmations: rest.confirmations,
                 dry_run: request.simulate || request.options.dry_run,
-                ..request.options.for_saved_plan()
+                ..inputs.options(&request.options, public.created_at)
             };
             // A saved destroy is planned again, and must come to the same hash.
             if let Some(saved) = rest.destroy {
@@ -373,9 +284,8 @@ impl Formae {
                 .await?;
             // Whoever applies the file needs all permissions that its plan needed.
             p.authorise(rest.effects).await?;
-            self.pipeline.versions.restore_plan(&public.plan, rest.versions, &rest.provider_versions).await?;
-            let mut records = rest.records;
-            self.stacks.sign_policies(p, &project, &mut records).await?;
+            self.pipeline.versions.restore_plan(&public.plan, &inputs).await?;
+            self.stacks.sign_policies(p, &project, &mut inputs.records).await?;
             self.projects.check_project_exists(&project).await?;
             // Reject the plan if anything that it was based on has changed: owners, targets, rows or lookups.
             if let Some(owners) = &rest.owners {
@@ -390,24 +300,10 @@ impl Formae {
             for stack in &rest.stacks {
                 rows.extend(progress::during(Phase::LoadingState, self.reader.rows(stack)).await?);
             }
-            check_rows_unchanged(&public.plan, &rest.used, &rows)?;
+            inputs.check_rows_unchanged(&public.plan, &rows)?;
             self.check_lookups_unchanged(&public.plan, &public.lookups).await?;
             self.check_answers_unchanged(p, &project, &rest.reads, request.simulate).await?;
-            let mut prepared = PreparedPlan {
-                handover: Handover::take_from(&mut secrets),
-                secrets,
-                observed: rest.observed.into_iter().map(|seen| (seen.row().clone(), seen)).collect(),
-                refresh: rest.refresh,
-                may_connect: rest.may_connect,
-                saved_provider_versions: Some(rest.provider_versions),
-                partial_texts: rest.partial_texts,
-                provider_values: rest.provider_values,
-                records,
-                notes: rest.notes,
-                known_places: rest.places.into(),
-                target_consent: rest.target_consent,
-                ..PreparedPlan::new(public.plan.into(), public.plan_hash, rows)
-            };
+            let mut prepared = inputs.into_prepared(public.plan.into(), public.plan_hash, secrets, rows);
             let intent = Intent::of_simulation(request.simulate);
             // If the plan asks for a restore after a failure, prepare what that needs.
             Box::pin(self.restorer.arm(p, &mut prepared, &options, intent)).await?;
@@ -416,12 +312,6 @@ impl Formae {
                 self.pipeline.assessor.assess(prepared, request, &FrontEndWarnings(Vec::new())).await?;
             let mut applied = show_or_start(&self.pipeline, assessed, OperationKind::Update).await?;
             self.restorer.attend_started(&applied);
-            if !options.dry_run {
-                if applied.operation.is_none() {
-                    self.pipeline.assessor.confirm(&project, rest.confirms).await?;
-                }
-                self.record_files(&project, rest.file_changes).await;
-            }
             applied.planned.lookups = public.lookups;
             Ok(applied)
         })
@@ -437,7 +327,7 @@ impl Formae {
         text: &'a str,
     ) -> BoxFuture<'a, Result<PlannedForma, ControlError>> {
         Box::pin(async move {
-            let PlanFile { public, rest, .. } = self.decode_plan_file(text)?;
+            let PlanFile { public, inputs, rest, .. } = self.decode_plan_file(text)?;
             let project = formwork_access::authorise::project_of(p, Some(&public.project_id))?;
             let stacks = Effects::on_stacks(labels_of(&public.plan));
             self.pipeline
@@ -450,7 +340,7 @@ impl Formae {
             let planned = PlannedForma::past(public.plan.into(), public.plan_hash, changes);
             Ok(PlannedForma {
                 lookups: public.lookups,
-                refresh: rest.refresh,
+                refresh: inputs.refresh,
                 rule_checks: rest.rule_checks,
                 ..planned
             })
@@ -459,8 +349,8 @@ impl Formae {
 
     /// Opens a plan file, and returns the parts that a comparison with a new plan needs.
     pub(super) fn saved_changes(&self, text: &str) -> Result<SavedChanges, ControlError> {
-        let PlanFile { public, rest, .. } = self.decode_plan_file(text)?;
-        Ok(SavedChanges { plan: public.plan, records: rest.records, may_connect: rest.may_connect })
+        let PlanFile { public, inputs, .. } = self.decode_plan_file(text)?;
+        Ok(SavedChanges { plan: public.plan, records: inputs.records, may_connect: inputs.may_connect })
     }
 
     /// Parses a plan file, checks its version, instance and integrity, and decrypts its secret parts.
@@ -497,7 +387,8 @@ impl Formae {
             let secret = serde_json::from_slice(opened.expose()).map_err(|_| edited())?;
             secrets.insert(slot.clone(), Secret::new(secret));
         }
-        let rest: SealedPart = serde_json::from_slice(rest.expose()).map_err(|_| of_another_version())?;
+        let saved = serde_json::from_slice(rest.expose()).and_then(|saved| Saved::decode(&saved));
+        let Saved { inputs, own: rest } = saved.map_err(|_| of_another_version())?;
         let public: PublicPart = serde_json::from_value(document).map_err(|_| of_another_version())?;
         if public.plan.format != PLAN_FORMAT {
             return Err(of_another_version());
@@ -506,7 +397,7 @@ impl Formae {
         if public.plan.hash() != public.plan_hash {
             return Err(edited());
         }
-        Ok(PlanFile { public, secrets, rest })
+        Ok(PlanFile { public, secrets, inputs, rest })
     }
 }
 
@@ -536,45 +427,4 @@ fn unwritable() -> ControlError {
 /// The associated data of an encrypted part: the digest of the file as written before it, and the part's name.
 fn associated_data(before: &Json, place: &str) -> Vec<u8> {
     format!("plan-file:{}:{place}", sha256_hex(&canonical_bytes(before))).into_bytes()
-}
-
-fn own_stacks(plan: &Plan) -> impl Iterator<Item = StackId> {
-    plan.stacks.iter().map(|stack| stack.id.clone())
-}
-
-/// The revisions of the rows that a plan uses: those that its steps refer to, and their targets.
-fn used(plan: &Plan, rows: &[Row]) -> BTreeMap<RowId, u64> {
-    let mut ids: BTreeSet<&RowId> = BTreeSet::new();
-    let mut targets: BTreeSet<&str> = BTreeSet::new();
-    for step in &plan.steps {
-        targets.insert(step.target.name.as_str());
-        ids.extend(step.references.iter().filter_map(RowRef::existing));
-    }
-    let is_used = |row: &&Row| {
-        ids.contains(&row.id) || (is_target_stack(&row.stack) && targets.contains(row.label.as_str()))
-    };
-    rows.iter().filter(is_used).map(|row| (row.id.clone(), row.revision)).collect()
-}
-
-/// Rejects a plan if a row that it changes or uses has changed since planning.
-fn check_rows_unchanged(plan: &Plan, used: &BTreeMap<RowId, u64>, rows: &[Row]) -> Result<(), ControlError> {
-    let states = |stack: &StackId| {
-        let of_stack = rows.iter().filter(|row| row.stack == *stack);
-        let state =
-            |row: &Row| RowState { id: row.id.clone(), label: row.label.clone(), revision: row.revision };
-        Ok::<_, ControlError>(of_stack.map(state).collect())
-    };
-    if let Some(step) = plan.first_moved(states)? {
-        return Err(ControlError::moved(step, plan));
-    }
-    for (id, revision) in used {
-        let row = rows.iter().find(|row| row.id == *id);
-        if row.is_none_or(|row| row.revision != *revision) {
-            let label = row.map_or(id.as_str(), |row| row.label.as_str());
-            let message =
-                format!("`{label}`, which the plan uses, changed since the plan was made. Plan again.");
-            return Err(ControlError::new(WireCode::PlanOutdated, message));
-        }
-    }
-    Ok(())
 }

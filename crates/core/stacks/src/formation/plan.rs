@@ -20,7 +20,7 @@ use formwork_core_model::{
 };
 use formwork_deploy::assess::assessment::Intent;
 use formwork_deploy::assess::prepared::PreparedPlan;
-use formwork_deploy::assess::{AssessRequest, Preview, ShownPlan};
+use formwork_deploy::assess::{AssessRequest, ShownPlan};
 use formwork_deploy::consult::{Consultation, Consulted};
 use formwork_deploy::describe::changes::PlanChange;
 use formwork_deploy::effects::{Clearance, Effect, Purpose, each_ref};
@@ -306,24 +306,22 @@ impl Formations {
             .assessor
             .assess(prepared, AssessRequest { clearance: p, options, intent }, &checks)
             .await?;
-        let Preview { shown, prepared, places } = assessed.preview();
-        if is_saved {
-            let kept = SavePlan {
-                hash: prepared.hash,
-                secrets: &prepared.handover.stored_with(&prepared.secrets),
-                plan: &unnamed,
-                existing: existing.as_ref(),
-                template: checked.to_store(),
-                environment: options.environment.clone(),
-                places: places.arrivals(),
-                notes: prepared.notes.saved(p),
-                after_operation,
-                refresh: prepared.refresh.clone(),
-                may_connect: prepared.may_connect,
-                provider_values: prepared.provider_values.clone(),
-            };
-            self.store_plan(kept).await?;
+        let preview = assessed.preview();
+        if !is_saved {
+            return Ok(preview.shown);
         }
+        let (shown, mut inputs, secrets) = self.pipeline.assessor.save(preview, after_operation).await?;
+        inputs.notes = inputs.notes.saved(p);
+        let kept = SavePlan {
+            hash: shown.hash,
+            secrets: &secrets,
+            plan: &unnamed,
+            existing: existing.as_ref(),
+            template: checked.to_store(),
+            environment: options.environment.clone(),
+            inputs,
+        };
+        self.store_plan(kept).await?;
         Ok(shown)
     }
 

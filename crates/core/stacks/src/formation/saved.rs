@@ -14,8 +14,8 @@ use formwork_control_core::records::ids;
 use formwork_control_core::request::environment::EnvironmentName;
 use formwork_control_core::request::input::check_name;
 use formwork_core_model::{
-    Diagnostic, Digest, ErrorCode, Failure, Handover, Json, OperationId, OperationKind, Plan, PlanHash, Row,
-    RowState, Sealed, Secret, SecretSlots, SlotId, StackId, StackKey, Timestamp, WireCode, digest_of,
+    Diagnostic, Digest, ErrorCode, Failure, Json, OperationId, OperationKind, Plan, PlanHash, Row, Sealed,
+    Secret, SecretSlots, SlotId, StackId, StackKey, Timestamp, WireCode, digest_of,
 };
 use formwork_deploy::approval::first_difference;
 use formwork_deploy::assess::assessment::Intent;
@@ -23,16 +23,18 @@ use formwork_deploy::assess::prepared::PreparedPlan;
 use formwork_deploy::assess::{AssessRequest, SavedFindings};
 use formwork_deploy::effects::Purpose;
 use formwork_deploy::history::Notes;
-use formwork_deploy::locate::places::Arrivals;
-use formwork_deploy::options::{RequestOptions, SavedAt};
+use formwork_deploy::options::RequestOptions;
 use formwork_deploy::refresh::RefreshReport;
+use formwork_deploy::saved_plan::{Saved, SavedInputs};
 use formwork_identity::Principal;
-use formwork_planner::ProviderValue;
 use formwork_store_core::{ObjectWrite, SavedPlan};
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+
+/// The name under which the observations are encrypted.
+const OBSERVED: &str = "$observed";
 
 /// A saved plan, without its secrets.
 #[derive(Clone, Debug)]
@@ -55,7 +57,7 @@ pub struct SavedPlanView {
     pub rule_checks: Option<formwork_deploy::rules::RuleChecks>,
 }
 
-/// The inputs for applying a saved plan, other than the plan and its secrets.
+/// The inputs that only the saved plan of a template has.
 #[derive(Debug, Serialize, Deserialize)]
 struct ApplyInputs {
     formation: Option<StackId>,
@@ -66,34 +68,15 @@ struct ApplyInputs {
     /// Encrypted and bound to the formation's id, or to the placeholder id of a new one.
     template: Sealed,
     resolved_parameters: Option<Json>,
-    /// The places that it was made for, where they were not the recorded ones.
-    #[serde(default)]
-    places: Arrivals,
     /// The environment that it was made for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     environment: Option<EnvironmentName>,
     /// The environment that the formation had at planning time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     base_environment: Option<EnvironmentName>,
+    /// The observations. The other inputs are stored in the clear, but these may show a value that the plan makes secret.
     #[serde(default)]
-    notes: Notes,
-    /// The number of the project's latest operation when planning began.
-    #[serde(default)]
-    after_operation: Option<u64>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    refresh: Option<RefreshReport>,
-    /// Whether its author was allowed to ask providers with a target's new settings.
-    #[serde(default)]
-    may_connect: bool,
-    /// The versions of all providers at planning time, since a call of a module pins none.
-    #[serde(default)]
-    provider_versions: String,
-    /// The choice among the installed versions, which it runs with.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    versions: Option<formwork_engine::versions::SavedVersions>,
-    /// The providers' defaults for its new objects.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    provider_values: Vec<ProviderValue>,
+    sealed_observed: Option<Sealed>,
 }
 
 /// Inputs for saving a plan.
@@ -104,45 +87,21 @@ pub(crate) struct SavePlan<'a> {
     pub(super) existing: Option<&'a FormationRecord>,
     pub(crate) template: &'a Json,
     pub(super) environment: Option<EnvironmentName>,
-    pub(super) places: Arrivals,
-    pub(super) notes: Notes,
-    pub(super) after_operation: u64,
-    pub(super) refresh: Option<RefreshReport>,
-    pub(super) may_connect: bool,
-    pub(super) provider_values: Vec<ProviderValue>,
+    pub(super) inputs: SavedInputs,
 }
 
 impl Formations {
     /// Saves a plan.
     pub(crate) async fn store_plan(&self, kept: SavePlan<'_>) -> Result<(), ControlError> {
-        let SavePlan {
-            hash,
-            secrets,
-            plan,
-            existing,
-            template,
-            environment,
-            places,
-            notes,
-            after_operation,
-            refresh,
-            may_connect,
-            provider_values,
-        } = kept;
+        let SavePlan { hash, secrets, plan, existing, template, environment, mut inputs } = kept;
         let owner = existing.map_or_else(|| StackId::from(PLACEHOLDER_ID), |record| record.id.clone());
-        let request = ApplyInputs {
+        let observed = serde_json::to_vec(&std::mem::take(&mut inputs.observed)).ok();
+        let own = ApplyInputs {
             formation: existing.map(|record| record.id.clone()),
             base: existing.map(|record| self.template_digest(record)).transpose()?,
             template: seal_template(&self.key, &owner, template),
-            resolved_parameters: notes.resolved_parameters.clone(),
-            places,
-            notes,
-            after_operation: Some(after_operation),
-            refresh,
-            may_connect,
-            provider_values,
-            provider_versions: self.catalog.provider_versions(),
-            versions: self.pipeline.versions.saved(),
+            resolved_parameters: inputs.notes.resolved_parameters.clone(),
+            sealed_observed: observed.map(|observed| self.key.seal(&aad(hash, &OBSERVED.into()), &observed)),
             environment,
             base_environment: existing.and_then(|record| record.doc.environment.clone()),
         };
@@ -154,19 +113,27 @@ impl Formations {
             project: plan.project.clone(),
             plan: plan.clone(),
             slots: secrets.iter().map(|(slot, secret)| (slot.clone(), seal(slot, secret))).collect(),
-            request: serde_json::to_value(request).unwrap_or_default(),
+            request: serde_json::to_value(Saved { inputs, own }).unwrap_or_default(),
             created_at: self.clock.now(),
         };
         Ok(self.store.save_plan(saved).await?)
     }
 
-    /// Loads a saved plan with its inputs. One of a project that the caller may not see counts as missing.
-    async fn saved(&self, p: &Principal, hash: PlanHash) -> Result<(SavedPlan, ApplyInputs), ControlError> {
-        let missing = || ControlError::not_found("Plan", &hash.to_string());
+    /// Loads a saved plan. One of a project that the caller may not see counts as missing.
+    async fn saved(&self, p: &Principal, hash: PlanHash) -> Result<SavedPlan, ControlError> {
         let saved = self.reader.saved_plan(&hash).await?.filter(|saved| authorise::sees(p, &saved.project));
-        let saved = saved.ok_or_else(missing)?;
-        let request = serde_json::from_value(saved.request.clone()).map_err(|_| missing())?;
-        Ok((saved, request))
+        saved.ok_or_else(|| ControlError::not_found("Plan", &hash.to_string()))
+    }
+
+    /// Decodes the inputs of a saved plan, with its observations.
+    fn open_inputs(&self, hash: PlanHash, stored: &Json) -> Result<Saved<ApplyInputs>, ControlError> {
+        let missing = |_| ControlError::not_found("Plan", &hash.to_string());
+        let mut saved = Saved::<ApplyInputs>::decode(stored).map_err(missing)?;
+        if let Some(sealed) = &saved.own.sealed_observed {
+            let observed = self.open_slot(hash, &OBSERVED.into(), sealed)?;
+            saved.inputs.observed = Vec::deserialize(observed.expose()).map_err(missing)?;
+        }
+        Ok(saved)
     }
 
     /// A saved plan, judged with the rules and the emergency of `options`. With `observe`, its refusals include the objects
@@ -183,7 +150,8 @@ impl Formations {
         options: &'a RequestOptions,
     ) -> BoxFuture<'a, Result<SavedPlanView, ControlError>> {
         Box::pin(async move {
-            let (saved, request) = self.saved(p, hash).await?;
+            let saved = self.saved(p, hash).await?;
+            let Saved { inputs, own: request } = self.open_inputs(hash, &saved.request)?;
             if !authorise::may(p, &Self::planning(&saved.project, request.formation.as_ref())) {
                 return Err(ControlError::not_found("Plan", &hash.to_string()));
             }
@@ -198,14 +166,13 @@ impl Formations {
                 rebind(Arc::make_mut(&mut plan), &StackId::from(ids::mint("form")), &key);
             }
             let options = RequestOptions {
-                saved_at: Some(SavedAt::of(request.after_operation, saved.created_at)),
                 dry_run: matches!(observe, ObservePolicy::Live),
-                ..options.for_saved_plan()
+                ..inputs.options(options, saved.created_at)
             };
-            let mut prepared = PreparedPlan::new(plan, hash, rows);
-            let of_state = Box::pin(self.check_saved_state(p, &prepared, &request, &options)).await?;
-            prepared.notes = request.notes;
-            prepared.provider_values = request.provider_values;
+            let of_rows = inputs.check_rows_unchanged(&plan, &rows);
+            let prepared = inputs.into_prepared(plan, hash, SecretSlots::new(), rows);
+            let of_state =
+                Box::pin(self.check_saved_state(p, &prepared, of_rows, &request, &options)).await?;
             let of_rules = self.pipeline.assessor.check_rules(&prepared, &options).await?;
             let mut warnings = of_state.warnings;
             warnings.retain(|warning| warning.precise_code == Some(ErrorCode::NeedsApproval));
@@ -216,18 +183,19 @@ impl Formations {
                 hash,
                 plan: saved.plan,
                 formation: request.formation,
-                refresh: request.refresh,
+                refresh: prepared.refresh,
                 rule_checks: of_rules.rule_checks,
                 created_at: saved.created_at,
             })
         })
     }
 
-    /// The findings about a saved plan that depend on the stored state.
+    /// The findings about a saved plan that depend on the stored state. `of_rows` says whether its rows are unchanged.
     async fn check_saved_state(
         &self,
         p: &Principal,
         prepared: &PreparedPlan,
+        of_rows: Result<(), ControlError>,
         request: &ApplyInputs,
         options: &RequestOptions,
     ) -> Result<SavedFindings, ControlError> {
@@ -239,7 +207,7 @@ impl Formations {
         let findings = async {
             if let Some(stack) = formation {
                 self.unchanged_formation(p, stack, request).await?;
-                check_rows_unchanged(&prepared.plan, &prepared.rows)?;
+                of_rows?;
             }
             let clearance = &self.authorise(p, &prepared.plan.project, Purpose::Plan, formation).await?;
             let request = AssessRequest { clearance, options, intent: Intent::Preview };
@@ -315,7 +283,7 @@ impl Formations {
         p: &'a Principal,
         hash: PlanHash,
     ) -> BoxFuture<'a, Result<Json, ControlError>> {
-        Box::pin(async move { Ok(self.saved(p, hash).await?.0.request) })
+        Box::pin(async move { Ok(self.saved(p, hash).await?.request) })
     }
 
     /// Plans a deploy, and describes the first difference from a saved plan with these [inputs](Self::saved_inputs).
@@ -327,7 +295,7 @@ impl Formations {
         inputs: &'a Json,
     ) -> BoxFuture<'a, Result<Option<String>, ControlError>> {
         Box::pin(async move {
-            let (saved, _) = self.saved(p, hash).await?;
+            let saved = self.saved(p, hash).await?;
             let compare = |planned: Arc<Plan>| {
                 let metadata =
                     |plan: &Plan| serde_json::json!(plan.stacks.first().map(|stack| &stack.metadata));
@@ -336,7 +304,7 @@ impl Formations {
                     .or_else(|| (!is_same).then(|| "it has other metadata".to_owned()))
             };
             let difference = compare(self.plan_for_comparison(p, request.clone(), true).await?);
-            if difference.is_none() || inputs["may_connect"] == true {
+            if difference.is_none() || self.open_inputs(hash, inputs)?.inputs.may_connect {
                 return Ok(difference);
             }
             // The plan's author could only plan, and so had fewer answers from providers. Plan again with as few.
@@ -367,50 +335,32 @@ impl Formations {
         inputs: Option<Json>,
     ) -> BoxFuture<'a, Result<Deploy, ControlError>> {
         Box::pin(async move {
-            let (saved, mut request) = self.saved(p, hash).await?;
-            if let Some(inputs) = inputs {
-                request = serde_json::from_value(inputs)
-                    .map_err(|_| ControlError::not_found("Plan", &hash.to_string()))?;
-            }
+            let saved = self.saved(p, hash).await?;
+            let Saved { inputs, own: request } =
+                self.open_inputs(hash, inputs.as_ref().unwrap_or(&saved.request))?;
             let permit = self.permit_apply(p, &saved, &request, name).await?;
             let p = self.authorise(p, &saved.project, Purpose::Apply, request.formation.as_ref()).await?;
             check_planned_for(request.environment.as_ref(), options)?;
-            let versions = request.versions.take();
-            self.pipeline.versions.restore_plan(&saved.plan, versions, &request.provider_versions).await?;
+            self.pipeline.versions.restore_plan(&saved.plan, &inputs).await?;
             let mut secrets = SecretSlots::new();
             for (slot, sealed) in &saved.slots {
                 secrets.insert(slot.clone(), self.open_slot(hash, slot, sealed)?);
             }
             let operation = OperationId::from(ids::mint("form_op"));
             let mut plan = Plan::clone(&saved.plan);
-            let known_places = request.places.clone().into();
             let new_name = if request.formation.is_none() { name } else { None };
-            let notes = request.notes.clone();
-            let may_connect = request.may_connect;
-            let provider_values = std::mem::take(&mut request.provider_values);
-            let saved_provider_versions = Some(request.provider_versions.clone());
-            let saved_at = Some(SavedAt::of(request.after_operation, saved.created_at));
             let onto = match request.formation.clone() {
-                Some(id) => self.onto_existing(&p, id, request, &operation).await?,
-                None => self.onto_new(&saved, request, name, &operation, &mut plan)?,
+                Some(id) => self.onto_existing(&p, id, request, &inputs.notes, &operation).await?,
+                None => self.onto_new(&saved, request, &inputs.notes, name, &operation, &mut plan)?,
             };
             let Destination { stack, rows, record } = onto;
-            check_rows_unchanged(&plan, &rows)?;
+            inputs.check_rows_unchanged(&plan, &rows)?;
             let p = &p.with_formation_permit(permit, stack.as_str());
-            let prepared = PreparedPlan {
-                handover: Handover::take_from(&mut secrets),
-                secrets,
-                records: vec![record],
-                notes,
-                known_places,
-                may_connect,
-                provider_values,
-                saved_provider_versions,
-                ..PreparedPlan::new(plan.into(), hash, rows)
-            };
+            let options = inputs.options(options, saved.created_at);
+            let mut prepared = inputs.into_prepared(plan.into(), hash, secrets, rows);
+            prepared.records.push(record);
             let checks = DeployChecks { formations: self, new_name };
             let deploy = Deploy { formation: stack, operation };
-            let options = RequestOptions { saved_at, ..options.for_saved_plan() };
             self.start_formation(p, prepared, &options, &checks, deploy).await
         })
     }
@@ -426,7 +376,8 @@ impl Formations {
         hash: PlanHash,
     ) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
-            let (saved, request) = self.saved(p, hash).await?;
+            let saved = self.saved(p, hash).await?;
+            let request = self.open_inputs(hash, &saved.request)?.own;
             self.permit_apply(p, &saved, &request, None).await.map(drop)
         })
     }
@@ -458,12 +409,13 @@ impl Formations {
         p: &Principal,
         stack: StackId,
         request: ApplyInputs,
+        notes: &Notes,
         operation: &OperationId,
     ) -> Result<Destination, ControlError> {
         let existing = self.unchanged_formation(p, &stack, &request).await?;
         let pending = PendingDeploy {
-            kept_secrets: request.notes.kept_secrets,
-            origin: request.notes.origin,
+            kept_secrets: notes.kept_secrets.clone(),
+            origin: notes.origin.clone(),
             ..pending(operation, OperationKind::Update, request.template, request.resolved_parameters)
         };
         let doc = FormationDoc {
@@ -481,6 +433,7 @@ impl Formations {
         &self,
         saved: &SavedPlan,
         request: ApplyInputs,
+        notes: &Notes,
         name: Option<&str>,
         operation: &OperationId,
         plan: &mut Plan,
@@ -497,7 +450,7 @@ impl Formations {
         let template = seal_template(&self.key, &stack, &template);
         let kind = OperationKind::Create;
         let pending = PendingDeploy {
-            origin: request.notes.origin,
+            origin: notes.origin.clone(),
             ..pending(operation, kind, template, request.resolved_parameters)
         };
         let doc =
@@ -533,13 +486,6 @@ struct Destination {
     stack: StackId,
     rows: Vec<Row>,
     record: ObjectWrite,
-}
-
-/// Rejects a plan if one of its formation's rows has changed since planning.
-fn check_rows_unchanged(plan: &Plan, rows: &[Row]) -> Result<(), ControlError> {
-    let state = |row: &Row| RowState { id: row.id.clone(), label: row.label.clone(), revision: row.revision };
-    let moved = plan.first_moved(|_| Ok::<_, ControlError>(rows.iter().map(state).collect()))?;
-    moved.map_or(Ok(()), |step| Err(ControlError::moved(step, plan)))
 }
 
 /// The associated data that binds an encrypted secret to its plan and slot.

@@ -275,6 +275,12 @@ impl Formae {
                 self.stacks.sign_policies(p, project, &mut prepared.records).await?;
             }
         }
+        if intent != Intent::Preview {
+            prepared.file_changes = self.file_changes(project, request, &checks.warnings).await?;
+            if prepared.plan.is_no_op() {
+                prepared.confirms = super::stacks::confirmed_parts::of(request, &prepared.plan);
+            }
+        }
         // If the request asks for a restore after a failure, prepare what that needs.
         Box::pin(self.restorer.arm(p, &mut prepared, &request.options, intent)).await?;
         let request = AssessRequest { clearance: p, options: &request.options, intent };

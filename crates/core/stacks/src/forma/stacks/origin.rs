@@ -8,12 +8,11 @@ use crate::forma::{ApplyForma, Formae};
 use formwork_control_core::error::ControlError;
 use formwork_control_core::request::environment::EnvironmentName;
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json, Mode, Path, ProjectId, WireCode,
+    Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Mode, Path, ProjectId, WireCode,
 };
-use formwork_deploy::approval::Requirements;
 use formwork_deploy::options::{RequestOptions, RequestSource};
-use formwork_forma_model::{Forma, stack_id};
-use formwork_store_core::{DomainTx, ObjectChange};
+use formwork_forma_model::Forma;
+use formwork_store_core::ObjectChange;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -311,28 +310,6 @@ impl Formae {
             changes.push(rewrite(&*self.reader, project, &record).await?);
         }
         Ok(changes)
-    }
-
-    /// Stores [`file_changes`](Self::file_changes) after an apply. Another file is no change, so it needs no operation.
-    ///
-    /// A stack that requires approval keeps its file, which decides whose empty declaration deletes its resources.
-    pub(in crate::forma) async fn record_files(&self, project: &ProjectId, mut changes: Vec<ObjectChange>) {
-        if changes.is_empty() {
-            return;
-        }
-        // The apply has succeeded or started, so an unreadable record must not fail it.
-        let Ok(required) = Requirements::load(&*self.reader, project).await else { return };
-        for name in required.stacks.keys() {
-            let guarded = stack_id(project, name);
-            changes.retain(|change| change.id != guarded.as_str());
-        }
-        for change in changes {
-            let job = Box::new(move |tx: &mut dyn DomainTx| tx.update(change).map(|_| Json::Null));
-            // It fails if an operation has written the record since, and so its own file.
-            if let Err(error) = self.store.domain(None, None, job).await {
-                tracing::debug!(%error, "the file of a stack was not recorded");
-            }
-        }
     }
 }
 
