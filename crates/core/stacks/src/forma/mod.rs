@@ -45,7 +45,7 @@ use formwork_deploy::stages::Pipeline;
 use formwork_engine::{Clock, Registry};
 use formwork_forma_model::Schemas;
 use formwork_identity::Authenticator;
-use formwork_store_core::{Reader, Store};
+use formwork_store_core::Reader;
 use std::sync::Arc;
 
 /// Reads the stored side of formae: stacks, rows, policies, outputs and discovered resources.
