@@ -272,6 +272,24 @@ pub(crate) async fn watch(session: &Session, operation: &OperationId) -> Result<
     Ok(if has_failed { Exit::Failed } else { Exit::Done })
 }
 
+/// The result of following an operation.
+#[derive(Clone, Copy)]
+pub(super) enum Followed {
+    /// It has succeeded without any error.
+    Succeeded,
+    /// It has ended otherwise.
+    Ended,
+    /// The user has interrupted, and left before its end.
+    Left,
+}
+
+impl Followed {
+    /// The exit code, if the user has left.
+    pub(super) fn early_exit(self) -> Option<Exit> {
+        matches!(self, Self::Left).then_some(Exit::Interrupted)
+    }
+}
+
 /// Shows an operation's events until it ends. Returns an exit code only if the user interrupts and leaves earlier.
 /// `next`, the advice after a failure, is given if this command has started the operation.
 pub(super) async fn follow(
@@ -279,6 +297,15 @@ pub(super) async fn follow(
     operation: &str,
     next: Option<NextStep<'_>>,
 ) -> Result<Option<Exit>, CommandError> {
+    Ok(follow_to_end(session, operation, next).await?.early_exit())
+}
+
+/// Like [`follow`], and also tells whether the operation has succeeded.
+pub(super) async fn follow_to_end(
+    session: &Session,
+    operation: &str,
+    next: Option<NextStep<'_>>,
+) -> Result<Followed, CommandError> {
     let involvement = if next.is_some() { Involvement::Started } else { Involvement::Found };
     follow_with(Progress::new(session.progress()), session, operation, involvement, next).await
 }
@@ -287,7 +314,7 @@ pub(super) async fn follow(
 pub(super) async fn follow_restore(session: &Session, operation: &str) -> Result<Option<Exit>, CommandError> {
     let mut progress = Progress::new(session.progress());
     progress.note("restoring the state from before the apply");
-    follow_with(progress, session, operation, Involvement::Started, None).await
+    Ok(follow_with(progress, session, operation, Involvement::Started, None).await?.early_exit())
 }
 
 /// [`follow`] for the commands that deploy or delete a formation, which print the reason for a failure themselves.
@@ -297,17 +324,19 @@ async fn follow_formation(
     next: &str,
 ) -> Result<Option<Exit>, CommandError> {
     let progress = Progress::new(session.progress()).without_own_failures();
-    follow_with(progress, session, operation, Involvement::Started, Some(NextStep::Command(next))).await
+    Ok(follow_with(progress, session, operation, Involvement::Started, Some(NextStep::Command(next)))
+        .await?
+        .early_exit())
 }
 
-/// Feeds an operation's events to `progress`, and handles Ctrl-C meanwhile. Returns as [`follow`] does.
+/// Feeds an operation's events to `progress`, and handles Ctrl-C meanwhile.
 async fn follow_with(
     mut progress: Progress,
     session: &Session,
     operation: &str,
     involvement: Involvement,
     next: Option<NextStep<'_>>,
-) -> Result<Option<Exit>, CommandError> {
+) -> Result<Followed, CommandError> {
     let _phase = activity::enter(Phase::Applying);
     progress.set_local(session.address().is_none());
     // Start from the first event.
@@ -324,6 +353,7 @@ async fn follow_with(
     }
     // Created outside the loop, so that one future watches the whole operation.
     let mut given_up = std::pin::pin!(session.attend(operation, involvement));
+    let mut followed = Followed::Ended;
     loop {
         // This future must outlive the ticks. If each tick dropped it, a connection slower than a tick would never
         // open.
@@ -347,7 +377,7 @@ async fn follow_with(
                         Stopping::Now => Ending::Detached { operation, program: &program },
                     };
                     progress.end(&ending);
-                    return Ok(Some(Exit::Interrupted));
+                    return Ok(Followed::Left);
                 }
                 () = progress.tick() => {}
             }
@@ -374,8 +404,13 @@ async fn follow_with(
                 progress.event(&event);
             }
             Some(StreamItem::Waiting(waiting)) => progress.waiting(&waiting),
-            Some(StreamItem::End(end)) => progress.end(&Ending::Over { end: &end, next }),
-            None => return Ok(None),
+            Some(StreamItem::End(end)) => {
+                progress.end(&Ending::Over { end: &end, next });
+                if end.status == OperationStatus::Succeeded && end.error.is_none() {
+                    followed = Followed::Succeeded;
+                }
+            }
+            None => return Ok(followed),
         }
     }
 }

@@ -10,7 +10,7 @@ use super::{plan_file, plan_scope, selection};
 use crate::args::{Consumer, FormaDecisions, FormaOutput, Layout};
 use crate::commands::answer::{exit_code, response_body, send_request};
 use crate::commands::applied_outputs;
-use crate::commands::deploy::{follow, unknown_outcomes};
+use crate::commands::deploy::{Followed, follow_to_end, unknown_outcomes};
 use crate::commands::{refusals, restore};
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -509,11 +509,17 @@ impl PlanWorkflow<'_> {
             return Ok(Exit::Done);
         };
         drop(started);
-        if let Some(exit) = follow(session, operation, Some(self.retry_advice(request))).await? {
+        let followed = follow_to_end(session, operation, Some(self.retry_advice(request))).await?;
+        if let Some(exit) = followed.early_exit() {
             return Ok(exit);
         }
         if !machine && self.layout == Layout::Detailed {
             crate::commands::command::print_detailed(session, operation).await?;
+        }
+        // An operation comes with its whole plan and all its events, so fetch it only if some of it is needed.
+        if matches!(followed, Followed::Succeeded) && !machine && !matches!(self.route, Route::Formation(_)) {
+            self.print_outputs(session, request, &stacks, None).await;
+            return Ok(Exit::Done);
         }
         let id = operation;
         let Operation { operation, formation_id, .. } = session.client().get_operation(id).await?;
