@@ -1,7 +1,7 @@
 //! The declared properties of one resource, resolved as far as possible. Literals are borrowed.
 
 use super::view::View;
-use formwork_core_model::{Json, Planned, PlannedLeaf, Ref};
+use formwork_core_model::{Json, Planned, PlannedLeaf, Ref, same};
 use indexmap::IndexMap;
 use std::borrow::Cow;
 
@@ -80,10 +80,36 @@ impl<'a> DeclaredProperties<'a> {
         )
     }
 
+    /// Whether these are all literals, and the same as the members of `other`. Nothing is copied.
+    pub(crate) fn are_literals_of(&self, other: &Json) -> bool {
+        let Some(other) = other.as_object() else { return false };
+        self.0.len() == other.len()
+            && self.0.iter().all(|(name, member)| match (member, other.get(&**name)) {
+                (Member::Json(declared), Some(other)) => same(declared, other),
+                _ => false,
+            })
+    }
+
     /// The properties as one owned value.
     pub(crate) fn to_planned(&self) -> Planned {
         let members: IndexMap<_, _> =
             self.0.iter().map(|(name, member)| ((&**name).into(), member.to_planned())).collect();
         Planned::object(members)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn literals_match_only_an_object_with_the_same_members() {
+        let properties = Planned::Plain(json!({ "a": 1, "b": null }));
+        let declared = DeclaredProperties::of(&properties);
+        assert!(declared.are_literals_of(&json!({ "b": null, "a": 1.0 })));
+        assert!(!declared.are_literals_of(&json!({ "a": 2, "b": null })));
+        assert!(!declared.are_literals_of(&json!({ "a": 1, "c": null })));
+        assert!(!declared.are_literals_of(&json!({ "a": 1, "b": null, "c": 3 })));
     }
 }

@@ -66,6 +66,11 @@ impl RequestIndex<'_> {
         }
         let row = node.row.map(|row| &self.request.rows[row]).filter(|row| row.is_live());
         let Some(row) = row else { return true };
+        // Finding an object's name is costly, and the literals that it was sent cannot name another one.
+        let sent = row.current.as_ref().and_then(|object| object.sent.as_plain());
+        if sent.is_some() && sent == resource.properties.as_plain() {
+            return false;
+        }
         let is_aliased = resource.alias.is_some()
             && (row.label != resource.label || row.stack != self.stack(node.stack).id);
         let stays = is_aliased || self.has_aliased_row(index) || self.staying.contains(&index);

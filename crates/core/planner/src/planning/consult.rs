@@ -227,6 +227,10 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         if !case.row.is_some_and(|row| self.consultation.opinions.trusted.contains(&row.id)) {
             return false;
         }
+        let is_literal = case.resource().properties.as_plain().is_some();
+        if is_literal && sent.as_plain().is_some_and(|sent| bag.are_literals_of(sent)) {
+            return true;
+        }
         let declared = bag.to_planned();
         // A secret that another object holds is known only by a mark, which may stay the same when the secret changes.
         let may_have_changed = |on: &u32| {

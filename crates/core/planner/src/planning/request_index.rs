@@ -203,7 +203,7 @@ impl<'a> RequestIndex<'a> {
             request.rows.iter().enumerate().map(|(at, row)| (&row.id, at)).collect();
         let mut world = Self {
             request,
-            nodes: Vec::new(),
+            nodes: Vec::with_capacity(desired.stacks.iter().map(|stack| stack.resources.len()).sum()),
             row_nodes: vec![None; request.rows.len()],
             seen: seen(request, &row_index),
             row_stacks,
@@ -532,18 +532,22 @@ impl<'a> RequestIndex<'a> {
 
     /// The target of this name: the stack's own, or the project's.
     pub(crate) fn find_target(&self, stack: usize, target: &TargetName) -> Referent {
-        let label = target.as_str().into();
-        let kind = TARGET_TYPE.into();
-        match (self.find_label(stack, &label, Some(&kind)), self.stack_index.get(&self.targets)) {
-            (Referent::Nothing, Some(targets)) => self.find_label(*targets, &label, Some(&kind)),
+        let find_in = |stack| self.find_name(stack, target.as_str(), Some(TARGET_TYPE));
+        match (find_in(stack), self.stack_index.get(&self.targets)) {
+            (Referent::Nothing, Some(targets)) => find_in(*targets),
             (found, _) => found,
         }
     }
 
     /// Looks up a label in a stack: a declared resource, or else an undeclared row that stays.
     pub(crate) fn find_label(&self, stack: usize, label: &Label, type_name: Option<&TypeName>) -> Referent {
-        let fits = |name: &TypeName| type_name.is_none_or(|wanted| wanted == name);
-        let mut nodes = self.labels.of(stack, label.as_str());
+        self.find_name(stack, label.as_str(), type_name.map(TypeName::as_str))
+    }
+
+    /// [`find_label`](Self::find_label) with borrowed names.
+    fn find_name(&self, stack: usize, label: &str, type_name: Option<&str>) -> Referent {
+        let fits = |name: &TypeName| type_name.is_none_or(|wanted| wanted == name.as_str());
+        let mut nodes = self.labels.of(stack, label);
         let mut nodes = nodes.by_ref().filter(|at| fits(&self.nodes[*at].resource.type_name));
         match (nodes.next(), nodes.next()) {
             (Some(only), None) => return Referent::Node(narrow(only)),
@@ -553,7 +557,7 @@ impl<'a> RequestIndex<'a> {
         if self.removes(stack) {
             return Referent::Nothing;
         }
-        let mut rows = self.row_labels.of(stack, label.as_str()).filter(|at| {
+        let mut rows = self.row_labels.of(stack, label).filter(|at| {
             let row = &self.request.rows[*at];
             row.current.is_some() && fits(&row.type_name) && !self.request.going.contains(&row.id)
         });
