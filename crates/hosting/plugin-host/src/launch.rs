@@ -289,7 +289,9 @@ fn first_difference<'a>(before: &'a [PluginType], now: &'a [PluginType]) -> Opti
 
 /// Whether a type belongs to a namespace. Namespaces are compared case-insensitively.
 pub(crate) fn is_in_namespace(type_name: &str, namespace: &str) -> bool {
-    type_name.split_once("::").is_some_and(|(first, _)| first.eq_ignore_ascii_case(namespace))
+    // Each lookup of a type asks this of every plugin, so the name is not searched.
+    let Some((first, rest)) = type_name.split_at_checked(namespace.len()) else { return false };
+    rest.starts_with("::") && first.eq_ignore_ascii_case(namespace) && !first.contains(':')
 }
 
 /// The reason why a handshake failed.
@@ -352,4 +354,17 @@ pub(crate) fn chain(error: &(dyn std::error::Error + 'static)) -> String {
         }
     }
     crate::escape::shown(&text, 500)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_namespace_is_the_whole_first_part_of_a_name_in_any_case() {
+        assert!(is_in_namespace("AWS::S3::Bucket", "aws"));
+        for other in ["", "AW", "AWS:", "AWS::S3", "AWS::S3::Bucket::Policy"] {
+            assert!(!is_in_namespace("AWS::S3::Bucket", other), "{other}");
+        }
+    }
 }

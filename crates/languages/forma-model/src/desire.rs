@@ -49,16 +49,18 @@ pub fn is_forma_stack(stack: &StackId) -> bool {
 /// Returns the desired state of a forma: each stack that has resources in it, and the project's targets. Declaration
 /// order has no meaning, so stacks, resources and targets are sorted by name.
 pub fn desired(forma: &Forma, request: &DesireRequest<'_>) -> Desired {
-    let mut stacks: BTreeMap<&str, Vec<ResourceDesired>> = BTreeMap::new();
+    let mut stacks: BTreeMap<&str, Vec<&Resource>> = BTreeMap::new();
     let mut resources: Vec<&Resource> = forma.resources.iter().collect();
     resources.sort_by_key(|resource| (&resource.type_name, &resource.label, &resource.target));
     for resource in resources {
-        let deletion_policy = forma.safeguards_of(resource).policy();
-        let desired = ResourceDesired { deletion_policy, ..resource_desired(resource, request.catalog) };
-        stacks.entry(&*resource.stack).or_default().push(desired);
+        stacks.entry(&*resource.stack).or_default().push(resource);
     }
+    let declaration = |resource: &Resource| ResourceDesired {
+        deletion_policy: forma.safeguards_of(resource).policy(),
+        ..resource_desired(resource, request.catalog)
+    };
     let reconciles = request.mode == Mode::Reconcile;
-    let stack = |(label, resources): (&str, Vec<ResourceDesired>)| StackDesired {
+    let stack = |(label, resources): (&str, Vec<&Resource>)| StackDesired {
         id: stack_id(request.project, label),
         key: StackKey::new(request.project.clone(), label),
         mode: request.mode,
@@ -66,7 +68,7 @@ pub fn desired(forma: &Forma, request: &DesireRequest<'_>) -> Desired {
         // A patch matches a resource on any target. In a reconcile, another target means another resource.
         matching: if reconciles { Matching::TypeLabelTarget } else { Matching::TypeLabel },
         on_failure: request.on_failure,
-        resources,
+        resources: resources.into_iter().map(declaration).collect(),
         outputs: IndexMap::new(),
         metadata: None,
         gained: GainedSafeguard::default(),

@@ -52,11 +52,23 @@ pub fn secret(value: Expr) -> Expr {
 /// The value with `change` applied at some keys: in each element of an array on the way, and at any key for `*`.
 pub(crate) fn changed_at(value: Expr, keys: &[&str], change: &impl Fn(Expr) -> Expr) -> Expr {
     let Some((key, rest)) = keys.split_first() else { return change(value) };
+    if *key != "*" && lacks_member(&value, key) {
+        return value;
+    }
     children(value, &|name, child| match name {
         None => changed_at(child, keys, change),
         Some(name) if name == *key || *key == "*" => changed_at(child, rest, change),
         Some(_) => child,
     })
+}
+
+/// Whether a value is an object without this key.
+fn lacks_member(value: &Expr, key: &str) -> bool {
+    match value {
+        Expr::Plain(Json::Object(members)) => !members.contains_key(key),
+        Expr::Object(members) => !members.contains_key(key),
+        _ => false,
+    }
 }
 
 /// Maps each child of an array or object. `change` gets a member's key, or `None` for an element.

@@ -3,7 +3,9 @@
 //! A variable can reach a secret in a form that cannot be recognised, such as base64. So where a source has any secret,
 //! a variable is shown only if it occurs in no secret, and is plainly visible in a label or a public value.
 
-use formwork_core_model::{Catalog, Desired, Expr, ExprLeaf, Json, Part, Path, Secret, as_text, mask};
+use formwork_core_model::{
+    Catalog, Desired, Expr, ExprLeaf, Json, Part, Path, ResourceDesired, Secret, as_text, mask,
+};
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
@@ -28,7 +30,7 @@ pub fn shown_variables(
     }
     let resources = || desired.stacks.iter().flat_map(|stack| &stack.resources);
     let outputs = desired.stacks.iter().flat_map(|stack| stack.outputs.values());
-    let unmarked = Literals::of(desired, catalog).secret.into_iter();
+    let unmarked = resources().flat_map(|resource| unmarked_secrets(resource, catalog));
     let unmarked: Vec<Expr> =
         unmarked.map(|secret| Expr::Leaf(ExprLeaf::Secret(Secret::new(secret)))).collect();
     let others = outputs.chain(more.iter().copied()).chain(&unmarked);
@@ -85,12 +87,8 @@ impl Literals {
         let mut secret = Vec::new();
         let mut marked = Vec::new();
         for resource in desired.stacks.iter().flat_map(|stack| &stack.resources) {
-            let literals = literals(&resource.properties);
-            if let Some(rules) = catalog.get(&resource.type_name) {
-                let paths = formwork_planner::secret_paths(&*rules, &Path::root(), &literals);
-                secret.extend(paths.iter().filter_map(|path| path.get(&literals).cloned()));
-            }
-            all.push(literals);
+            secret.extend(unmarked_secrets(resource, catalog));
+            all.push(literals(&resource.properties));
             add_secrets(&resource.properties, &mut marked);
         }
         Self { all, secret, marked }
@@ -113,6 +111,17 @@ impl Literals {
         let in_secrets = count(&self.secret);
         !text.is_empty() && (in_secrets > 0 || is_credential) && in_secrets >= count(&self.all)
     }
+}
+
+/// The literals of a resource that its schema makes secret.
+fn unmarked_secrets(resource: &ResourceDesired, catalog: &dyn Catalog) -> Vec<Json> {
+    let Some(rules) = catalog.get(&resource.type_name) else { return Vec::new() };
+    let literals = match &resource.properties {
+        Expr::Plain(properties) => properties,
+        properties => &literals(properties),
+    };
+    let paths = formwork_planner::secret_paths(&*rules, &Path::root(), literals);
+    paths.iter().filter_map(|path| path.get(literals).cloned()).collect()
 }
 
 /// Whether `text` equals `within`, or is a part of it that is too long to be there by chance.

@@ -2,9 +2,10 @@
 
 use crate::forma::FormaPlanner;
 use formwork_core_model::{Expr, ExprLeaf, Json, Mode, OnFailure, Path, Plan, Secret, Step, is_target_stack};
+use formwork_deploy::approval::changes_state;
 use formwork_deploy::history::{Notes, shown_variables};
 use formwork_forma_model::{DesireRequest, Forma, desired, properties_path, stack_id};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 impl FormaPlanner {
     /// The source lines and the variables of a plan. `forma` must not be narrowed by `--only`: a variable may reach a
@@ -18,7 +19,9 @@ impl FormaPlanner {
         let mut notes = Notes::default();
         let mut stacks = HashMap::new();
         let mut resources = HashMap::new();
-        for resource in &forma.resources {
+        let changed: HashSet<_> =
+            plan.steps.iter().filter(|step| changes_state(step)).map(|step| &step.label).collect();
+        for resource in forma.resources.iter().filter(|resource| changed.contains(&resource.label)) {
             let stack =
                 stacks.entry(&resource.stack).or_insert_with(|| stack_id(&plan.project, &resource.stack));
             resources.insert((stack.clone(), &resource.type_name, &resource.label), &resource.path);
