@@ -9,7 +9,7 @@ use crate::StoreError;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use flate2::Compression;
 use flate2::read::{DeflateDecoder, DeflateEncoder};
-use formwork_core_model::{Unreadable, is_storable};
+use formwork_core_model::{STORED_DEPTH, Unreadable};
 use formwork_store_core::backend::StoreResult;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -68,13 +68,42 @@ pub(super) fn blobs_of(body: &str) -> Option<impl Iterator<Item = u64> + use<>> 
 }
 
 /// Writes JSON, and offers each large string to `share` as soon as it ends, so that the text never holds two.
+/// Fails beyond [`STORED_DEPTH`], which spares a large record a second pass.
 struct Extractor<'a, F> {
     out: &'a RefCell<Vec<u8>>,
     start: usize,
+    depth: usize,
     share: F,
 }
 
+impl<F> Extractor<'_, F> {
+    fn descend(&mut self) -> io::Result<()> {
+        self.depth += 1;
+        if self.depth > STORED_DEPTH { Err(io::Error::other(Unreadable::TooDeep)) } else { Ok(()) }
+    }
+}
+
 impl<F: FnMut(&str) -> io::Result<Option<u64>>> serde_json::ser::Formatter for Extractor<'_, F> {
+    fn begin_array<W: ?Sized + io::Write>(&mut self, writer: &mut W) -> io::Result<()> {
+        self.descend()?;
+        writer.write_all(b"[")
+    }
+
+    fn end_array<W: ?Sized + io::Write>(&mut self, writer: &mut W) -> io::Result<()> {
+        self.depth -= 1;
+        writer.write_all(b"]")
+    }
+
+    fn begin_object<W: ?Sized + io::Write>(&mut self, writer: &mut W) -> io::Result<()> {
+        self.descend()?;
+        writer.write_all(b"{")
+    }
+
+    fn end_object<W: ?Sized + io::Write>(&mut self, writer: &mut W) -> io::Result<()> {
+        self.depth -= 1;
+        writer.write_all(b"}")
+    }
+
     fn begin_string<W: ?Sized + io::Write>(&mut self, writer: &mut W) -> io::Result<()> {
         self.start = self.out.borrow().len();
         writer.write_all(b"\"")
@@ -137,13 +166,10 @@ impl SqlTables<'_> {
                 io::Error::from(io::ErrorKind::Other)
             })
         };
-        let extractor = Extractor { out: &out, start: 0, share };
+        let extractor = Extractor { out: &out, start: 0, depth: 0, share };
         let written = record.serialize(&mut serde_json::Serializer::with_formatter(Output(&out), extractor));
         written.map_err(|error| fault.unwrap_or_else(|| unreadable(error.to_string())))?;
         let mut text = String::from_utf8(out.into_inner()).map_err(|error| unreadable(error.to_string()))?;
-        if !is_storable(&text) {
-            return Err(unreadable(Unreadable::TooDeep.to_string()));
-        }
         match sharing {
             Sharing::Whole(operation) => {
                 header.name = serde_json::Value::from(operation).to_string();
@@ -244,4 +270,23 @@ impl SqlTables<'_> {
 /// The key of a blob. Its kind is part of it, because chunks are stored compressed and values are not.
 fn hash(kind: char, text: &str) -> String {
     format!("{kind}{}", blake3::hash(text.as_bytes()).to_hex())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use formwork_core_model::is_storable;
+    use serde_json::json;
+
+    #[test]
+    fn exactly_the_records_that_can_be_read_again_are_written() {
+        let mut record = json!("[{");
+        for level in 0..STORED_DEPTH + 2 {
+            record = if level % 2 == 0 { json!([{}, record]) } else { json!({ "a": [], "b": record }) };
+            let out = RefCell::default();
+            let extractor = Extractor { out: &out, start: 0, depth: 0, share: |_: &str| Ok(None) };
+            let mut serializer = serde_json::Serializer::with_formatter(Output(&out), extractor);
+            assert_eq!(record.serialize(&mut serializer).is_ok(), is_storable(&record.to_string()));
+        }
+    }
 }

@@ -73,20 +73,32 @@ fn whole_number(token: &str) -> Option<i64> {
 
 /// The rewritten text, and the first number of each key. `name` is the JSON string that becomes `$`.
 pub(super) fn relative(text: &str, name: &str) -> (String, Vec<i64>) {
-    let mut out = String::with_capacity(text.len());
+    // The signs can make the text a little longer.
+    let mut out = String::with_capacity(text.len() + text.len() / 8);
     let mut first = Vec::new();
     let mut last = HashMap::new();
+    // The tokens since the last one that was rewritten. They are copied together.
+    let mut kept = 0..0;
     keyed(text, |key, token| {
-        match whole_number(token).map(|number| (number, last.insert(key, number))) {
+        let end = kept.end + token.len();
+        let number = whole_number(token);
+        if number.is_none() && token != name {
+            kept.end = end;
+            return Some(());
+        }
+        out.push_str(&text[kept.clone()]);
+        kept = end..end;
+        match number.map(|number| (number, last.insert(key, number))) {
             Some((number, Some(before))) => write!(out, "~{}", number - before).ok()?,
             Some((number, None)) => {
                 first.push(number);
                 out.push('~');
             }
-            None => out.push_str(if token == name { "$" } else { token }),
+            None => out.push('$'),
         }
         Some(())
     });
+    out.push_str(&text[kept]);
     (out, first)
 }
 
