@@ -17,8 +17,9 @@ use std::convert::Infallible;
 use tokio::sync::{OwnedSemaphorePermit, watch};
 use tokio::time::Instant;
 
-/// How many events are read at once.
-const BATCH: usize = 256;
+/// How many events are read at once. The store packs those of unchanged resources in runs of about 512, and unpacks
+/// a run again for each read that begins within it.
+const BATCH: usize = 2048;
 
 /// Answers with the events after a cursor, and then with those to come, until the operation is
 /// over.

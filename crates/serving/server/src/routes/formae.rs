@@ -4,6 +4,7 @@
 
 use super::{BodyReader, RouteResult, command_form, detached, json, large_answer};
 use crate::app::App;
+use crate::body::{RejectedBody, shaped};
 use crate::caller::Caller;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
@@ -154,8 +155,23 @@ async fn submit(
     if command_form::is_form(request.headers()) {
         return command_form::submit(&app, principal, &reader, request, &query).await;
     }
-    let body = reader.read(&app, &principal, request).await?;
-    run(app, principal, body, &query).await
+    match read_command(&app, &reader, request).await {
+        Ok(command) => run(app, principal, command, &query).await,
+        Err(refused) => Err(reader.refusal(&app, &principal, refused).await),
+    }
+}
+
+/// Reads a command from JSON. Its forma and places may be large, and deserialising would copy them, so they are moved.
+async fn read_command(
+    app: &App,
+    reader: &BodyReader,
+    request: Request,
+) -> Result<wire::FormaCommand, RejectedBody> {
+    let mut body = reader.json(request, app.options.body_timeout).await?;
+    let mut take = |name: &str| body.get_mut(name).map(Json::take).filter(|value| !value.is_null());
+    let forma = take("forma");
+    let places = take("places");
+    Ok(wire::FormaCommand { forma, places, ..shaped(body)? })
 }
 
 /// Applies or destroys, as the body says.

@@ -8,7 +8,7 @@ use formwork_api::LargeAnswer;
 use formwork_core_model::{Json, string_bytes};
 
 /// The bytes of strings from which an answer is encoded only when its body is read.
-const LARGE: usize = 8 << 20;
+const LARGE: usize = 256 << 10;
 
 /// A successful answer. A client in this process can take a large one as it is.
 pub(super) fn of(status: StatusCode, value: Json) -> RouteResult {
