@@ -2,7 +2,7 @@
 
 use crate::world::{Cloud, World, forma};
 use formwork_control::{ControlError, DestroyForma, DestroySelector, RequestOptions};
-use formwork_core_model::{Subject, Json, WireCode};
+use formwork_core_model::{Json, Subject, WireCode};
 use formwork_plugin::{Contents, ContentsRequest, Fate, ManagedObject, PluginError};
 use serde_json::json;
 
@@ -160,7 +160,8 @@ async fn a_refused_preview_lists_its_other_obstacles() {
     world.put("other", "by hand");
     let edited = stack("app", &["item", "other", "public"]);
 
-    let refused = world.control.formae().plan(&world.admin, &world.request(edited.clone())).await.unwrap_err();
+    let refused =
+        world.control.formae().plan(&world.admin, &world.request(edited.clone())).await.unwrap_err();
     assert_eq!(only_error(&refused).0, "declared-contents");
     let [drift, rule] = &refused.other_refusals[..] else { panic!("two more: {refused:?}") };
     assert_eq!(drift.code, WireCode::Drifted.as_str());
@@ -180,4 +181,3 @@ async fn a_finding_has_the_id_of_its_resource() {
     let refused = world.apply(stack("app", &["item"])).await.unwrap_err();
     assert_eq!(refused.diagnostics[0].subject.as_deref(), Some(&Subject::Row(row.clone())));
 }
-

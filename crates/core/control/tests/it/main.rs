@@ -28,6 +28,7 @@ mod one_owner;
 mod opinions;
 mod overview;
 mod overwrite;
+mod placeholders;
 mod places;
 mod plans;
 mod previews;

@@ -325,8 +325,8 @@ async fn a_rule_judges_a_saved_template_by_the_objects_that_its_plan_saw() {
     assert!(!stored.to_string().contains("precious"), "observations are encrypted");
 
     world.control.rules().store(&world.admin, None, "keep", "keep precious".to_owned()).await.unwrap();
-    let refused = formations.apply_plan(&world.admin, hash, None, &RequestOptions::default()).await.unwrap_err();
+    let refused =
+        formations.apply_plan(&world.admin, hash, None, &RequestOptions::default()).await.unwrap_err();
     assert_eq!(refused.diagnostics[0].precise_code, Some(ErrorCode::RuleViolated));
     assert_eq!(world.provider.names(), ["x"]);
 }
-

@@ -162,8 +162,8 @@ impl Assessor {
         for row in rows {
             for (slot, sealed) in self.reader.row_slots(&row.id).await? {
                 if wanted.remove(&slot) {
-                    let aad = format!("row:{}:{slot}", row.id);
-                    secrets.insert(slot, open_json(&self.key, aad.as_bytes(), &sealed)?);
+                    let secret = open_row_slot(&self.key, &row.id, &slot, &sealed)?;
+                    secrets.insert(slot, secret);
                 }
             }
         }
@@ -171,10 +171,11 @@ impl Assessor {
     }
 }
 
-/// Decrypts a stored secret and parses it as JSON. `aad` is the associated data that it was encrypted with.
-fn open_json(
+/// Decrypts a secret that a row stores, and parses it as JSON.
+pub(crate) fn open_row_slot(
     key: &formwork_core_model::InstanceKey,
-    aad: &[u8],
+    row: &RowId,
+    slot: &SlotId,
     sealed: &formwork_core_model::Sealed,
 ) -> Result<Secret<Json>, ControlError> {
     let refused = || {
@@ -183,7 +184,7 @@ fn open_json(
             "A stored secret cannot be decrypted with this instance key.",
         )
     };
-    let opened = key.open(aad, sealed).map_err(|_| refused())?;
+    let opened = key.open(format!("row:{row}:{slot}").as_bytes(), sealed).map_err(|_| refused())?;
     serde_json::from_slice(opened.expose()).map(Secret::new).map_err(|_| refused())
 }
 

@@ -2,6 +2,7 @@
 
 pub mod clear_credentials;
 pub mod former_secrets;
+pub mod kept_parts;
 pub mod kept_secrecy;
 pub mod kept_write_only;
 pub mod later_secrets;

@@ -54,6 +54,7 @@ pub(crate) fn make(
     draft.queue_undeclared_cleanups();
     for node in &links.order {
         draft.declare(*node);
+        draft.reject_empty_placeholders(*node);
     }
     questions.append(&mut draft.consultation.questions);
     draft.report_opinions();

@@ -8,8 +8,8 @@ use super::draft::PlanDraft;
 use super::resolve::subtree;
 use crate::change::{DeclaredProperties, hint, is_private};
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Ownership, PatchOp, Path, ResourceDesired, Schema,
-    Segment, Stored,
+    Action, Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Matching, Ownership, Patch, PatchOp, Path,
+    ResourceDesired, Schema, Segment, Step, Stored, Tree,
 };
 
 impl<'a> PlanDraft<'_, 'a> {
@@ -33,6 +33,40 @@ impl<'a> PlanDraft<'_, 'a> {
 }
 
 impl PlanDraft<'_, '_> {
+    /// Rejects the placeholders of a planned resource that have no previous value, where leaving them out may remove one.
+    pub(crate) fn reject_empty_placeholders(&mut self, index: u32) {
+        let world = self.world;
+        let node = world.node(index);
+        let Some(outcome) = self.planned_outcomes[index as usize] else { return };
+        let Some(schema) = world.kind(node.kind).schema() else { return };
+        if world.request.incomplete {
+            return;
+        }
+        let step = &self.steps[outcome.step.index()];
+        let previous =
+            node.row.and_then(|row| world.request.rows[row].current.as_ref()).map(|object| &object.sent);
+        // A template drops a field that was never stored, as its specification says.
+        let is_template = world.stack(node.stack).matching == Matching::Label;
+        node.resource.properties.for_each_leaf(&mut |path, leaf| {
+            if !matches!(leaf, ExprLeaf::KeepPrevious)
+                || previous.is_some_and(|sent| subtree(sent, path.segments()).is_some())
+                // An import or an ignored path has supplied it.
+                || step.after.as_ref().is_some_and(|after| after.at(path).is_some() || is_inside_leaf(after, path))
+            {
+                return;
+            }
+            let is_hidden = previous.is_some_and(|sent| is_inside_leaf(sent, path));
+            let full = node.resource.properties_path.join(path);
+            let is_reported = self.found.errors().any(|error| error.path == full);
+            if !is_reported && (is_hidden || !is_template && needs_value(step, schema, path)) {
+                let text = format!("`{}.{path}` keeps its stored value, but none was found", node.resource.label);
+                let place = world.request.desired.source_map.place(&full);
+                let error = Diagnostic::error(DiagnosticCode::SecretUnavailable, full, text);
+                self.found.push(error.at(place).hint("supply the value, or remove the placeholder"));
+            }
+        });
+    }
+
     /// Rejects a new object whose declaration lacks a `required` or `requiredOnCreate` property. If a declaration owns
     /// only its declared properties, its front end has already checked it.
     pub(crate) fn reject_incomplete(&mut self, case: &DeclaredResource<'_, '_>) {
@@ -83,6 +117,30 @@ impl PlanDraft<'_, '_> {
                 format!("declare it, or add `{name}` to the resource's ignored changes to leave it as it is");
             self.found.push(error.at(declaration_place(self.world, resource)).hint(hint));
         }
+    }
+}
+
+/// Whether a path leads into a secret or a reference, whose parts cannot be told apart.
+fn is_inside_leaf<L: Clone>(value: &Tree<L>, path: &Path) -> bool {
+    let mut is_inside = false;
+    value.for_each_leaf(&mut |outer, _| is_inside |= outer.contains(path));
+    is_inside
+}
+
+/// Whether a step needs the value at a path. An imported object may have a write-only value that was never stored, and
+/// that stays for as long as no step sends the value around it.
+fn needs_value(step: &Step, schema: &Schema, path: &Path) -> bool {
+    let around: Path = match path.segments() {
+        [Segment::Key(name), _, ..] if hint(schema, name).opaque => return true,
+        [parent @ .., _] if !parent.is_empty() => parent.iter().cloned().collect(),
+        _ => path.clone(),
+    };
+    match (&step.action, &step.patch) {
+        (Action::Create, _) => true,
+        (_, Patch::Final(patch)) => {
+            patch.iter().any(|change| around.contains(&change.path) || change.path.contains(&around))
+        }
+        (_, Patch::AtRuntime | Patch::None) => false,
     }
 }
 

@@ -30,6 +30,7 @@ use formwork_deploy::interrupted_renames::find_aliases;
 use formwork_deploy::kept_safeguards::keep_safeguards;
 use formwork_deploy::options::{RequestOptions, SavedAt};
 use formwork_deploy::refresh::{Refresh, RefreshReport};
+use formwork_deploy::secrets::kept_parts::has_kept_parts;
 use formwork_deploy::secrets::kept_secrecy::keep_secrecy;
 use formwork_engine::progress::{self, Phase};
 use formwork_formation::{Supplied, missing_parameters};
@@ -576,6 +577,10 @@ impl Formations {
             .importer
             .imports(p, &mut desired, &rows, &BTreeMap::new(), BTreeMap::new(), &consultation.fresh)
             .await?;
+        if !incomplete && has_kept_parts(&desired) {
+            let matched = self.matched(&desired, &rows, &relocations.facts);
+            self.pipeline.assessor.fill_kept_parts(&mut desired, &rows, matched).await?;
+        }
         let kind = if plan_input.existing.is_some() { OperationKind::Update } else { OperationKind::Create };
         // The secrets that an earlier template keeps depend on the observations, so each read decides about them again.
         let is_from_past = plan_input.template_source != TemplateSource::Request;

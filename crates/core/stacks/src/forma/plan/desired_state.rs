@@ -13,6 +13,7 @@ use formwork_deploy::assess::prepared::PreparedPlan;
 use formwork_deploy::effects::Clearance;
 use formwork_deploy::guards::drift::OverwriteConsent;
 use formwork_deploy::kept_safeguards::keep_safeguards;
+use formwork_deploy::secrets::kept_parts::has_kept_parts;
 use formwork_planner::{PlanOutput, matched_rows};
 use futures_util::future::BoxFuture;
 
@@ -40,6 +41,10 @@ impl FormaPlanner {
             if choices.keeps_safeguards {
                 let matched = matched_rows(&input.request(self));
                 keep_safeguards(&mut input.desired, &input.rows, matched, &self.catalog, |_, _| false);
+            }
+            if has_kept_parts(&input.desired) {
+                let matched = matched_rows(&input.request(self));
+                self.pipeline.assessor.fill_kept_parts(&mut input.desired, &input.rows, matched).await?;
             }
             let mut output = self.first_plan(p, &mut input, &command).await?;
             if choices.dependents != Dependents::Stay {

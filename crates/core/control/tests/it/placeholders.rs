@@ -1,0 +1,73 @@
+//! A placeholder for a stored secret resolves to that secret, or is an error.
+
+use crate::world::{Cloud, World, forma};
+use formwork_core_model::{DiagnosticCode, Json, NativeId};
+use serde_json::json;
+
+fn secret(value: &Json) -> Json {
+    json!({ "$value": value, "$visibility": "Opaque", "$strategy": "Update" })
+}
+
+fn placeholder() -> Json {
+    json!({ "$value": "", "$visibility": "Opaque", "$strategy": "Update", "$hashed": true })
+}
+
+fn with_value(value: Json) -> Json {
+    let mut declared = forma("a", 1);
+    declared["Resources"][0]["Properties"]["value"] = value;
+    declared
+}
+
+fn login() -> Json {
+    json!({ "user": "shop-user", "password": "first-password" })
+}
+
+/// A world in which the map of [`login`] is stored as one secret.
+async fn with_whole_secret() -> World {
+    World::with(Cloud::default(), with_value(secret(&login()))).await
+}
+
+fn live(world: &World) -> Json {
+    world.cloud().objects[&NativeId::from("a0")]["value"].clone()
+}
+
+async fn assert_rejected(world: &World, value: Json, path: &str) {
+    let error = world.apply(with_value(value)).await.unwrap_err();
+    let [only] = &error.diagnostics[..] else { panic!("one diagnostic: {error:?}") };
+    assert_eq!(only.code, DiagnosticCode::SecretUnavailable);
+    assert_eq!(only.message, format!("`a0.{path}` keeps its stored value, but none was found"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn placeholders_for_the_parts_of_one_secret_change_nothing() {
+    let world = with_whole_secret().await;
+    let request = world.request(with_value(json!({ "password": placeholder(), "user": placeholder() })));
+    assert!(world.control.formae().plan(&world.admin, &request).await.unwrap().plan.is_no_op());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_placeholder_keeps_its_part_while_another_changes() {
+    let world = with_whole_secret().await;
+    let edited = with_value(json!({ "user": "other-user", "password": placeholder() }));
+    let plan = world.control.formae().plan(&world.admin, &world.request(edited.clone())).await.unwrap().plan;
+    assert!(!json!(*plan).to_string().contains("first-password"));
+    world.apply(edited).await.unwrap();
+    assert_eq!(live(&world), json!({ "user": "other-user", "password": "first-password" }));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_placeholder_under_a_new_key_is_an_error() {
+    let apart = json!({ "user": "shop-user", "password": secret(&json!("first-password")) });
+    for stored in [secret(&login()), apart] {
+        let world = World::with(Cloud::default(), with_value(stored)).await;
+        assert_rejected(&world, json!({ "user": "shop-user", "pass": placeholder() }), "value.pass").await;
+        assert_eq!(live(&world), login());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_resource_cannot_have_a_placeholder() {
+    let world = World::with(Cloud::default(), forma("a", 0)).await;
+    assert_rejected(&world, placeholder(), "value").await;
+    assert!(world.provider.names().is_empty());
+}

@@ -1,0 +1,94 @@
+//! Resolves the placeholders for parts of a secret that is stored as a whole, such as the keys of an imported map.
+//!
+//! The planner has only the digest of such a secret, and cannot look inside it.
+
+use super::kept_secrecy::rewritten;
+use crate::assess::prepared::open_row_slot;
+use crate::stages::Assessor;
+use formwork_control_core::error::ControlError;
+use formwork_core_model::{Desired, Expr, ExprLeaf, Json, Path, Row, Secret, StoredLeaf, Tree};
+use std::convert::Infallible;
+
+/// Whether a declaration has a placeholder inside one of its properties.
+pub fn has_kept_parts(desired: &Desired) -> bool {
+    let mut found = false;
+    for resource in desired.stacks.iter().flat_map(|stack| &stack.resources) {
+        resource
+            .properties
+            .for_each_leaf(&mut |path, leaf| found |= path.segments().len() > 1 && is_placeholder(leaf));
+    }
+    found
+}
+
+impl Assessor {
+    /// Gives each such placeholder its part of the stored secret. The planner rejects those that have none. `matched` has
+    /// the index in `rows` for each declaration.
+    ///
+    /// # Errors
+    /// `SECRET_NOT_DECRYPTABLE`; the store fails.
+    pub async fn fill_kept_parts(
+        &self,
+        desired: &mut Desired,
+        rows: &[Row],
+        matched: Vec<Option<usize>>,
+    ) -> Result<(), ControlError> {
+        let resources = desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources);
+        for (resource, row) in resources.zip(matched) {
+            // A target's placeholders stay, since the checks of who may redirect its credentials look for them.
+            let Some(row) = row.map(|row| &rows[row]).filter(|row| !row.is_target()) else { continue };
+            let Some(object) = row.current.as_ref().filter(|object| object.type_name == resource.type_name)
+            else {
+                continue;
+            };
+            let mut wanted = Vec::new();
+            object.sent.for_each_leaf(&mut |path, leaf| {
+                if let StoredLeaf::Sealed { slot, .. } = leaf
+                    && resource.properties.at(path).is_some_and(|declared| keeps_parts(&declared))
+                {
+                    wanted.push((path.clone(), slot.clone()));
+                }
+            });
+            for (at, slot) in wanted {
+                let slots = self.reader.row_slots(&row.id).await?;
+                let Some((_, sealed)) = slots.into_iter().find(|(name, _)| *name == slot) else { continue };
+                let whole = open_row_slot(&self.key, &row.id, &slot, &sealed)?;
+                resource.properties =
+                    rewritten(&resource.properties, &Path::root(), &mut |path, declared| {
+                        (*path == at).then(|| filled(declared, whole.expose()))
+                    });
+                // This splits the secret again along its ignored paths.
+                resource.set_lifecycle(resource.metadata.lifecycle().clone(), None);
+            }
+        }
+        Ok(())
+    }
+}
+
+fn is_placeholder(leaf: &ExprLeaf) -> bool {
+    match leaf {
+        ExprLeaf::Once(inner) => matches!(**inner, Expr::Leaf(ExprLeaf::KeepPrevious)),
+        leaf => matches!(leaf, ExprLeaf::KeepPrevious),
+    }
+}
+
+/// Whether a value has a placeholder for one of its parts.
+fn keeps_parts(declared: &Expr) -> bool {
+    let mut found = false;
+    declared.for_each_leaf(&mut |path, leaf| found |= !path.is_root() && is_placeholder(leaf));
+    found
+}
+
+/// A declared value with the parts of `whole` in place of its placeholders. If all of it is then known, it is one secret
+/// again, so that an unchanged one has the stored digest.
+fn filled(declared: &Expr, whole: &Json) -> Expr {
+    let secret = |value: Json| Expr::Leaf(ExprLeaf::Secret(Secret::new(value)));
+    let filled = rewritten(declared, &Path::root(), &mut |path, value| match value {
+        Expr::Leaf(leaf) if is_placeholder(leaf) => path.get(whole).cloned().map(secret),
+        _ => None,
+    });
+    let known = filled.try_map::<Infallible, ()>(&mut |_, leaf| match leaf {
+        ExprLeaf::Secret(part) => Ok(Some(Tree::Plain(part.expose().clone()))),
+        _ => Err(()),
+    });
+    known.ok().flatten().and_then(Tree::into_plain).map_or(filled, secret)
+}
