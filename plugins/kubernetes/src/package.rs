@@ -42,7 +42,7 @@ fn kubeconfig_setting() -> Json {
                 "uses": "account",
                 "keptWith": [
                     "Auth.Endpoint", "Auth.CertificateAuthority", "Auth.ClusterName", "Auth.ClusterOcid",
-                    "Auth.Region", "Auth.ServiceName", "Auth.ClusterId",
+                    "Auth.Region", "Auth.ServiceName", "Auth.ClusterId", "Auth.Profile", "Auth.RoleArn",
                 ],
             },
             { "modes": ["InCluster"], "entry": "in-cluster", "summary": "uses the server's service account" },

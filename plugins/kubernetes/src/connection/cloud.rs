@@ -16,7 +16,12 @@ pub(super) fn exec(kind: &str, auth: &Json, server: &str) -> Result<Json, Failur
     let (words, options, package) = match kind {
         "EKS" => {
             let region = text(auth, "Region")?.or_else(|| eks_region(server));
-            let options = vec![("cluster-name", Some(required("ClusterName")?)), ("region", region)];
+            let options = vec![
+                ("cluster-name", Some(required("ClusterName")?)),
+                ("region", region),
+                ("profile", text(auth, "Profile")?),
+                ("role-arn", text(auth, "RoleArn")?),
+            ];
             ("aws eks get-token --output=json".to_owned(), options, "the AWS CLI")
         }
         "GKE" => ("gke-gcloud-auth-plugin".to_owned(), Vec::new(), "it with `gcloud components install`"),
@@ -35,9 +40,9 @@ pub(super) fn exec(kind: &str, auth: &Json, server: &str) -> Result<Json, Failur
     for (name, value) in options {
         let Some(value) = value else { continue };
         // These programs read a value such as `file://…` from that file.
-        if !value.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte)) {
+        if value.contains("://") || value.contains(char::is_control) {
             return Err(unusable(format!(
-                "the target's {name} may have only letters, digits, `.`, `_` and `-`"
+                "the target's {name} may not be a URL, or have control characters"
             )));
         }
         words.push(format!("--{name}={value}"));
@@ -96,8 +101,15 @@ mod tests {
     }
 
     #[test]
+    fn eks_logs_in_with_a_profile_and_a_role() {
+        let auth =
+            json!({"ClusterName": "web", "Profile": "prod/admin", "RoleArn": "arn:aws:iam::1:role/ci"});
+        assert!(line("EKS", &auth).ends_with(" --profile=prod/admin --role-arn=arn:aws:iam::1:role/ci"));
+    }
+
+    #[test]
     fn a_name_must_be_there_and_be_plain() {
         assert_eq!(line("EKS", &json!({})), "the target has no `Auth.ClusterName`");
-        assert!(line("EKS", &json!({"ClusterName": "file://name.txt"})).contains("may have only letters"));
+        assert!(line("EKS", &json!({"ClusterName": "file://name.txt"})).contains("may not be a URL"));
     }
 }

@@ -94,6 +94,8 @@ fn kubeconfig() -> HostSetting {
             "Auth.Region",
             "Auth.ServiceName",
             "Auth.ClusterId",
+            "Auth.Profile",
+            "Auth.RoleArn",
         ]),
         ..in_modes(&["EKS", "GKE", "AKS", "OCI", "OVH"])
     };
