@@ -22,6 +22,7 @@ const EVERYTHING: &str = "*";
 /// Providers that read variables which are not named after them.
 const CONVENTIONS: &[(&[&str], &[&str])] = &[
     (&["alicloud"], &["ALIBABA_CLOUD_*"]),
+    (&["aws"], &["TF_AWS_*"]),
     (&["awscc"], &["AWS_*"]),
     (&["azapi", "azuread", "azuredevops", "azurerm"], &["ARM_*", "AZURE_*"]),
     (&["azapi", "azuread", "azuredevops", "azurerm"], JOB_TOKEN),
@@ -30,7 +31,7 @@ const CONVENTIONS: &[(&[&str], &[&str])] = &[
     (&["datadog"], &["DD_*"]),
     (&["digitalocean"], &["SPACES_*"]),
     (&["github"], &["GH_*"]),
-    (&["google", "google-beta"], &["GOOGLE_*", "GCLOUD_*", "CLOUDSDK_*"]),
+    (&["google", "google-beta"], &["GOOGLE_*", "GCLOUD_*", "CLOUDSDK_*", "USER_PROJECT_OVERRIDE"]),
     (&["helm", "kubectl", "kubernetes"], &[EVERYTHING]),
     (&["ibm"], &["IC_*", "IBMCLOUD_*", "IAAS_CLASSIC_*"]),
     (&["mongodbatlas"], &["MONGODB_ATLAS_*", "MCLI_*"]),
@@ -90,7 +91,7 @@ mod tests {
 
     #[test]
     fn a_provider_gets_its_own_prefix_and_those_of_its_conventions() {
-        assert_eq!(specific("aws", &[]), ["AWS_*"]);
+        assert_eq!(specific("aws", &[]), ["AWS_*", "TF_AWS_*"]);
         assert_eq!(specific("postgresql", &["PG*".to_owned(), "X".to_owned()]), ["POSTGRESQL_*", "PG*", "X"]);
     }
 
