@@ -146,7 +146,12 @@ fn install_hint(error: &InstallError) -> Option<String> {
              `TF_TOKEN_registry_example_com`. Without access to the server, pass `--mirror DIR`"
         }
         InstallError::Download(_) => "without access to the server, pass `--mirror DIR` or `--path BINARY`",
-        InstallError::Unsigned { .. } | InstallError::Curve { .. } => {
+        InstallError::Unsigned { .. } => {
+            "OpenTofu's registry, the default, lacks the keys of many providers that are signed in Terraform's. If its terms \
+             allow your use, write `registry.terraform.io/NAMESPACE/NAME`. To verify only the checksum, pass \
+             `--allow-unsigned`"
+        }
+        InstallError::Curve { .. } => {
             "to install it with only its checksum verified, pass `--allow-unsigned`"
         }
         InstallError::Signature { .. } | InstallError::Checksum { .. } => {
