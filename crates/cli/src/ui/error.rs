@@ -3,7 +3,7 @@
 use crate::error::{CommandError, PklError, SourceText};
 use crate::ui::style::Styles;
 use crate::ui::{json, say, text};
-use formwork_api::{ApiError, Detail, RelatedPlace, SourcePlace};
+use formwork_api::{ApiError, Detail, ErrorDetail, RelatedPlace, SourcePlace};
 use formwork_client::error::EvalError;
 use formwork_core_model::{
     Diagnostic, DiagnosticCode, Diagnostics, Path, Place, Segment, Severity, SourceFile, SourceMap,
@@ -86,7 +86,10 @@ fn print_response(error: &ApiError, source: Option<&SourceText>) {
     if !super::machine::is_stderr_json() {
         print_summary(error);
         print_facts(error);
-        return other_refusals(error).for_each(|other| print_response(&other, source));
+        for body in other_refusals(&error.body) {
+            print_response(&ApiError { status: error.status, body }, source);
+        }
+        return;
     }
     let mut body = serde_json::json!({ "status": error.status, "error": error.body });
     if !details.is_empty()
@@ -102,14 +105,15 @@ fn print_response(error: &ApiError, source: Option<&SourceText>) {
 fn print_refusal(error: &ApiError, map: &SourceMap) {
     print_details_in(&error.body.known_meta().details, Severity::Error, map);
     print_summary(error);
-    other_refusals(error).for_each(|other| print_refusal(&other, map));
+    for body in other_refusals(&error.body) {
+        print_refusal(&ApiError { status: error.status, body }, map);
+    }
 }
 
 /// The further obstacles that the rejection of a plan lists.
-fn other_refusals(error: &ApiError) -> impl Iterator<Item = ApiError> {
-    let listed = error.body.meta.as_ref().and_then(|meta| meta["other_refusals"].as_array());
-    let bodies = listed.into_iter().flatten().filter_map(|body| serde_json::from_value(body.clone()).ok());
-    bodies.map(|body| ApiError { status: error.status, body })
+pub(crate) fn other_refusals(error: &ErrorDetail) -> impl Iterator<Item = ErrorDetail> {
+    let listed = error.meta.as_ref().and_then(|meta| meta["other_refusals"].as_array());
+    listed.into_iter().flatten().filter_map(|body| serde_json::from_value(body.clone()).ok())
 }
 
 /// Prints the members of a rejection's `meta` that no other line shows, and each item of a list on a line of its own.

@@ -19,7 +19,7 @@ use formwork_store_core::{DomainError, DomainTx, ObjectWrite};
 pub(crate) struct SideRecords {
     /// Those that later guards depend on.
     places: Vec<ObjectWrite>,
-    /// Those that may be left out, each with its stack. Any apply of the stack writes them again.
+    /// Those that any apply of their stack writes again. Without an operation, they yield to a newer record.
     notes: Vec<(StackId, ObjectWrite)>,
 }
 

@@ -492,7 +492,7 @@ pub(super) fn in_file(mut error: CommandError, file: &str) -> CommandError {
     if let CommandError::Refused { error, .. } = &mut error
         && let Some(meta) = &mut error.body.meta
     {
-        template_plan::locate_details(meta, "details", file);
+        template_plan::locate_error(meta, file);
     }
     error
 }

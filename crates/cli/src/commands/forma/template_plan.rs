@@ -234,6 +234,14 @@ pub(super) fn locate_details(parent: &mut Value, key: &str, file: &str) {
     }
 }
 
+/// Adds the file name to the details in an error's `meta`, and to those of its other refusals.
+pub(super) fn locate_error(meta: &mut Value, file: &str) {
+    locate_details(meta, "details", file);
+    for other in items(meta, "other_refusals").filter_map(|refusal| refusal.get_mut("meta")) {
+        locate_details(other, "details", file);
+    }
+}
+
 /// Adds the file name to a source location that has a line but no file.
 fn locate(place: Option<&mut Value>, file: &str) {
     if let Some(place) = place.and_then(Value::as_object_mut).filter(|place| place.contains_key("line")) {

@@ -117,7 +117,7 @@ fn write_reply(outcome: Result<Value, CommandError>, collector: &Collector) -> R
 fn to_failure(error: &CommandError) -> Failure {
     let detail = machine::detail(error);
     let mut facts = detail.meta.as_ref().and_then(Value::as_object).cloned().unwrap_or_default();
-    facts.retain(|name, _| !matches!(name.as_str(), "details" | "precise_code"));
+    facts.retain(|name, _| !matches!(name.as_str(), "details" | "other_refusals" | "precise_code"));
     let mut audience =
         if matches!(error, CommandError::ForPerson { .. }) { Audience::Person } else { Audience::Anyone };
     let errors = if let CommandError::Forma { diagnostics, .. } = error {
@@ -127,7 +127,9 @@ fn to_failure(error: &CommandError) -> Failure {
         }
         diagnostics.errors().map(to_detail).collect()
     } else {
-        detail.known_meta().details
+        let mut errors = detail.known_meta().details;
+        errors.extend(crate::ui::error::other_refusals(&detail).flat_map(details_of));
+        errors
     };
     // A warning beside the errors often says how to correct them.
     let warnings = if let CommandError::Forma { diagnostics, .. } = error {
@@ -144,6 +146,16 @@ fn to_failure(error: &CommandError) -> Failure {
         facts: (!facts.is_empty()).then(|| Box::new(facts.into())),
         audience,
     }
+}
+
+/// The details of a refusal, or else its message as one.
+fn details_of(refusal: formwork_api::ErrorDetail) -> Vec<Detail> {
+    let mut details = refusal.known_meta().details;
+    if details.is_empty() {
+        let code = Some(refusal.shown_code().to_owned());
+        details.push(Detail { code, message: refusal.message, ..Detail::default() });
+    }
+    details
 }
 
 /// Converts a diagnostic of this process for the reply, with a hint if the sandbox or its time limit is the cause.

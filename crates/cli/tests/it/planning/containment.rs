@@ -123,3 +123,21 @@ fn a_cutover_of_two_tables_takes_two_applies_and_keeps_their_rows() {
     project.apply("shop", &cutover, &[]).ok();
     assert_eq!(project.rows("public"), "1");
 }
+
+#[test]
+fn a_refused_plan_lists_its_other_obstacles() {
+    let Some(project) = Project::new() else { return };
+    let role = r#"new server.Role { label = "reader"; name = "obstacle_reader"; login = false }"#;
+    let orders = table(BY_NAME, "\"public\"", "");
+    project.apply("shop", &[DATABASE, role], &[]).ok();
+    project.apply("app", &[&orders], &[]).ok();
+    project.server.execute("postgres", "ALTER ROLE obstacle_reader LOGIN");
+    assert_rejected(project.apply("shop", &[role], &[]), "still declared");
+
+    let planned = project.home.run(&["plan", "shop.pkl"]).exits(1);
+    let errors: Vec<&str> = planned.stderr.lines().filter(|line| line.starts_with("error")).collect();
+    insta::assert_snapshot!(errors.join("\n"));
+    let answer = project.home.run(&["plan", "shop.pkl", "--output-consumer", "machine"]).exits(1);
+    let answer: serde_json::Value = serde_json::from_str(&answer.stdout).expect("one document");
+    assert_eq!(answer["error"]["meta"]["other_refusals"][0]["code"], "DRIFTED", "{answer}");
+}

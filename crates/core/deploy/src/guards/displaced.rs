@@ -14,7 +14,7 @@ use formwork_control_core::error::ControlError;
 use formwork_core_model::target::CONFIG;
 use formwork_core_model::{
     Action, DeletionPolicy, Diagnostic, DiagnosticCode, Digest, ErrorCode, Json, Observation, Path, Row,
-    RowId, Step, canonical_bytes, is_target_stack, secret_paths_of,
+    RowId, Step, Subject, canonical_bytes, is_target_stack, secret_paths_of,
 };
 use formwork_engine::{Endpoint, ScopeRecord, Share};
 use formwork_rules::{Law, shell_word};
@@ -298,8 +298,9 @@ impl<'a> TargetChange<'a> {
                 format!("they were applied with another `{}`", keys.join("`, `"))
             }
         });
-        ControlError::validation("Nothing was changed.")
-            .with_diagnostics([error.refined(ErrorCode::WrongCluster)])
+        let mut refusal = ControlError::validation("Nothing was changed.");
+        refusal.subjects = steps.iter().copied().map(Subject::of).collect();
+        refusal.with_diagnostics([error.refined(ErrorCode::WrongCluster)])
     }
 }
 

@@ -3,19 +3,12 @@
 //! The owners are in the front end's records, so it makes the comparison.
 
 use crate::assess::GuardContext;
-use crate::assess::assessment::{Assessment, RefusalKind};
+use crate::assess::assessment::Assessment;
 use formwork_control_core::error::ControlError;
-use formwork_core_model::WireCode;
 
 pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
 ) -> Result<(), ControlError> {
-    match context.front_end.check_environments(context, assessment).await {
-        Err(error) if error.code == WireCode::ValidationFailed => {
-            assessment.refuse(RefusalKind::Invalid, error);
-            Ok(())
-        }
-        other => other,
-    }
+    context.front_end.check_environments(context, assessment).await
 }

@@ -2,10 +2,10 @@
 //! `docs/concepts/guarantees.md`.
 //!
 //! A guard is a file with the function `check`. It gathers its facts through a [`GuardContext`], and adds its refusals
-//! and warnings to an [`Assessment`]. Each names its resource, so that a restore can leave that one out.
+//! and warnings to an [`Assessment`]. One that is about a resource names it, so that a restore can leave that one out.
 //!
-//! A guard returns an error only if the later ones cannot do their work: the caller lacks a permission, the objects were
-//! not seen in the right place, or the plan is outdated.
+//! A guard returns an error only if the later ones cannot do their work: the request is malformed or not permitted, a
+//! provider is missing, the objects were not seen in the right place, or the plan is outdated.
 
 #![allow(clippy::unused_async, reason = "all guards have one signature, and some need no I/O")]
 
@@ -48,9 +48,10 @@ mod unused_targets;
 mod unverified_targets;
 
 use crate::assess::GuardContext;
-use crate::assess::assessment::Assessment;
+use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::options::RequestOptions;
 use formwork_control_core::error::ControlError;
+use formwork_core_model::WireCode;
 use formwork_engine::progress::{self, OpenPhase, Phase};
 use futures_util::future::BoxFuture;
 use std::time::Instant;
@@ -153,11 +154,19 @@ pub(crate) async fn run(
         }
         let _timer = Timer::start();
         let result = (guard.check)(context, &mut assessment).await;
-        // A later guard's error must not hide the refusal.
-        if assessment.stops(context.intent) && (result.is_err() || !context.intent.lists_all_obstacles()) {
+        if !assessment.stops(context.intent) {
+            result?;
+        } else if let Err(error) = result {
+            // It must not hide the earlier refusal, and the message of an internal one is only for the log.
+            if error.code == WireCode::InternalError {
+                tracing::error!(%error, "a guard failed");
+            } else {
+                assessment.refuse(RefusalKind::Invalid, error);
+            }
+            break;
+        } else if !context.intent.lists_all_obstacles() {
             break;
         }
-        result?;
     }
     assessment.enforce(context.intent)
 }

@@ -120,8 +120,11 @@ impl<'a> PlanPermissions<'a> {
     /// Counts a required action, and lists it as denied unless it is `allowed`.
     fn note(&mut self, step: &'a Step, type_name: &TypeName, action: &str, allowed: bool) {
         *self.counts.entry(action.to_owned()).or_default() += 1;
-        if !allowed && self.reported.insert((&step.label, type_name.clone(), action.to_owned())) {
-            self.subjects.push(Subject::of(step));
+        if allowed {
+            return;
+        }
+        self.subjects.push(Subject::of(step));
+        if self.reported.insert((&step.label, type_name.clone(), action.to_owned())) {
             self.denied.push(DeniedAction {
                 logical_id: step.label.to_string(),
                 resource_type: type_name.clone(),

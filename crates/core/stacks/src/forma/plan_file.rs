@@ -294,7 +294,7 @@ impl Formae {
                 ))?;
             }
             if let Some(origin) = &rest.origin {
-                self.stacks.check_shared_targets(p, origin, &public.plan).await?;
+                origin.check_shared(self.stacks.shared_targets(p, origin, &public.plan).await?)?;
             }
             let mut rows = Vec::new();
             for stack in &rest.stacks {
@@ -387,8 +387,8 @@ impl Formae {
             let secret = serde_json::from_slice(opened.expose()).map_err(|_| edited())?;
             secrets.insert(slot.clone(), Secret::new(secret));
         }
-        let saved = serde_json::from_slice(rest.expose()).and_then(|saved| Saved::decode(&saved));
-        let Saved { inputs, own: rest } = saved.map_err(|_| of_another_version())?;
+        let saved = read_stored(&String::from_utf8_lossy(rest.expose())).map_err(|_| of_another_version())?;
+        let Saved { inputs, own: rest } = Saved::decode(&saved).map_err(|_| of_another_version())?;
         let public: PublicPart = serde_json::from_value(document).map_err(|_| of_another_version())?;
         if public.plan.format != PLAN_FORMAT {
             return Err(of_another_version());

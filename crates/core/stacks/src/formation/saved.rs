@@ -15,7 +15,7 @@ use formwork_control_core::request::environment::EnvironmentName;
 use formwork_control_core::request::input::check_name;
 use formwork_core_model::{
     Diagnostic, Digest, ErrorCode, Failure, Json, OperationId, OperationKind, Plan, PlanHash, Row, Sealed,
-    Secret, SecretSlots, SlotId, StackId, StackKey, Timestamp, WireCode, digest_of,
+    Secret, SecretSlots, SlotId, StackId, StackKey, Timestamp, WireCode, digest_of, read_stored,
 };
 use formwork_deploy::approval::first_difference;
 use formwork_deploy::assess::assessment::Intent;
@@ -477,7 +477,7 @@ impl Formations {
             )
         };
         let opened = self.key.open(&aad(hash, slot), sealed).map_err(|_| refused())?;
-        serde_json::from_slice(opened.expose()).map(Secret::new).map_err(|_| refused())
+        read_stored(&String::from_utf8_lossy(opened.expose())).map(Secret::new).map_err(|_| refused())
     }
 }
 

@@ -4,11 +4,11 @@ mod process_state;
 
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, Intent, RefusalKind};
-use crate::assess::overwrite::{Overwrite, ResourceKey};
+use crate::assess::overwrite::{Overwrite, ResourceKey, key_of};
 use crate::describe::drift::DriftFound;
 use crate::start::outdated;
 use formwork_control_core::error::ControlError;
-use formwork_core_model::{Diagnostic, DiagnosticCode, Path, is_target_stack};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Subject, is_target_stack};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The drift that a request may overwrite without a plain `--force`.
@@ -41,6 +41,10 @@ pub(super) async fn check(
                 check_no_concurrent_operation(context).await?;
             }
             let mut error = context.front_end.drift_error(context, &unforced);
+            let drifted: BTreeSet<&ResourceKey> =
+                unforced.iter().map(|overwrite| &overwrite.resource).collect();
+            let steps = context.plan.steps.iter().filter(|step| drifted.contains(&key_of(step)));
+            error.subjects = steps.map(Subject::of).collect();
             for cause in &causes {
                 error.message = format!("{} {}.", error.message, cause.message);
             }

@@ -54,14 +54,21 @@ impl FrontEndChecks for CommandChecks<'_> {
         let origin = Origin::of(context.options);
         let stacks = &self.planner.stacks;
         let reached = stacks.stacks_labelled(&plan.project, &self.reached_stacks(context)).await?;
-        let mut warnings = origin.check_reached(&NamedStack::docs(&reached))?;
-        // A patch already has these warnings for the stacks that it names.
-        warnings.retain(|warning| self.warnings.iter().all(|earlier| earlier.message != warning.message));
-        // A generated value may reach another project's stack without a flag, but not another environment's.
         let changed = stacks.stacks_labelled(&plan.project, &changed_stacks(plan)).await?;
-        origin.check(Mode::Patch, &NamedStack::docs(&changed), None)?;
-        warnings.extend(stacks.check_shared_targets(context.clearance, &origin, plan).await?);
-        assessment.warn(warnings);
+        let of_stacks = origin.check_reached(&NamedStack::docs(&reached)).and_then(|mut warnings| {
+            // A patch already has these warnings for the stacks that it names.
+            warnings.retain(|warning| self.warnings.iter().all(|earlier| earlier.message != warning.message));
+            // A generated value may reach another project's stack without a flag, but not another environment's.
+            origin.check(Mode::Patch, &NamedStack::docs(&changed), None)?;
+            Ok(warnings)
+        });
+        let shared = stacks.shared_targets(context.clearance, &origin, plan).await?;
+        for result in [of_stacks, origin.check_shared(shared)] {
+            match result {
+                Ok(warnings) => assessment.warn(warnings),
+                Err(error) => assessment.refuse(RefusalKind::Invalid, error),
+            }
+        }
         Ok(())
     }
 

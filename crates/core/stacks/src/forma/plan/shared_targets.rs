@@ -14,11 +14,8 @@ use formwork_core_model::{
 use formwork_deploy::effects::Clearance;
 
 impl FormaStacks {
-    /// Warnings for the targets that a plan changes with `--take-over`, although another environment has resources there.
-    ///
-    /// # Errors
-    /// `VALIDATION_FAILED` for such a target without that flag.
-    pub(in crate::forma) async fn check_shared_targets(
+    /// A finding for each target that a plan changes although another environment has resources there.
+    pub(in crate::forma) async fn shared_targets(
         &self,
         p: &Clearance,
         origin: &Origin,
@@ -48,7 +45,20 @@ impl FormaStacks {
                 !is_used
             });
         }
-        if origin.may_take_over() || found.is_empty() {
+        Ok(found)
+    }
+}
+
+impl Origin {
+    /// Returns the findings about [shared targets](FormaStacks::shared_targets), which are warnings with `--take-over`.
+    ///
+    /// # Errors
+    /// `VALIDATION_FAILED` without that flag.
+    pub(in crate::forma) fn check_shared(
+        &self,
+        found: Vec<Diagnostic>,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        if self.may_take_over() || found.is_empty() {
             return Ok(found);
         }
         Err(ControlError::validation("Another environment uses the target. Nothing was changed.")

@@ -44,7 +44,7 @@ impl Survey {
             }
         }
         if !has_narrowed {
-            let reason = error.diagnostics.first().map_or_else(|| error.message.clone(), reason_of);
+            let reason = first_reason(error);
             let is_returned_target =
                 |change: &ChangedResource| change.is_target() && change.intended == RestoreAction::Return;
             if !self.leave(is_returned_target, &reason) && !self.withhold_deletes(&reason) {
@@ -167,8 +167,12 @@ fn reason_against(change: &ChangedResource, error: &ControlError) -> Option<Stri
     let mut diagnostics = error.diagnostics.iter();
     match diagnostics.find(|diagnostic| diagnostic.subject.as_deref().is_some_and(is_named)) {
         Some(diagnostic) => Some(reason_of(diagnostic)),
-        None => error.subjects.iter().any(is_named).then(|| error.message.clone()),
+        None => error.subjects.iter().any(is_named).then(|| first_reason(error)),
     }
+}
+
+fn first_reason(error: &ControlError) -> String {
+    error.diagnostics.first().map_or_else(|| error.message.clone(), reason_of)
 }
 
 /// The reason to report for a diagnostic. Anyone who may see the apply can read it, so it names no resource of another

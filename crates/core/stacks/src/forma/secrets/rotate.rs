@@ -19,6 +19,7 @@ use formwork_deploy::options::RequestOptions;
 use formwork_deploy::start::retry_if_outdated;
 use formwork_identity::Principal;
 use futures_util::future::BoxFuture;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// A request to rotate a generated secret.
@@ -167,7 +168,11 @@ impl Formae {
 impl Rotate {
     /// Rejects the plan of a rotation if it replaces a resource.
     pub(in crate::forma) fn refuse_replacements(&self, plan: &Plan, assessment: &mut Assessment) {
-        if let Some(step) = plan.steps.iter().find(|step| step.action == Action::Replace) {
+        // A replacement may have a second step, as its fallback.
+        let mut reported = BTreeSet::new();
+        for step in
+            plan.steps.iter().filter(|step| step.action == Action::Replace && reported.insert(&step.row))
+        {
             let message = format!(
                 "Cannot rotate `{}`: that would replace `{}`. Apply the forma that declares it, then try again.",
                 self.generator, step.label
