@@ -56,6 +56,7 @@ pub use opinion::{
     QuestionValue, SecretOutputs, data_id, is_null_output,
 };
 pub use partial_text::{PartialText, TextPart};
+pub use planning::previous::is_placeholder;
 pub use planning::{
     RowEdit, RowMove, add_edit, adopted_certainty, can_rename, conceal_like, name_hooks_again, plan_move,
     renames_object, request_replacement,

@@ -71,3 +71,30 @@ async fn a_new_resource_cannot_have_a_placeholder() {
     assert_rejected(&world, placeholder(), "value").await;
     assert!(world.provider.names().is_empty());
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_set_once_placeholder_needs_its_value_too() {
+    let world = with_whole_secret().await;
+    let mut once = placeholder();
+    once["$strategy"] = "SetOnce".into();
+    assert_rejected(&world, json!({ "pass": once }), "value.pass").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_placeholder_that_has_shifted_in_its_list_is_an_error() {
+    let world = World::with(Cloud::default(), with_value(json!([secret(&json!("first-token"))]))).await;
+    assert_rejected(&world, json!(["x", placeholder(), "y"]), "value[1]").await;
+
+    let world =
+        World::with(Cloud::default(), with_value(secret(&json!(["first-token", "second-token"])))).await;
+    assert_rejected(&world, json!([placeholder()]), "value[0]").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_value_that_was_never_stored_does_not_stop_other_changes() {
+    let mut declared = forma("a", 1);
+    declared["Resources"][0]["Properties"] = json!({ "name": "a0", "uses": "one" });
+    let world = World::with(Cloud::default(), declared).await;
+    world.apply(with_value(placeholder())).await.unwrap();
+    assert_eq!(world.cloud().objects[&NativeId::from("a0")]["uses"], "nothing");
+}

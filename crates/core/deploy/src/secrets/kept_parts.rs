@@ -7,6 +7,7 @@ use crate::assess::prepared::open_row_slot;
 use crate::stages::Assessor;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{Desired, Expr, ExprLeaf, Json, Path, Row, Secret, StoredLeaf, Tree};
+use formwork_planner::is_placeholder;
 use std::convert::Infallible;
 
 /// Whether a declaration has a placeholder inside one of its properties.
@@ -22,16 +23,17 @@ pub fn has_kept_parts(desired: &Desired) -> bool {
 
 impl Assessor {
     /// Gives each such placeholder its part of the stored secret. The planner rejects those that have none. `matched` has
-    /// the index in `rows` for each declaration.
+    /// the index in `rows` for each declaration. Returns the rows whose secrets it has used.
     ///
     /// # Errors
     /// `SECRET_NOT_DECRYPTABLE`; the store fails.
-    pub async fn fill_kept_parts(
+    pub async fn fill_kept_parts<'r>(
         &self,
         desired: &mut Desired,
-        rows: &[Row],
+        rows: &'r [Row],
         matched: Vec<Option<usize>>,
-    ) -> Result<(), ControlError> {
+    ) -> Result<Vec<&'r Row>, ControlError> {
+        let mut sources = Vec::new();
         let resources = desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources);
         for (resource, row) in resources.zip(matched) {
             // A target's placeholders stay, since the checks of who may redirect its credentials look for them.
@@ -48,10 +50,14 @@ impl Assessor {
                     wanted.push((path.clone(), slot.clone()));
                 }
             });
+            if wanted.is_empty() {
+                continue;
+            }
+            sources.push(row);
+            let slots = self.reader.row_slots(&row.id).await?;
             for (at, slot) in wanted {
-                let slots = self.reader.row_slots(&row.id).await?;
-                let Some((_, sealed)) = slots.into_iter().find(|(name, _)| *name == slot) else { continue };
-                let whole = open_row_slot(&self.key, &row.id, &slot, &sealed)?;
+                let Some((_, sealed)) = slots.iter().find(|(name, _)| *name == slot) else { continue };
+                let whole = open_row_slot(&self.key, &row.id, &slot, sealed)?;
                 resource.properties =
                     rewritten(&resource.properties, &Path::root(), &mut |path, declared| {
                         (*path == at).then(|| filled(declared, whole.expose()))
@@ -60,14 +66,7 @@ impl Assessor {
                 resource.set_lifecycle(resource.metadata.lifecycle().clone(), None);
             }
         }
-        Ok(())
-    }
-}
-
-fn is_placeholder(leaf: &ExprLeaf) -> bool {
-    match leaf {
-        ExprLeaf::Once(inner) => matches!(**inner, Expr::Leaf(ExprLeaf::KeepPrevious)),
-        leaf => matches!(leaf, ExprLeaf::KeepPrevious),
+        Ok(sources)
     }
 }
 
@@ -84,6 +83,8 @@ fn filled(declared: &Expr, whole: &Json) -> Expr {
     let secret = |value: Json| Expr::Leaf(ExprLeaf::Secret(Secret::new(value)));
     let filled = rewritten(declared, &Path::root(), &mut |path, value| match value {
         Expr::Leaf(leaf) if is_placeholder(leaf) => path.get(whole).cloned().map(secret),
+        // Elements are paired by position. The plan of a secret would not show that one gets another's value.
+        Expr::Array(items) if path.index(items.len()).get(whole).is_some() => Some(value.clone()),
         _ => None,
     });
     let known = filled.try_map::<Infallible, ()>(&mut |_, leaf| match leaf {

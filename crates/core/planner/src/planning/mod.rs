@@ -37,7 +37,7 @@ mod make;
 mod marking;
 mod matching;
 mod move_step;
-mod previous;
+pub(crate) mod previous;
 mod removal;
 mod renamed;
 mod replace;

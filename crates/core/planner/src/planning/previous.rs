@@ -9,7 +9,7 @@ use super::resolve::subtree;
 use crate::change::{DeclaredProperties, hint, is_private};
 use formwork_core_model::{
     Action, Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Matching, Ownership, Patch, PatchOp, Path,
-    ResourceDesired, Schema, Segment, Step, Stored, Tree,
+    Planned, ResourceDesired, Schema, Segment, Step, Stored, Subject, Tree,
 };
 
 impl<'a> PlanDraft<'_, 'a> {
@@ -43,23 +43,31 @@ impl PlanDraft<'_, '_> {
             return;
         }
         let step = &self.steps[outcome.step.index()];
-        let previous =
-            node.row.and_then(|row| world.request.rows[row].current.as_ref()).map(|object| &object.sent);
+        let object = node.row.and_then(|row| world.request.rows[row].current.as_ref());
+        let previous = object.filter(|object| object.type_name == step.type_name).map(|object| &object.sent);
+        let declared = &node.resource.properties;
         // A template drops a field that was never stored, as its specification says.
         let is_template = world.stack(node.stack).matching == Matching::Label;
-        node.resource.properties.for_each_leaf(&mut |path, leaf| {
-            if !matches!(leaf, ExprLeaf::KeepPrevious)
-                || previous.is_some_and(|sent| subtree(sent, path.segments()).is_some())
-                // An import or an ignored path has supplied it.
-                || step.after.as_ref().is_some_and(|after| after.at(path).is_some() || is_inside_leaf(after, path))
+        declared.for_each_leaf(&mut |path, leaf| {
+            if !is_placeholder(leaf) || previous.is_some_and(|sent| subtree(sent, path.segments()).is_some())
             {
+                return;
+            }
+            // A rollback or a restore reports by itself the secrets that it cannot bring back.
+            let is_rebuilt = Subject::at(&node.resource.path).is_some();
+            let is_supplied = match &step.after {
+                Some(after) => supplies(after, declared, path),
+                None => node.ignored.is_some(),
+            };
+            if is_rebuilt || is_supplied {
                 return;
             }
             let is_hidden = previous.is_some_and(|sent| is_inside_leaf(sent, path));
             let full = node.resource.properties_path.join(path);
             let is_reported = self.found.errors().any(|error| error.path == full);
-            if !is_reported && (is_hidden || !is_template && needs_value(step, schema, path)) {
-                let text = format!("`{}.{path}` keeps its stored value, but none was found", node.resource.label);
+            if !is_reported && (is_hidden || !is_template && needs_value(step, schema, previous, path)) {
+                let text =
+                    format!("`{}.{path}` keeps its stored value, but none was found", node.resource.label);
                 let place = world.request.desired.source_map.place(&full);
                 let error = Diagnostic::error(DiagnosticCode::SecretUnavailable, full, text);
                 self.found.push(error.at(place).hint("supply the value, or remove the placeholder"));
@@ -127,21 +135,59 @@ fn is_inside_leaf<L: Clone>(value: &Tree<L>, path: &Path) -> bool {
     is_inside
 }
 
+/// Whether a leaf stands for the stored value.
+pub fn is_placeholder(leaf: &ExprLeaf) -> bool {
+    match leaf {
+        ExprLeaf::Once(inner) => matches!(&**inner, Expr::Leaf(inner) if is_placeholder(inner)),
+        leaf => matches!(leaf, ExprLeaf::KeepPrevious),
+    }
+}
+
+/// Whether an import or an ignored path has given a planned value to the placeholder at `path`.
+fn supplies(after: &Planned, declared: &Expr, path: &Path) -> bool {
+    if is_inside_leaf(after, &parent_of(path)) {
+        return true;
+    }
+    match declared.at(&parent_of(path)) {
+        // The next element takes the place of a dropped one, so it is the last that is missing.
+        Some(Expr::Array(items)) => after.at(&parent_of(path).index(items.len() - 1)).is_some(),
+        _ => after.at(path).is_some(),
+    }
+}
+
+fn parent_of(path: &Path) -> Path {
+    path.segments().split_last().map(|(_, parent)| parent.iter().cloned().collect()).unwrap_or_default()
+}
+
 /// Whether a step needs the value at a path. An imported object may have a write-only value that was never stored, and
 /// that stays for as long as no step sends the value around it.
-fn needs_value(step: &Step, schema: &Schema, path: &Path) -> bool {
-    let around: Path = match path.segments() {
-        [Segment::Key(name), _, ..] if hint(schema, name).opaque => return true,
-        [parent @ .., _] if !parent.is_empty() => parent.iter().cloned().collect(),
-        _ => path.clone(),
-    };
-    match (&step.action, &step.patch) {
-        (Action::Create, _) => true,
-        (_, Patch::Final(patch)) => {
-            patch.iter().any(|change| around.contains(&change.path) || change.path.contains(&around))
+fn needs_value(step: &Step, schema: &Schema, previous: Option<&Stored>, path: &Path) -> bool {
+    let around = match path.segments() {
+        [Segment::Key(name), _, ..] if hint(schema, name).opaque && !hint(schema, name).write_only => {
+            return true;
         }
-        (_, Patch::AtRuntime | Patch::None) => false,
+        [_] => path.clone(),
+        _ => parent_of(path),
+    };
+    let after = match (&step.action, &step.after) {
+        (Action::Create | Action::Replace, _) => return true,
+        (Action::Update, Some(after)) => after,
+        _ => return false,
+    };
+    // The placeholder may have been moved away from that secret.
+    let mut drops_secret = false;
+    if let Some(previous) = previous {
+        previous.for_each_leaf(&mut |at, leaf| {
+            drops_secret |= leaf.digest().is_some() && after.at(at).is_none() && !is_inside_leaf(after, at);
+        });
     }
+    let changes_around = if let Patch::Final(patch) = &step.patch {
+        patch.iter().any(|change| around.contains(&change.path) || change.path.contains(&around))
+    } else {
+        let before = previous.and_then(|sent| sent.at(&around)).map(|sent| sent.comparable());
+        after.at(&around).and_then(|planned| planned.comparable()) != before
+    };
+    drops_secret || changes_around
 }
 
 /// The paths that keep a previous value although there is none, and that a new object needs because they are

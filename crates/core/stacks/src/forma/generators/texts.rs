@@ -19,6 +19,7 @@ use formwork_deploy::assess::overwrite::ResourceKey;
 use formwork_deploy::secrets::kept_secrecy::rewritten;
 use formwork_forma_model::extract::from_stored;
 use formwork_forma_model::wire;
+use formwork_planner::is_placeholder;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -166,7 +167,7 @@ impl FormaPlanner {
             let Some(row) = position.map(|position| &rows[position]) else { continue };
             let Some(object) = &row.current else { continue };
             let mut keeps = false;
-            resource.properties.for_each_leaf(&mut |_, leaf| keeps |= is_kept(leaf));
+            resource.properties.for_each_leaf(&mut |_, leaf| keeps |= is_placeholder(leaf));
             if !keeps || row.declared_metadata().texts_slot().is_none() {
                 continue;
             }
@@ -278,20 +279,11 @@ impl PlannedAddresses {
     }
 }
 
-/// Whether a leaf only stands for the value that was last sent.
-fn is_kept(leaf: &ExprLeaf) -> bool {
-    match leaf {
-        ExprLeaf::KeepPrevious => true,
-        ExprLeaf::Once(inner) => matches!(**inner, Expr::Leaf(ExprLeaf::KeepPrevious)),
-        _ => false,
-    }
-}
-
 /// Rewrites `value`, which is at the path `at`, replacing each placeholder for a kept secret with its stored
 /// text.
 fn restored(value: &Expr, at: &Path, texts: &[(StoredText, Expr)], sent: &Stored) -> Expr {
     rewritten(value, at, &mut |path, part| {
-        if !matches!(part, Expr::Leaf(leaf) if is_kept(leaf)) {
+        if !matches!(part, Expr::Leaf(leaf) if is_placeholder(leaf)) {
             return None;
         }
         let kept = sent.at(path)?;

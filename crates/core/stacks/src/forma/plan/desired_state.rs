@@ -44,7 +44,9 @@ impl FormaPlanner {
             }
             if has_kept_parts(&input.desired) {
                 let matched = matched_rows(&input.request(self));
-                self.pipeline.assessor.fill_kept_parts(&mut input.desired, &input.rows, matched).await?;
+                let used =
+                    self.pipeline.assessor.fill_kept_parts(&mut input.desired, &input.rows, matched).await?;
+                input.sources.add(used);
             }
             let mut output = self.first_plan(p, &mut input, &command).await?;
             if choices.dependents != Dependents::Stay {

@@ -11,6 +11,7 @@ use formwork_core_model::{
 use formwork_deploy::assess::prepared::PreparedPlan;
 use formwork_deploy::effects::Clearance;
 use formwork_deploy::secrets::kept_secrecy::{own_digest, rewritten};
+use formwork_planner::is_placeholder;
 use std::collections::{BTreeMap, HashMap};
 
 /// The secrets that an apply is about to replace.
@@ -115,19 +116,11 @@ pub(super) fn own_secrets(declared: &Expr, sent: &Stored) -> Vec<(Path, Digest)>
 pub(super) fn kept_paths(declared: &Expr) -> Vec<Path> {
     let mut paths = Vec::new();
     declared.for_each_leaf(&mut |path, leaf| {
-        if keeps_present(leaf) {
+        if is_placeholder(leaf) {
             paths.push(path.clone());
         }
     });
     paths
-}
-
-fn keeps_present(leaf: &ExprLeaf) -> bool {
-    match leaf {
-        ExprLeaf::KeepPrevious => true,
-        ExprLeaf::Once(inner) => matches!(&**inner, Expr::Leaf(leaf) if keeps_present(leaf)),
-        _ => false,
-    }
 }
 
 /// Whether the properties that a step sends have the secret with this digest at this path.
