@@ -147,9 +147,8 @@ fn install_hint(error: &InstallError) -> Option<String> {
         }
         InstallError::Download(_) => "without access to the server, pass `--mirror DIR` or `--path BINARY`",
         InstallError::Unsigned { .. } => {
-            "OpenTofu's registry, the default, lacks the keys of many providers that are signed in Terraform's. If its terms \
-             allow your use, write `registry.terraform.io/NAMESPACE/NAME`. To verify only the checksum, pass \
-             `--allow-unsigned`"
+            "to install it with only its checksum verified, pass `--allow-unsigned`. The default registry, OpenTofu's, \
+             lacks the keys of many providers that are signed in `registry.terraform.io`"
         }
         InstallError::Curve { .. } => {
             "to install it with only its checksum verified, pass `--allow-unsigned`"

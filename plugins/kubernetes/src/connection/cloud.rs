@@ -40,9 +40,14 @@ pub(super) fn exec(kind: &str, auth: &Json, server: &str) -> Result<Json, Failur
     for (name, value) in options {
         let Some(value) = value else { continue };
         // These programs read a value such as `file://…` from that file.
-        if value.contains("://") || value.contains(char::is_control) {
+        if value.contains("://") {
+            return Err(unusable(format!("the target's {name} may not be a URL")));
+        }
+        // The others become parts of host names and paths.
+        let is_identity = matches!(name, "profile" | "role-arn");
+        if !is_identity && !value.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte)) {
             return Err(unusable(format!(
-                "the target's {name} may not be a URL, or have control characters"
+                "the target's {name} may have only letters, digits, `.`, `_` and `-`"
             )));
         }
         words.push(format!("--{name}={value}"));
@@ -111,5 +116,6 @@ mod tests {
     fn a_name_must_be_there_and_be_plain() {
         assert_eq!(line("EKS", &json!({})), "the target has no `Auth.ClusterName`");
         assert!(line("EKS", &json!({"ClusterName": "file://name.txt"})).contains("may not be a URL"));
+        assert!(line("EKS", &json!({"ClusterName": "a/b"})).contains("may have only letters"));
     }
 }
