@@ -6,7 +6,7 @@ use crate::{
 };
 
 /// The property with the namespace of the types that may use the target.
-pub const NAMESPACE: &str = "namespace";
+pub const PLUGIN_NAMESPACE: &str = "namespace";
 /// The property with the settings that its plugin gets.
 pub const CONFIG: &str = "config";
 /// The property that can switch discovery off.
@@ -36,7 +36,7 @@ impl<'a, L: Clone> TargetView<'a, L> {
 
     /// Its namespace, unless that is secret or not known yet.
     pub fn namespace(&self) -> Option<&'a str> {
-        self.plain(NAMESPACE)?.as_str()
+        self.plain(PLUGIN_NAMESPACE)?.as_str()
     }
 
     /// The settings that its plugin gets.

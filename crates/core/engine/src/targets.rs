@@ -11,7 +11,7 @@ use crate::secrets::renew::Renewed;
 use crate::slots::open_row_slots;
 use crate::versions::VersionChoice;
 use formwork_core_model::group::{EDIT, PARCEL, REQUESTED, may_borrow_target};
-use formwork_core_model::target::{CONFIG, NAMESPACE};
+use formwork_core_model::target::{CONFIG, PLUGIN_NAMESPACE};
 use formwork_core_model::{
     Failure, Json, Path, Ref, Row, RowId, Secret, SecretSlots, SlotId, StackId, StepHooks, Stored,
     StoredLeaf, TargetName, TargetRev, WireCode, is_target_stack,
@@ -163,7 +163,7 @@ impl Config {
     /// The configuration among a target's properties.
     pub(crate) fn new(mut properties: Json, secrets: SecretSlots) -> Self {
         Self {
-            namespace: properties[NAMESPACE].as_str().unwrap_or_default().into(),
+            namespace: properties[PLUGIN_NAMESPACE].as_str().unwrap_or_default().into(),
             value: Secret::new(properties.get_mut(CONFIG).map(Json::take).unwrap_or_default()),
             redactor: Arc::new(OperationRedactor::new(&secrets)),
             secrets,

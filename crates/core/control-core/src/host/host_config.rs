@@ -2,7 +2,7 @@
 //!
 //! The checks of a target's access to the server's machine use it to compare a new configuration with the stored one.
 
-use formwork_core_model::target::{CONFIG, NAMESPACE};
+use formwork_core_model::target::{CONFIG, PLUGIN_NAMESPACE};
 use formwork_core_model::{
     Digest, InstanceKey, Json, Planned, PlannedLeaf, Segment, Stored, StoredLeaf, Tree, digest_of, same,
 };
@@ -84,7 +84,7 @@ impl Config {
     /// Whether the configuration is the one that it was, apart from new values of its credentials; `None` if that
     /// depends on an unknown value.
     pub fn matches_but_for_credentials(&self, before: &Self, key: &InstanceKey) -> Option<bool> {
-        if !self.matches_at(&[NAMESPACE], before, key) {
+        if !self.matches_at(&[PLUGIN_NAMESPACE], before, key) {
             return Some(false);
         }
         matches(&self.at(&[CONFIG]), &before.at(&[CONFIG]), true, key)

@@ -11,7 +11,7 @@ pub mod host_config;
 
 use crate::host::host_access::HostAccess;
 use crate::host::host_config::{Config, Opaque, keys_of};
-use formwork_core_model::target::{CONFIG, NAMESPACE};
+use formwork_core_model::target::{CONFIG, PLUGIN_NAMESPACE};
 use formwork_core_model::{
     HostCase, HostSetting, HostSettingKind, HostUse, InstanceKey, Json, PluginHints, Tree, TypeName,
 };
@@ -229,7 +229,7 @@ impl HostAccess {
 impl TargetChange<'_> {
     /// The requested namespace, in upper case; `None` if it is not a plain string.
     fn namespace(&self) -> Option<String> {
-        self.after.text(&[NAMESPACE]).map(|namespace| namespace.to_ascii_uppercase())
+        self.after.text(&[PLUGIN_NAMESPACE]).map(|namespace| namespace.to_ascii_uppercase())
     }
 
     /// The namespaces of the providers that a target for modules configures. One that cannot be read counts as `*`.
@@ -266,7 +266,7 @@ impl TargetChange<'_> {
     /// Whether the stored target has the same namespace, and the same values of these settings.
     fn keeps(&self, settings: &[&String]) -> bool {
         self.before.as_ref().is_some_and(|before| {
-            self.after.matches_at(&[NAMESPACE], before, self.key)
+            self.after.matches_at(&[PLUGIN_NAMESPACE], before, self.key)
                 && settings.iter().all(|setting| self.after.matches_at(&keys_of(setting), before, self.key))
         })
     }

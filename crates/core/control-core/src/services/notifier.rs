@@ -5,6 +5,7 @@ use formwork_identity::{Authenticator, IdentityError, Principal};
 use formwork_platform::work::Event;
 use formwork_platform::work::notifications::{Subscription, subscriptions};
 use formwork_store_core::{ObjectWrite, Reader, StoreError};
+use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -32,23 +33,25 @@ impl Notifier {
 
     /// Finds the webhooks that subscribe to an event, with their subscribers' current permissions. The event's `data`
     /// is not read.
-    pub async fn audience<'a>(
+    pub fn audience<'a>(
         &'a self,
         event: Event<'a>,
         now: Timestamp,
-    ) -> Result<Audience<'a>, StoreError> {
-        let mut members = Vec::new();
-        for subscription in subscriptions(&*self.reader, &self.key, &event).await? {
-            let subscriber = &subscription.subscriber;
-            match self.authenticator.resume(subscriber, now).await {
-                Ok(principal) => members.push((subscription, principal)),
-                Err(IdentityError::Store(error)) => return Err(error),
-                Err(_) => {
-                    tracing::warn!(%subscriber, "a webhook gets no events about stacks: its subscriber is gone");
+    ) -> BoxFuture<'a, Result<Audience<'a>, StoreError>> {
+        Box::pin(async move {
+            let mut members = Vec::new();
+            for subscription in subscriptions(&*self.reader, &self.key, &event).await? {
+                let subscriber = &subscription.subscriber;
+                match self.authenticator.resume(subscriber, now).await {
+                    Ok(principal) => members.push((subscription, principal)),
+                    Err(IdentityError::Store(error)) => return Err(error),
+                    Err(_) => {
+                        tracing::warn!(%subscriber, "a webhook gets no events about stacks: its subscriber is gone");
+                    }
                 }
             }
-        }
-        Ok(Audience { notifier: self, event, now, members })
+            Ok(Audience { notifier: self, event, now, members })
+        })
     }
 }
 

@@ -5,7 +5,7 @@
 //! no provider. The engine passes a plugin the `config` of each object's target.
 
 use async_trait::async_trait;
-use formwork_core_model::target::{CONFIG, DISCOVERABLE, NAMESPACE, REAPING, TargetView, config_path};
+use formwork_core_model::target::{CONFIG, DISCOVERABLE, PLUGIN_NAMESPACE, REAPING, TargetView, config_path};
 use formwork_core_model::{
     CheckContext, Diagnostic, DiagnosticCode, Expr, ExprLeaf, ImmutableRule, Json, Kind, LookupRule, Part,
     Path, PropertySchema, REAPED, Ref, RetryRule, Schema, Secret, Segment, TARGET_TYPE, TypeCapabilities,
@@ -32,7 +32,7 @@ impl TargetRules {
         let discoverable = "Whether resources are discovered there; they are, if nothing is said.";
         let reaping = "When its resources are given up if it can't be reached.";
         let properties = [
-            (NAMESPACE, PropertySchema::new(Kind::String, namespace).required().create_only()),
+            (PLUGIN_NAMESPACE, PropertySchema::new(Kind::String, namespace).required().create_only()),
             (CONFIG, PropertySchema::new(Kind::Object, config).required()),
             (DISCOVERABLE, PropertySchema::new(Kind::Boolean, discoverable)),
             (REAPING, PropertySchema::new(Kind::Object, reaping)),
@@ -76,7 +76,7 @@ impl TypeRules for TargetRules {
         if let Some(text) = TargetView::of(properties).namespace()
             && !is_namespace(text)
         {
-            context.report(&Path::of([NAMESPACE]), |path| {
+            context.report(&Path::of([PLUGIN_NAMESPACE]), |path| {
                 let message = format!(
                     "`{text}` is not a valid namespace: use a capital letter, then letters and digits"
                 );
@@ -223,7 +223,7 @@ impl ResourcePlugin for TargetPlugin {
 
 /// The properties of a target that other resources may see and refer to.
 fn shown(properties: &Secret<Json>) -> Json {
-    let namespace = properties.expose().get(NAMESPACE).cloned().unwrap_or_default();
+    let namespace = properties.expose().get(PLUGIN_NAMESPACE).cloned().unwrap_or_default();
     serde_json::json!({ "namespace": namespace })
 }
 

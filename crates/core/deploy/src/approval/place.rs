@@ -5,7 +5,7 @@
 use crate::locate::roots::Root;
 use formwork_control_core::host::host_config::{Config, Opaque};
 use formwork_control_core::types::catalog::TypeCatalog;
-use formwork_core_model::target::{CONFIG, NAMESPACE};
+use formwork_core_model::target::{CONFIG, PLUGIN_NAMESPACE};
 use formwork_core_model::{Catalog as _, Digest, Json, PluginHints, Segment, Tree, as_text};
 use formwork_plugin::Scope;
 use serde::{Deserialize, Serialize};
@@ -47,7 +47,7 @@ pub(crate) struct Roots<'h> {
 impl Place {
     /// The place of a target with these properties. It has no scope yet.
     pub(crate) fn of(target: &Config, hints: &PluginHints) -> Self {
-        let mut place = Self::configured(target.text(&[NAMESPACE]), &target.at(&[CONFIG]));
+        let mut place = Self::configured(target.text(&[PLUGIN_NAMESPACE]), &target.at(&[CONFIG]));
         if !place.nests_targets(hints) {
             return place;
         }

@@ -17,7 +17,7 @@ use formwork_access::actions::{Access, object_of};
 use formwork_access::authorise;
 use formwork_access::stacks::stack_request;
 use formwork_control_core::error::ControlError;
-use formwork_core_model::target::{CONFIG, NAMESPACE};
+use formwork_core_model::target::{CONFIG, PLUGIN_NAMESPACE};
 use formwork_core_model::{
     Catalog as _, Certainty, DeletionPolicy, Desired, Expr, ExprLeaf, Label, Matching, NativeId, Object,
     Observation, ProjectId, ResourceDesired, Row, RowId, StackId, Stored, TARGET_TYPE, TargetName, TargetRev,
@@ -248,7 +248,7 @@ impl Importer {
         let mut is_known = true;
         target.properties.for_each_leaf(&mut |_, leaf| is_known &= matches!(leaf, ExprLeaf::Secret(_)));
         let changed = changed_keys(&target.properties, &object.sent, &self.key);
-        is_known && !changed.iter().any(|key| key == NAMESPACE || key == CONFIG)
+        is_known && !changed.iter().any(|key| key == PLUGIN_NAMESPACE || key == CONFIG)
     }
 }
 

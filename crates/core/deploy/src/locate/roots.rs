@@ -2,7 +2,7 @@
 //! same object has a different id under each.
 
 use formwork_control_core::host::host_config::{Config, keys_of};
-use formwork_core_model::target::NAMESPACE;
+use formwork_core_model::target::PLUGIN_NAMESPACE;
 use formwork_core_model::{PluginHints, Row, TypeName};
 use formwork_rules::Wildcards;
 use std::collections::BTreeSet;
@@ -40,7 +40,7 @@ impl<'h> Root<'h> {
     pub fn all_of(target: &Row, hints: &'h PluginHints) -> Vec<Self> {
         let Some(object) = &target.current else { return Vec::new() };
         let config = Config::stored(&object.sent);
-        let Some(namespace) = config.text(&[NAMESPACE]) else { return Vec::new() };
+        let Some(namespace) = config.text(&[PLUGIN_NAMESPACE]) else { return Vec::new() };
         let settings = hints.host_settings(&namespace).iter().filter(|setting| !setting.root_of.is_empty());
         let roots = settings
             .filter_map(|setting| Some(Self::new(&config.text(&keys_of(&setting.key))?, &setting.root_of)));

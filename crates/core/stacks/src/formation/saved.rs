@@ -314,15 +314,21 @@ impl Formations {
 
     /// The present template of a saved plan's formation, or null, and the plan's own. `inputs` is the result of
     /// [`Self::saved_inputs`].
-    pub async fn saved_templates(&self, p: &Principal, inputs: &Json) -> Result<[Json; 2], ControlError> {
-        let inputs = ApplyInputs::deserialize(inputs)
-            .map_err(|_| ControlError::new(WireCode::InternalError, "The saved plan cannot be read."))?;
-        let old = match &inputs.formation {
-            Some(id) => self.formation_records.get(p, id).await?.template(&self.key)?,
-            None => Json::Null,
-        };
-        let owner = inputs.formation.unwrap_or_else(|| StackId::from(PLACEHOLDER_ID));
-        Ok([old, open_template(&self.key, &owner, &inputs.template)?])
+    pub fn saved_templates<'a>(
+        &'a self,
+        p: &'a Principal,
+        inputs: &'a Json,
+    ) -> BoxFuture<'a, Result<[Json; 2], ControlError>> {
+        Box::pin(async move {
+            let inputs = ApplyInputs::deserialize(inputs)
+                .map_err(|_| ControlError::new(WireCode::InternalError, "The saved plan cannot be read."))?;
+            let old = match &inputs.formation {
+                Some(id) => self.formation_records.get(p, id).await?.template(&self.key)?,
+                None => Json::Null,
+            };
+            let owner = inputs.formation.unwrap_or_else(|| StackId::from(PLACEHOLDER_ID));
+            Ok([old, open_template(&self.key, &owner, &inputs.template)?])
+        })
     }
 
     /// Applies a saved plan, with the given result of [`Self::saved_inputs`] or else with the current one.

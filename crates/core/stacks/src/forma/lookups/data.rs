@@ -6,7 +6,7 @@ use crate::forma::FormaPlanner;
 use crate::forma::plan::FormaPlanInput;
 use crate::forma::stacks::outputs::references;
 use formwork_control_core::error::ControlError;
-use formwork_core_model::target::{CONFIG, NAMESPACE};
+use formwork_core_model::target::{CONFIG, PLUGIN_NAMESPACE};
 use formwork_core_model::{
     Catalog as _, Desired, Expr, ExprLeaf, Json, Mode, OnFailure, Path, ProjectId, Ref, RefTarget, Row,
     Stored, StoredLeaf, Visibility, is_target_stack, target_stack,
@@ -220,7 +220,7 @@ impl FormaPlanner {
                     };
                 });
                 let changed = changed_keys(&target.properties, sent, &self.key);
-                is_comparable && changed.iter().all(|key| key != CONFIG && key != NAMESPACE)
+                is_comparable && changed.iter().all(|key| key != CONFIG && key != PLUGIN_NAMESPACE)
             },
         )
     }
