@@ -108,7 +108,7 @@ fn bytes_of(form: ContentForm, value: &Json) -> Result<Secret<Vec<u8>>, String> 
 
 /// The record of one file.
 pub(super) struct Note {
-    form: ContentForm,
+    pub(super) form: ContentForm,
     /// The SHA-256 digests that a secret content may have. Null if they are not known.
     digests: Secret<Json>,
 }

@@ -128,8 +128,15 @@ impl LocalType for FileType {
 
     fn update(&self, context: &LocalContext, id: &str, properties: &Json) -> Result<Object, Fault> {
         let (_, found) = Self::find(context, id)?.ok_or_else(|| gone("file", id))?;
-        let DeclaredFile { path, content, attributes } = fields::read("a file", properties, declared)?;
+        let DeclaredFile { path, content, mut attributes } = fields::read("a file", properties, declared)?;
         check_not_moved(&path, id)?;
+        // A file that becomes secret must not keep the default of a public one.
+        if content.form == ContentForm::Secret
+            && found.status.mode == MODE
+            && FileNotes::new(&context.root).get(&path)?.is_none_or(|note| note.form != ContentForm::Secret)
+        {
+            attributes.mode.get_or_insert(SECRET_MODE);
+        }
         let attributes = Self::kept(found.status, attributes);
         let parent = context.root.parent_of(&path)?;
         FileNotes::new(&context.root).write_with_note(&path, &content, || {

@@ -266,3 +266,18 @@ async fn the_root_is_a_directory_that_can_be_brought_under_management() {
     assert_eq!(updated["mode"], "0711");
     refused(site.create(DIRECTORY, json!({ "path": "." })).await, Code::InvalidRequest);
 }
+
+#[tokio::test]
+async fn a_file_that_becomes_secret_loses_only_the_default_mode() {
+    let site = Site::new();
+    for (path, before, declared, expected) in
+        [("a", "0644", None, "0600"), ("b", "0640", None, "0640"), ("c", "0644", Some("0644"), "0644")]
+    {
+        let (id, _) = site.made(FILE, json!({ "path": path, "content": "", "mode": before })).await;
+        let mut secret = json!({ "path": path, "secretContent": "hush" });
+        if let Some(mode) = declared {
+            secret["mode"] = mode.into();
+        }
+        assert_eq!(succeeded(site.update(FILE, &id, secret).await).1["mode"], expected, "{path}");
+    }
+}
