@@ -1,7 +1,8 @@
 //! A placeholder for a stored secret resolves to that secret, or is an error.
 
 use crate::world::{Cloud, World, forma};
-use formwork_core_model::{DiagnosticCode, Json, NativeId};
+use formwork_control::{CreateFormation, ObservePolicy, PlanFormation, RequestOptions, TemplateInput};
+use formwork_core_model::{DiagnosticCode, Json, NativeId, OnFailure};
 use serde_json::json;
 
 fn secret(value: &Json) -> Json {
@@ -97,4 +98,44 @@ async fn a_value_that_was_never_stored_does_not_stop_other_changes() {
     let world = World::with(Cloud::default(), declared).await;
     world.apply(with_value(placeholder())).await.unwrap();
     assert_eq!(world.cloud().objects[&NativeId::from("a0")]["uses"], "nothing");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_plan_warns_of_an_edited_text_that_keeps_its_whole_value() {
+    let world = World::with(Cloud::default(), forma("a", 0)).await;
+    let formations = world.control.formations();
+    let template = |parameter: Json, text: &str| {
+        let notes =
+            json!({ "type": "memory", "properties": { "name": "notes", "description": { "sub": text } } });
+        TemplateInput::Json(json!({ "parameters": { "Word": parameter }, "resources": { "Notes": notes } }))
+    };
+    let creation = CreateFormation {
+        project_id: None,
+        name: "bot".to_owned(),
+        template: template(json!({ "type": "string", "default": "first" }), "old ${Word}"),
+        metadata: None,
+        parameters: None,
+        on_failure: OnFailure::Continue,
+        options: RequestOptions::default(),
+    };
+    let created = formations.create(&world.admin, creation).await.unwrap();
+    world.succeeds(&created.operation).await;
+    for (text, is_warned) in [("old ${Word}", false), ("new ${Word}", true)] {
+        let request = PlanFormation {
+            project_id: None,
+            formation_id: Some(created.formation.clone()),
+            template: Some(template(json!({ "type": "string", "use_previous_value": true }), text)),
+            revision: None,
+            parameters: None,
+            observe: ObservePolicy::Live,
+            on_failure: OnFailure::Continue,
+            options: RequestOptions::default(),
+        };
+        let warnings = formations.save_plan(&world.admin, request).await.unwrap().warnings;
+        assert_eq!(
+            warnings.iter().any(|warning| warning.message.contains("its whole value")),
+            is_warned,
+            "{text}"
+        );
+    }
 }

@@ -5,8 +5,8 @@ use super::dropped_properties::EarlierDeclarations;
 use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::target::is_target;
 use formwork_core_model::{
-    Action, Catalog as _, Condition, Desired, Diagnostic, DiagnosticCode, ExprLeaf, Path, Plan, Row, Segment,
-    TypeRules,
+    Action, Catalog as _, Condition, Desired, Diagnostic, DiagnosticCode, ExprLeaf, Json, Path, Plan, Row,
+    Segment, TypeRules,
 };
 use formwork_deploy::omitted::{cleared_value, has_value, ignores_all_of};
 use std::collections::BTreeSet;
@@ -95,6 +95,32 @@ pub(super) fn lost_secrets(
                 let place = desired.source_map.place(&path);
                 let warning = Diagnostic::warning(DiagnosticCode::SecretUnavailable, path, message);
                 warnings.push(warning.at(place).hint("pass its parameter"));
+            }
+        });
+    }
+    warnings
+}
+
+/// One warning for each `sub` that keeps its whole value for lack of a parameter, although its other parts may have changed.
+pub(super) fn kept_texts(desired: &Desired, template: &Json, earlier: &Json) -> Vec<Diagnostic> {
+    let mut warnings = Vec::new();
+    for resource in desired.stacks.iter().flat_map(|stack| &stack.resources) {
+        resource.properties.for_each_leaf(&mut |path, leaf| {
+            if !matches!(leaf, ExprLeaf::KeepPrevious) {
+                return;
+            }
+            let full = resource.properties_path.join(path);
+            let sub = full.key("sub");
+            let Some(text) = sub.get(template).and_then(Json::as_str) else { return };
+            let is_edited = sub.get(earlier).is_none_or(|earlier| earlier != text);
+            if is_edited || text.matches("${").count() > 1 {
+                let message = format!(
+                    "`{}.{path}` lacks a parameter, so it keeps its whole value, and no change to its other parts applies",
+                    resource.label
+                );
+                let place = desired.source_map.place(&full);
+                let warning = Diagnostic::warning(DiagnosticCode::MissingParameter, full, message);
+                warnings.push(warning.at(place).hint("pass all of its parameters"));
             }
         });
     }

@@ -461,6 +461,7 @@ impl Formations {
     fn kept_property_warnings(
         &self,
         input: &FormationPlanInput<'_>,
+        new_template: &Json,
         desired: &Desired,
         prepared: &PreparedPlan,
         moves: &MoveFacts,
@@ -484,6 +485,10 @@ impl Formations {
                 warnings.into_iter().map(|warning| Diagnostic { severity: Severity::Error, ..warning });
             let message = format!("Cannot return to revision {number}. Nothing was changed.");
             return Err(ControlError::validation(message).with_diagnostics(errors));
+        }
+        // A return to a revision has its own warnings of the secrets that it keeps.
+        if input.template_source.revision().is_none() {
+            warnings.extend(kept_properties::kept_texts(desired, new_template, &template));
         }
         warnings.extend(kept_properties::warnings(desired, &earlier, &prepared.plan, &self.catalog));
         Ok(warnings)
@@ -638,12 +643,9 @@ impl Formations {
             is_incomplete: incomplete,
             ..prepared
         };
-        kept.warnings.extend(self.kept_property_warnings(
-            plan_input,
-            &desired,
-            &prepared,
-            &relocations.facts,
-        )?);
+        let template = checked.template.raw();
+        let moves = &relocations.facts;
+        kept.warnings.extend(self.kept_property_warnings(plan_input, template, &desired, &prepared, moves)?);
         self.pipeline.observer.report_unread(&mut consultation, &mut prepared).await?;
         self.pipeline.consultant.keep_reads(p, prepared.hash, consultation);
         checked.warnings.extend(missing.into_iter().map(missing_parameter_warning));
