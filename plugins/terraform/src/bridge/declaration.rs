@@ -360,8 +360,10 @@ impl MemberChoice {
         for (at, member) in declared_members(block, &self.config(block, state)) {
             let is_implied =
                 at.len() == 1 && implied.iter().any(|values| values.get(&at[0]) == state.get(&at[0]));
+            // The provider may have generated a secret. The keys of a secret map are the author's, and a placeholder for
+            // one gets its value from this declaration.
             let is_doubtful = !member.is_computed
-                || member.is_secret
+                || member.is_secret && !member.is_collection
                 || is_implied
                 || self.0.get(&at) == Some(&MemberRule::Keep);
             if member.holds_objects {
@@ -411,6 +413,7 @@ struct MemberFacts {
     is_required: bool,
     is_computed: bool,
     is_secret: bool,
+    is_collection: bool,
     /// Whether it is a plain list or set of objects.
     holds_objects: bool,
 }
@@ -440,6 +443,7 @@ fn collect_members(block: &Block, object: &Value, at: &[String], found: &mut BTr
             is_required: attribute.map_or(block.blocks.get(name).is_some_and(|inner| inner.min_items > 0), |found| found.required),
             is_computed: attribute.is_some_and(|attribute| attribute.computed),
             is_secret: attribute.is_some_and(Attribute::is_secret),
+            is_collection: value.children().next().is_some(),
             holds_objects: attribute.is_some_and(|attribute| {
                 matches!(&attribute.kind, AttributeKind::Plain(Type::List(element) | Type::Set(element)) if matches!(**element, Type::Object(_)))
             }),
@@ -491,5 +495,24 @@ fn thinned(value: &Value) -> Value {
         Value::List(elements) => Value::List(elements.iter().map(thin).collect()),
         Value::Set(elements) => Value::set(elements.iter().map(thin).collect()),
         other => other.clone(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn a_computed_secret_is_dropped_unless_it_is_a_map() {
+        let secret = |of: Type| json!({ "kind": AttributeKind::Plain(of), "optional": true, "computed": true, "sensitive": true });
+        let attributes =
+            json!({ "data": secret(Type::Map(Type::String.into())), "token": secret(Type::String) });
+        let block: Block = serde_json::from_value(json!({ "attributes": attributes })).unwrap();
+        let text = || Value::String("hush".into());
+        let data = Value::Map([("password".to_owned(), text())].into());
+        let state = Value::Map([("data".to_owned(), data), ("token".to_owned(), text())].into());
+        let trims = MemberChoice::default().trims(&block, &state, &[]);
+        assert_eq!(trims.into_iter().map(|(at, _)| at).collect::<Vec<_>>(), [["token"]]);
     }
 }
