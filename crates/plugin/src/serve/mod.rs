@@ -33,6 +33,7 @@
 mod service;
 mod settings;
 mod stop;
+mod terminal;
 
 pub use settings::{SettingsError, settings};
 
@@ -180,6 +181,7 @@ fn serve_shared(
 ) -> BoxFuture<'static, Result<(), ServeError>> {
     Box::pin(async move {
         let Launch { socket, token } = Launch::from_environment()?;
+        terminal::detach();
         let (stop, orphaned) = stop::stop_signal(options.finish_within)?;
         let served = serve_until(stop, &socket, Service::new(Arc::clone(&plugin), about, token)).await;
         plugin.shut_down().await;
