@@ -21,6 +21,7 @@ mod error;
 mod event;
 mod forma;
 mod formation;
+mod generator;
 mod history;
 mod inventory;
 pub mod json;
@@ -82,6 +83,7 @@ pub use formation::{
     DeleteResult, Formation, FormationResource, FormationStatus, OperationAccepted, ResourceStatus,
 };
 pub use formwork_http::Proxies;
+pub use generator::{FormaGenerator, GeneratorUser};
 pub use history::{
     Blame, BlamedOperation, BlamedProperty, MAX_SOURCE_TEXT, Provenance, Rollback, Rotation, SOURCE_HEADER,
 };

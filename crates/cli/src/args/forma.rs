@@ -456,6 +456,8 @@ pub(crate) enum Inventory {
     Targets(InventoryList),
     /// List stack policies
     Policies(InventoryList),
+    /// List generators, with their rotations, users and obstacles
+    Generators(InventoryList),
 }
 
 #[derive(Debug, Args)]

@@ -1,6 +1,6 @@
 //! Deploys and deletes formations: starts the operation, follows it and prints the result.
 
-use super::formation::{path, take_over_query, warn_of_kept_secrets};
+use super::formation::{path, take_over_query};
 use super::request::{Body, json_flag, required_template, template};
 use super::template_values::formation_parameters;
 use crate::args::{
@@ -62,7 +62,7 @@ pub(crate) async fn update(session: &Session, arguments: &UpdateFormation) -> Re
         .with("revision", arguments.revision)
         .with("unknown_outcomes", outcomes(&arguments.decisions)?)
         .build();
-    warn_of_kept_secrets(session, arguments, &body).await;
+    super::update_warnings::print(session, arguments, source.as_ref(), &body).await;
     let query = [DO_NOT_WAIT, take_over_query(arguments.take_over)].concat();
     // An outdated plan is made again, unless the user has asked for one exact plan.
     let replans = if arguments.plan_hash.is_some() { NEVER } else { OUTDATED };

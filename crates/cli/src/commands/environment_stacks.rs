@@ -77,7 +77,8 @@ fn limit_of(command: &Static) -> EnvironmentLimit<'_> {
             Inventory::Resources(list)
             | Inventory::Stacks(list)
             | Inventory::Targets(list)
-            | Inventory::Policies(list),
+            | Inventory::Policies(list)
+            | Inventory::Generators(list),
         ) => list.of.stack.as_deref(),
         Static::History(history) => history.stack().or_else(|| history.resource.as_deref().and_then(address)),
         Static::Blame(blame) => blame.stack.as_deref().or_else(|| address(&blame.resource)),
@@ -180,13 +181,14 @@ mod tests {
     use std::ffi::OsString;
 
     /// The commands whose requests are limited, each with its arguments.
-    const LIMITED: [(&str, &str); 28] = [
+    const LIMITED: [(&str, &str); 29] = [
         ("state list", ""),
         ("state show", "a"),
         ("inventory resources", ""),
         ("inventory stacks", ""),
         ("inventory targets", ""),
         ("inventory policies", ""),
+        ("inventory generators", ""),
         ("history", ""),
         ("blame", "a"),
         ("output", ""),

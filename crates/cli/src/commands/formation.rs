@@ -3,16 +3,14 @@
 use super::basics::{borrowed, page_query, print_validation, show};
 use super::request::{Body, required_template, template};
 use super::template_values::formation_parameters;
-use crate::args::{
-    FormationEvents, FormationId, ListFormations, PlanFormation, UpdateFormation, ValidateFormation,
-};
+use crate::args::{FormationEvents, FormationId, ListFormations, PlanFormation, ValidateFormation};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{error, json, plan};
 use formwork_api::view::{Plan, decode};
 use formwork_api::{Client, HttpMethod};
-use formwork_core_model::{DiagnosticCode, Severity};
+use formwork_core_model::Severity;
 use serde_json::Value;
 
 /// Validates a template. An invalid one prints a normal result rather than an error, but sets the exit code.
@@ -67,26 +65,6 @@ pub(crate) async fn plan(session: &Session, arguments: &PlanFormation) -> Result
         return Ok(exit);
     }
     Ok(if arguments.detailed_exitcode && changed { Exit::Changes } else { Exit::Done })
-}
-
-/// For an update to an earlier revision, warns of the secrets and properties that keep their current values. The
-/// response to a deploy has no warnings, so this plans the update, without reads. The update itself reports any error.
-pub(super) async fn warn_of_kept_secrets(session: &Session, arguments: &UpdateFormation, update: &Value) {
-    let Some(revision) = arguments.revision else { return };
-    let body = Body::default()
-        .with("formation_id", Some(arguments.formation.get()))
-        .with("parameters", update.get("parameters").cloned())
-        .with("revision", Some(revision))
-        .with("observe", Some("off"))
-        .build();
-    let query = session.in_environment(take_over_query(arguments.take_over));
-    let answer = session.client().request(HttpMethod::Post, "/formations/plan", &query, Some(&body)).await;
-    let Ok(answer) = answer else { return };
-    let Ok(mut planned) = decode::<Plan>(&answer.body.unwrap_or_default()) else { return };
-    let of_kept =
-        [DiagnosticCode::SecretUnavailable, DiagnosticCode::MissingProperty].map(DiagnosticCode::as_str);
-    planned.warnings.retain(|warning| warning.code.as_deref().is_some_and(|code| of_kept.contains(&code)));
-    error::print_details(&planned.warnings, Severity::Warning, None);
 }
 
 /// The JSON Schema of templates.

@@ -57,6 +57,7 @@ mod stacks;
 mod template_values;
 mod types;
 mod unread;
+mod update_warnings;
 mod users;
 
 pub(crate) use environment::explain as explain_project;

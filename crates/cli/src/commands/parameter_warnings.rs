@@ -79,7 +79,7 @@ fn unset_variable(name: &str, variable: Option<&str>, declaration: Option<&Value
 }
 
 /// The template's parameter declarations; none if it does not parse, which the server reports.
-fn declared_parameters(template: &SourceText) -> Map<String, Value> {
+pub(super) fn declared_parameters(template: &SourceText) -> Map<String, Value> {
     let document = parse(&template.name, template.text.as_bytes(), &Limits::default()).ok();
     document.and_then(|document| document.value.get("parameters")?.as_object().cloned()).unwrap_or_default()
 }

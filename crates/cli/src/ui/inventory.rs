@@ -1,9 +1,9 @@
-//! Resources, stacks, targets and policies, as tables on stdout.
+//! Resources, stacks, targets, policies and generators, as tables on stdout.
 
 use super::{json, object_id, table, text};
 use crate::ui::style::Styles;
 use formwork_api::view::DriftedResource;
-use formwork_api::{DiscoverAnswer, FormaPolicy, FormaResource, FormaStack, FormaTarget};
+use formwork_api::{DiscoverAnswer, FormaGenerator, FormaPolicy, FormaResource, FormaStack, FormaTarget};
 use owo_colors::OwoColorize as _;
 use std::io;
 
@@ -52,6 +52,43 @@ pub(crate) fn print_policies(found: Vec<FormaPolicy>) -> io::Result<()> {
     };
     let columns = ["Label", "Type", "AttachedStacks", "Config"];
     json::print_text(&table::of(columns, found.into_iter().map(row), "no policies"))
+}
+
+/// Prints a table of generators, and below it the obstacles to their rotations.
+pub(crate) fn print_generators(found: Vec<FormaGenerator>) -> io::Result<()> {
+    let mut rows = Vec::new();
+    let mut notes = Vec::new();
+    for generator in found {
+        let address = format!("{}/{}", generator.stack, generator.label);
+        let mut users = Vec::new();
+        for user in &generator.users {
+            let name = format!("{}/{}", user.stack, user.label);
+            if user.has_older_value {
+                notes.push(format!("{address}: `{name}` still has an older value"));
+            }
+            users.push(name);
+        }
+        if generator.hidden_users > 0 {
+            users.push(format!("{} that you may not list", generator.hidden_users));
+        }
+        let obstacles = match generator.obstacles.as_deref() {
+            None => "not checked".to_owned(),
+            Some([]) => "none".to_owned(),
+            Some(obstacles) => {
+                notes.extend(obstacles.iter().map(|obstacle| format!("{address}: {obstacle}")));
+                "see below".to_owned()
+            }
+        };
+        let last = generator.last_rotation.map(|time| time.to_string()).unwrap_or_default();
+        let next = generator.next_rotation.map_or_else(|| "no schedule".to_owned(), |time| time.to_string());
+        rows.push([generator.stack, generator.label, last, next, obstacles, users.join(", ")]);
+    }
+    let columns = ["Stack", "Label", "LastRotation", "NextRotation", "Obstacles", "Users"];
+    json::print_text(&table::of(columns, rows, "no generators"))?;
+    if notes.is_empty() {
+        return Ok(());
+    }
+    json::print_text(&format!("\n{}\n", text::lines(&notes.join("\n"))))
 }
 
 /// Prints the discovered resources, and warns of the types that could not be listed.

@@ -80,7 +80,8 @@ fn output(command: &Command) -> Option<&FormaOutput> {
             Inventory::Resources(arguments)
             | Inventory::Stacks(arguments)
             | Inventory::Targets(arguments)
-            | Inventory::Policies(arguments),
+            | Inventory::Policies(arguments)
+            | Inventory::Generators(arguments),
         ) => Some(&arguments.of.output),
         _ => None,
     }

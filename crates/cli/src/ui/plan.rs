@@ -34,7 +34,8 @@ const INDENT: usize = 6;
 const UNKNOWN_NAMES_WIDTH: usize = 60;
 
 /// The keys of the metadata of a forma's resource, and the properties that set them.
-const ANNOTATIONS: [(&str, &str); 2] = [("Group", "group"), ("ReplaceOrder", "replaceOrder")];
+const ANNOTATIONS: [(&str, &str); 3] =
+    [("Group", "group"), ("ReplaceOrder", "replaceOrder"), ("HoldsOnlySecret", "holdsOnlySecret")];
 
 /// The action of a change in a module that runs one of its provider's actions.
 pub(super) const INVOKE: &str = "invoke";

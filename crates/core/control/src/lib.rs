@@ -83,8 +83,8 @@ pub use formwork_stacks::forma::state::last_sync::Divergence;
 pub use formwork_stacks::forma::state::state_move::MoveResource;
 pub use formwork_stacks::forma::state::{ForgetResources, StateEntry};
 pub use formwork_stacks::forma::{
-    AppliedForma, ApplyForma, ApplyPlanFile, DestroyForma, DestroySelector, Formae, PlannedForma, RollBack,
-    Rotate, State,
+    AppliedForma, ApplyForma, ApplyPlanFile, DestroyForma, DestroySelector, Formae, GeneratorUser,
+    ListedGenerator, PlannedForma, RollBack, Rotate, State,
 };
 pub use formwork_stacks::formation::{
     CreateFormation, Deploy, DiscoveryScope, FormationStatus, FormationView, FormationViews, Formations,

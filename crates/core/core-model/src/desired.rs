@@ -117,6 +117,9 @@ pub struct PlanOverrides {
     pub rewrites: bool,
     /// For a generator, why it draws a new value. It continues a sentence that begins with the label.
     pub draw_reason: Option<Arc<str>>,
+    /// For a generator that draws, values like its new ones, by the names of its outputs. Providers plan with them, and no
+    /// object gets them.
+    pub stand_in: Option<crate::Secret<crate::Json>>,
 }
 
 impl PlanOverrides {

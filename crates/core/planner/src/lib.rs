@@ -38,6 +38,7 @@ mod planning;
 mod provider_value;
 mod request;
 mod secrecy;
+mod stand_in_opinion;
 
 pub use change::{
     ChangeDecision, Comparison, Derivation, DerivationOperand, IgnoredChanges, Reread, UndeclaredChanges,

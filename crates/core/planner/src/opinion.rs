@@ -44,6 +44,9 @@ pub struct Question {
     pub target: Arc<QuestionTarget>,
     /// The properties that would be sent.
     pub properties: QuestionValue,
+    /// The same with stand-ins for the values that generators are yet to draw, if it has any. Its answer is
+    /// [added](Opinion::add_stand_in) to the other.
+    pub stand_in: Option<Box<QuestionValue>>,
     /// Its object with the properties that were last read; `None` for a create.
     pub object: Option<(NativeId, Stored)>,
     /// Whether the plan first changes something that the resource depends on. For a group, references do not count.
@@ -112,7 +115,7 @@ pub struct Lender {
     pub planned: Option<Secret<Json>>,
 }
 
-/// A provider's answer to a [`Question`]. Only its `reads` and `secret_outputs` may have secrets.
+/// A provider's answer to a [`Question`]. Only its `reads` and its outputs may have secrets.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Opinion {
     /// The values that would change.
@@ -133,6 +136,10 @@ pub struct Opinion {
     pub reads: Option<GroupReads>,
     /// The secret outputs of a group that change to values which are known already.
     pub secret_outputs: Option<SecretOutputs>,
+    /// Whether the object is replaced with stand-ins for the generated values, and so will be with the real ones.
+    pub replaces_for_stand_in: bool,
+    /// The secret outputs of a group that change with those stand-ins.
+    pub stand_in_outputs: Option<SecretOutputs>,
 }
 
 /// An object with a member for each such output, which has its new `value`, and the `mark` that the group will report for it.

@@ -24,6 +24,9 @@ pub struct Annotations {
     /// The replacement order, if the declaration sets one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replace_order: Option<ReplaceOrder>,
+    /// The objects that a rotation may replace, if the declaration says so.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub holds_only_secret: Option<crate::SecretHolders>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) values: Vec<(Vec<Step>, Form)>,
 }
@@ -53,7 +56,7 @@ impl Annotations {
     }
 
     /// Parses the annotations in some metadata; empty ones if there are none, or they have another shape.
-    fn of(metadata: &Metadata) -> Self {
+    pub fn of(metadata: &Metadata) -> Self {
         metadata.annotations().and_then(|annotations| Self::deserialize(annotations).ok()).unwrap_or_default()
     }
 
@@ -86,7 +89,9 @@ impl Annotations {
         let group = own.group.or(self.group);
         let replace_order = own.replace_order.or(self.replace_order);
         patch.handling.order = replace_order;
-        patch.metadata = Self { group, replace_order, values: self.values }.into_metadata();
+        let holds_only_secret = own.holds_only_secret.or(self.holds_only_secret);
+        patch.metadata =
+            Self { group, replace_order, holds_only_secret, values: self.values }.into_metadata();
     }
 
     /// Removes the text of each string with references that a declaration, rebuilt from a row, has made secret since.

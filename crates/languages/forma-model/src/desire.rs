@@ -133,8 +133,12 @@ fn target_desired(target: &Target, catalog: &dyn Catalog) -> ResourceDesired {
 fn resource_desired(resource: &Resource, catalog: &dyn Catalog) -> ResourceDesired {
     let (properties, annotations) =
         with_secrets_marked(resource.properties.clone(), &resource.type_name, catalog);
-    let annotations =
-        Annotations { group: resource.group.clone(), replace_order: resource.replace_order, ..annotations };
+    let annotations = Annotations {
+        group: resource.group.clone(),
+        replace_order: resource.replace_order,
+        holds_only_secret: resource.holds_only_secret.clone(),
+        ..annotations
+    };
     let mut desired = ResourceDesired {
         label: resource.label.clone(),
         alias: resource.alias.clone(),

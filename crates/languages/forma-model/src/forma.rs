@@ -327,6 +327,8 @@ pub struct Resource {
     pub alias: Option<Label>,
     /// Its replacement order. `None` uses the default of its type.
     pub replace_order: Option<ReplaceOrder>,
+    /// The objects that a rotation may replace, if the declaration says so.
+    pub holds_only_secret: Option<crate::SecretHolders>,
     /// Its own `protect` and `retain`.
     pub safeguards: Safeguards,
     /// The existing object that it imports.

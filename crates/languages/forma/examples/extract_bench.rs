@@ -94,6 +94,7 @@ fn resource(number: usize) -> FoundResource {
         group: None,
         alias: None,
         replace_order: None,
+        holds_only_secret: None,
         lifecycle: formwork_core_model::Lifecycle::default(),
         deletion_policy: formwork_core_model::DeletionPolicy::Delete,
         properties: Observed::object(properties),

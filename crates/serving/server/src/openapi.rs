@@ -289,6 +289,7 @@ fn schemas(own: &[Endpoint]) -> Map<String, Json> {
     add::<wire::ExtractAnswer>(&mut all);
     add::<wire::FoundResource>(&mut all);
     add::<wire::LeftOut>(&mut all);
+    add::<wire::FormaGenerator>(&mut all);
     add::<wire::FormaPolicy>(&mut all);
     add::<wire::GraphForma>(&mut all);
     add::<wire::LookupRequest>(&mut all);

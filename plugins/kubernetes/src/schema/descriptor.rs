@@ -83,6 +83,7 @@ fn outline(resource: Resource) -> ResourceDescriptor {
         member_hints: IndexMap::new(),
         not_secret: Vec::new(),
         contents: Vec::new(),
+        holds_only_secret: None,
         names: IndexMap::new(),
         defaults: Vec::new(),
         outputs: outputs.map(str::to_owned).collect(),

@@ -206,7 +206,11 @@ impl Bridge {
         let mut session = self.session(self.kind(&request.resource_type)?, &request.target_config).await?;
         let deleted =
             ChangeOutcome { result: ProgressResult::deleted(request.native_id.clone()), stored: None };
-        let Some(prior) = session.find(&request.native_id, private).await? else { return Ok(deleted) };
+        let Some(mut prior) = session.find(&request.native_id, private).await? else { return Ok(deleted) };
+        if has_movable_stages(&session.kind.name, &prior) {
+            let Some(present) = session.read(&prior).await? else { return Ok(deleted) };
+            prior = present;
+        }
         // A delete in the step that created the object is a rollback.
         if job.step.is_some() && job.step == prior.notes.taken_over_in {
             let message = "the object existed before its create, so it was not deleted".to_owned();
@@ -236,6 +240,14 @@ impl Bridge {
         let is_gone = session.process.is_usable() && matches!(session.read(&prior).await, Ok(None));
         Ok(if is_gone { deleted } else { failed(Operation::Delete, code, message) })
     }
+}
+
+/// Whether an object is a secret's version with stages of the user's own. A newer version takes those away, and the provider
+/// fails to remove a stage that only the stored state has.
+fn has_movable_stages(provider_type: &str, object: &Object) -> bool {
+    let is_own = |stage: &Value| matches!(stage, Value::String(name) if name != "AWSCURRENT");
+    provider_type == "aws_secretsmanager_secret_version"
+        && matches!(object.state.get("version_stages"), Value::Set(stages) if stages.iter().any(is_own))
 }
 
 /// The identity that a created object will have, if the configuration states all that an import requires.

@@ -76,7 +76,7 @@ pub(crate) const KINDS: &[Kind] = &[
         5,
         "a list",
         reads::list,
-        "listStacks listStackPolicies listStackResources summarizeStackResources listState listStackOutputs listCommands \
+        "listStacks listStackPolicies listGenerators listStackResources summarizeStackResources listState listStackOutputs listCommands \
          listFormations getOverview searchResources listTargets getStats listProviderUses getProjectDrift",
     ),
     kind(3, "a read of the history", history::read, "getCommandPlan blameResource"),

@@ -50,6 +50,7 @@ pub(super) fn list(turn: &mut Turn<'_>) -> Result<(), Error> {
     let of_stacks = [
         "listStacks",
         "listStackPolicies",
+        "listGenerators",
         "listStackResources",
         "summarizeStackResources",
         "listState",

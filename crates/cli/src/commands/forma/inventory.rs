@@ -12,13 +12,14 @@ use formwork_api::view::{SyncReport, decode};
 use formwork_api::{Discover, HttpMethod, Synchronize};
 use serde_json::{Value, json};
 
-/// `inventory`: lists the resources, stacks, targets or stack policies that match the query.
+/// `inventory`: lists the resources, stacks, targets, stack policies or generators that match the query.
 pub(crate) async fn inventory(session: &Session, command: &Inventory) -> Result<Exit, CommandError> {
     let (path, list) = match command {
         Inventory::Resources(arguments) => ("/resources", arguments),
         Inventory::Stacks(arguments) => ("/stacks", arguments),
         Inventory::Targets(arguments) => ("/targets", arguments),
         Inventory::Policies(arguments) => ("/stacks/policies", arguments),
+        Inventory::Generators(arguments) => ("/generators", arguments),
     };
     let arguments = &list.of;
     let project = arguments.project_id.iter().map(|project| ("project_id", project.as_str()));
@@ -53,6 +54,7 @@ pub(crate) async fn inventory(session: &Session, command: &Inventory) -> Result<
         Inventory::Stacks(_) => print_decoded(&arguments.output, &found, shown::print_stacks)?,
         Inventory::Targets(_) => print_decoded(&arguments.output, &found, shown::print_targets)?,
         Inventory::Policies(_) => print_decoded(&arguments.output, &found, shown::print_policies)?,
+        Inventory::Generators(_) => print_decoded(&arguments.output, &found, shown::print_generators)?,
     }
     Ok(Exit::Done)
 }
@@ -67,6 +69,7 @@ fn filter_by_stack(
     match command {
         Inventory::Resources(_) => {}
         Inventory::Stacks(_) => items.retain(|item| item["Label"] == stack),
+        Inventory::Generators(_) => items.retain(|item| item["Stack"] == stack),
         Inventory::Policies(_) => {
             items.retain(|policy| {
                 policy["AttachedStacks"].as_array().is_some_and(|all| all.contains(&json!(stack)))
@@ -97,7 +100,7 @@ async fn formations(
     }
     // Machine output includes formations only with `--formations`.
     let is_wanted = list.formations || of.output.output_consumer == Consumer::Human;
-    if !is_wanted || has_query || matches!(command, Inventory::Targets(_) | Inventory::Policies(_)) {
+    if !is_wanted || has_query || !matches!(command, Inventory::Resources(_) | Inventory::Stacks(_)) {
         return Ok(Vec::new());
     }
     let mut items = Vec::new();

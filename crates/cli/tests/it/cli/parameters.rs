@@ -1,6 +1,6 @@
 //! Every way to pass parameter values on the command line.
 
-use crate::common::{Home, text};
+use crate::common::{Home, Ran, text};
 use serde_json::{Value, json};
 
 const TEMPLATE: &str = "\
@@ -127,4 +127,63 @@ fn a_secret_that_nobody_holds_is_asked_for_when_its_resource_must_be_created() {
     home.run(&["delete-secret", text(&deleted.expect("it was made"), "id")]).ok();
     let refused = home.run(&[&["plan-formation"], &arguments[..]].concat()).exits(1);
     assert!(refused.stderr.contains("error[secret-unavailable]"), "{}", refused.stderr);
+}
+
+/// Creates the formation `s` with `Url=prod`, and the other fields of that parameter.
+fn deployed_with_url(fields: &str) -> Home {
+    let home = Home::new();
+    let memory = "{ type: memory, properties: { name: m, description: { param: Url } } }";
+    home.write("a.yaml", format!("parameters:\n  Url: {{ {fields} }}\nresources:\n  M: {memory}\n"));
+    home.deploy("s", "a.yaml", &["--parameter", "Url=prod"]);
+    home
+}
+
+fn update(home: &Home, flags: &str) -> Ran {
+    let line = format!("update-formation --formation-id s {flags}");
+    home.run(&line.split_whitespace().collect::<Vec<_>>())
+}
+
+fn url_after(home: &Home, flags: &str) -> Value {
+    update(home, flags).ok().json()["resolved_parameters"]["Url"].clone()
+}
+
+#[test]
+fn a_return_to_a_revision_has_its_parameters_unless_others_are_passed() {
+    let home = deployed_with_url("default: staging");
+    assert_eq!(url_after(&home, "--parameter Url=second"), "second");
+    assert_eq!(url_after(&home, "--revision 1"), "prod");
+    assert_eq!(url_after(&home, "--revision 2 --parameter Url=third"), "third");
+}
+
+#[test]
+fn a_return_has_the_value_that_its_revision_kept_from_the_one_before() {
+    let home = deployed_with_url("use_previous_value: true");
+    assert_eq!(url_after(&home, ""), Value::Null);
+    assert_eq!(url_after(&home, "--parameter Url=third"), "third");
+    assert_eq!(url_after(&home, "--revision 2"), "prod");
+}
+
+#[test]
+fn a_return_puts_no_default_in_place_of_a_secret() {
+    let home = deployed_with_url("default: staging, no_echo: true");
+    assert!(update(&home, "--revision 1").exits(1).stderr.contains("Missing required parameters: Url"));
+    assert_eq!(url_after(&home, "--revision 1 --parameter Url=prod"), "***");
+}
+
+#[test]
+fn a_default_that_replaces_a_passed_value_is_a_warning_once() {
+    for flags in ["--metadata {}", "--template-file a.yaml"] {
+        let home = deployed_with_url("default: staging");
+        let warning = "Parameter 'Url' gets its default, in place of the value that was passed before";
+        assert!(update(&home, flags).ok().stderr.contains(warning));
+        assert!(!update(&home, flags).ok().stderr.contains("warning"));
+    }
+}
+
+#[test]
+fn a_default_beside_use_previous_value_is_a_warning() {
+    let home = deployed_with_url("default: staging, use_previous_value: true");
+    for ran in [home.run(&["validate", "a.yaml"]), update(&home, "")] {
+        assert!(ran.ok().stderr.contains("`use_previous_value` has no effect"));
+    }
 }

@@ -92,3 +92,7 @@ pub const STACKS: Vocabulary = Vocabulary { about: "stacks", fields: &[text("lab
 /// Policies.
 pub const POLICIES: Vocabulary =
     Vocabulary { about: "policies", fields: &[text("label"), text("type"), text("stack")] };
+
+/// Generators.
+pub const GENERATORS: Vocabulary =
+    Vocabulary { about: "generators", fields: &[text("label"), text("type"), text("stack")] };

@@ -20,7 +20,7 @@ mod rows;
 #[cfg(test)]
 mod tests;
 
-pub use fields::{COMMANDS, DESTROYABLE, POLICIES, RESOURCES, STACKS, TARGETS};
+pub use fields::{COMMANDS, DESTROYABLE, GENERATORS, POLICIES, RESOURCES, STACKS, TARGETS};
 pub use rows::SearchableRow;
 
 use crate::error::ControlError;

@@ -15,7 +15,7 @@ pub use content::{ContentHint, ContentNames};
 pub use coverage::CoverageHint;
 pub use host::{HostCase, HostSetting, HostSettingKind, HostUse};
 
-use crate::TypeName;
+use crate::{ReplaceOrder, TypeName};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The hints of all plugins. They can only be added to, so no plugin can take away the protection of another.
@@ -31,6 +31,7 @@ pub struct PluginHints {
     complete_reads: BTreeSet<String>,
     clone_settings: BTreeMap<String, String>,
     loss_consents: BTreeMap<TypeName, String>,
+    secret_holders: BTreeMap<String, Option<ReplaceOrder>>,
 }
 
 impl PluginHints {
@@ -89,6 +90,22 @@ impl PluginHints {
     /// The [property that allows a loss of data](Self::add_loss_consent), if a type has one.
     pub fn loss_consent(&self, type_name: &TypeName) -> Option<&str> {
         self.loss_consents.get(type_name).map(String::as_str)
+    }
+
+    /// Records that the objects of a type hold only a secret, so that a rotation may replace them, in this order if one is
+    /// known to be best. The name may also be one that a group gives the type of an inner object.
+    pub fn add_secret_holder(&mut self, type_name: &str, order: Option<ReplaceOrder>) {
+        self.secret_holders.entry(type_name.to_owned()).or_insert(order);
+    }
+
+    /// Whether a type is a [secret holder](Self::add_secret_holder).
+    pub fn holds_only_secret(&self, type_name: &str) -> bool {
+        self.secret_holders.contains_key(type_name)
+    }
+
+    /// The best order for the replacement of a [secret holder](Self::add_secret_holder), if it is known.
+    pub fn secret_holder_order(&self, type_name: &str) -> Option<ReplaceOrder> {
+        self.secret_holders.get(type_name).copied().flatten()
     }
 
     /// The contents that a type declares.

@@ -229,6 +229,13 @@ impl Assessment {
         self.warnings.iter().filter(is_shown).map(|warning| &warning.diagnostic)
     }
 
+    /// The refusals that a run would meet, apart from a missing approval.
+    pub(super) fn into_obstacles(self) -> Vec<ControlError> {
+        let obstacles =
+            self.refusals.into_iter().filter(|refusal| refusal.kind != RefusalKind::NeedsApproval);
+        obstacles.map(|refusal| refusal.error).collect()
+    }
+
     /// Removes the refusals, and returns those that a preview lists.
     pub(super) fn take_listed_refusals(&mut self) -> Vec<Failure> {
         let listed = self.refusals.drain(..).filter(|refusal| refusal.kind.is_listed());

@@ -30,6 +30,7 @@ use async_trait::async_trait;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{Diagnostic, Failure, Plan, PlanHash, WireCode};
 use futures_util::future::BoxFuture;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The request that a plan was made for.
@@ -225,6 +226,21 @@ impl AssessedPlan<'_> {
         let Self { prepared, request, mut assessment } = self;
         let shown = ShownPlan::take(&prepared, &mut assessment, request.intent);
         Preview { shown, prepared, places: assessment.facts.places }
+    }
+
+    /// The stacks whose approval it needs.
+    pub fn guarded_stacks(&self) -> &BTreeSet<String> {
+        &self.assessment.stacks.guarded
+    }
+
+    /// The actions that the caller of a preview is not permitted to perform.
+    pub fn unauthorized(&self) -> &[DeniedAction] {
+        &self.assessment.unauthorized
+    }
+
+    /// The refusals that its run would meet, apart from a missing approval. A preview does not list all of them.
+    pub fn into_obstacles(self) -> Vec<ControlError> {
+        self.assessment.into_obstacles()
     }
 
     pub fn intent(&self) -> Intent {

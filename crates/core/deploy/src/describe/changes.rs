@@ -235,7 +235,7 @@ impl Describer {
                     |id: &StepId| basis.plan.step(*id).is_some_and(|earlier| earlier.row == step.row);
                 if let Some(last) =
                     changes.last_mut().filter(|last| last.details.steps.iter().any(is_same_row))
-                    && !details.settings.is_empty()
+                    && (!details.settings.is_empty() || last.action == "no-op" && step.action.has_effect())
                 {
                     last.details.settings.clear();
                 }

@@ -17,6 +17,8 @@ pub struct RequestScope {
     pub targets: BTreeSet<String>,
     /// The rows that use a generated value. Binding a property to a generator asks for its updates.
     pub followers: BTreeSet<RowId>,
+    /// The followers that hold only that secret, and so may be replaced too.
+    pub secret_holders: BTreeSet<RowId>,
 }
 
 /// A change outside a request's scope.
@@ -58,9 +60,12 @@ impl RequestScope {
     fn has(&self, step: &Step) -> bool {
         let follows_generator = matches!(step.action, Action::Update | Action::Record | Action::Resolve)
             && step.row.existing().is_some_and(|row| self.followers.contains(row));
+        let replaces_holder = matches!(step.action, Action::Replace | Action::Cleanup { .. })
+            && step.row.existing().is_some_and(|row| self.secret_holders.contains(row));
         self.stacks.contains(&step.stack)
             || is_target_stack(&step.stack) && self.targets.contains(step.label.as_str())
             || follows_generator
+            || replaces_holder
     }
 }
 

@@ -68,7 +68,7 @@ impl Observer {
                     Err(failure)
                 } else {
                     let choice = self.versions().for_reading(&question.stack).await;
-                    choice.scope(self.ask_one(resolver, question)).await
+                    choice.scope(self.ask_with_stand_ins(resolver, question)).await
                 };
                 let opinion = answer.unwrap_or_else(|failure| {
                     if failure.code == WireCode::RequestTimeout.as_str() {
@@ -87,11 +87,29 @@ impl Observer {
         self.rates.gates.query_all(request.project, indices, &ask).await
     }
 
+    /// Asks a question, and asks it again with its stand-ins if it has any.
+    async fn ask_with_stand_ins(
+        &self,
+        resolver: &SecretResolver<'_>,
+        question: &Question,
+    ) -> Result<Opinion, Failure> {
+        let _call = progress::call(CallKind::Question, &question.target.name);
+        let mut opinion = self.ask_one(resolver, question).await?;
+        if let Some(properties) = question.stand_in.as_deref()
+            && opinion.problems.is_empty()
+        {
+            let again = Question { properties: properties.clone(), ..question.clone() };
+            let plans =
+                resolver.request.types.get(&question.type_name).is_some_and(|rules| rules.abilities().plans);
+            opinion.add_stand_in(self.ask_one(resolver, &again).await?, plans);
+        }
+        Ok(opinion)
+    }
+
     /// Reads a data source, or asks a provider to plan one change. The answer has no secrets in plaintext, apart from
     /// those that a group hands over.
     async fn ask_one(&self, resolver: &SecretResolver<'_>, question: &Question) -> Result<Opinion, Failure> {
         let Question { type_name, target, .. } = question;
-        let _call = progress::call(CallKind::Question, &target.name);
         let plugin = self.registry.plugin(type_name).ok_or_else(|| self.registry.missing(type_name))?;
         let config = resolver.config(&question.stack, target).await?;
         let opened = resolver.open(&question.properties).await?;

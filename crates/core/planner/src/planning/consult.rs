@@ -81,6 +81,8 @@ pub(crate) enum ReferenceValues {
     Planned,
     /// Their current values.
     Present,
+    /// The planned values, with stand-ins for those that generators are yet to draw.
+    StandIn,
 }
 
 impl<'w, 'a> PlanDraft<'w, 'a> {
@@ -127,6 +129,7 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
             && match own {
                 ChangeDecision::Update { .. } => true,
                 ChangeDecision::Replace { .. } => self.may_try_in_place(case),
+                ChangeDecision::Undetermined { .. } => self.awaits_draw(case.node.stack, &bag.to_planned()),
                 _ => false,
             };
         if subject.certainty == Certainty::Tainted || !(abilities.plans || is_dry_run) {
@@ -144,6 +147,9 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         if !abilities.plans && matches!(own, ChangeDecision::Replace { .. }) {
             return self.replace_unless_accepted(case, asked, own);
         }
+        if !abilities.plans && matches!(own, ChangeDecision::Undetermined { .. }) {
+            return self.after_dry_run_of_draw(case, asked, own);
+        }
         // A dry run only adjusts the generic decision. The answer of a provider that plans replaces it.
         let opinion = match (self.rely_on(case, asked), own) {
             (QuestionState::Answered(opinion), ChangeDecision::Update { patch }) if !abilities.plans => {
@@ -159,7 +165,7 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         // Ask again with the references' current values, to learn whether the unknown ones alone cause the
         // changes.
         let mut with_last_values = None;
-        if !is_known && !opinion.changes.is_empty() {
+        if !is_known && !opinion.changes.is_empty() && !opinion.replaces_for_stand_in {
             let (present, _) = self.resolve_quietly(case.index, previous, ReferenceValues::Present);
             let present =
                 if subject.ownership == Ownership::Additive { grown(subject, present) } else { present };
@@ -215,6 +221,30 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         let needs_no_write =
             |change: &PatchOp| !change.drift && properties.iter().any(|path| path.contains(&change.path));
         if !patch.is_empty() && patch.iter().all(needs_no_write) { ChangeDecision::Record } else { verdict }
+    }
+
+    /// The verdict on an object whose only changes are unknown, after a dry run with stand-ins for generated values.
+    fn after_dry_run_of_draw(
+        &mut self,
+        case: &DeclaredResource<'_, '_>,
+        asked: QuestionState<'w>,
+        own: ChangeDecision,
+    ) -> ChangeDecision {
+        let QuestionState::Answered(opinion) = asked else { return own };
+        match own {
+            // A replacement is planned already, so the update's rejection is expected.
+            ChangeDecision::Undetermined { may_replace: true, .. } => own,
+            ChangeDecision::Undetermined { patch, .. } if opinion.replaces_for_stand_in => {
+                self.rely_on(case, asked);
+                provider::after_dry_run(patch, opinion)
+            }
+            _ => {
+                if !opinion.problems.is_empty() {
+                    self.rely_on(case, asked);
+                }
+                own
+            }
+        }
     }
 
     /// Whether a [trusted](Opinions::trusted) resource would be sent what it was sent last.
@@ -368,7 +398,9 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         if self.consultation.opinions.restricted && has_new_cross_stack_secret(&properties, stack, case.row) {
             return QuestionState::Impossible;
         }
+        let needs_stand_in = object.is_some() && self.awaits_draw(case.node.stack, &properties.planned);
         let question = Question {
+            stand_in: if needs_stand_in { self.with_stand_ins(case, &properties, previous) } else { None },
             key,
             stack: stack.clone(),
             label: resource.label.clone(),
@@ -386,6 +418,29 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         };
         self.consultation.questions.push(question);
         QuestionState::Open
+    }
+
+    /// The properties of an update, with stand-ins for the values that generators are yet to draw.
+    fn with_stand_ins(
+        &self,
+        case: &DeclaredResource<'_, 'a>,
+        asked: &QuestionValue,
+        previous: Option<&'a Stored>,
+    ) -> Option<Box<QuestionValue>> {
+        let (resolved, sources) = self.resolve_quietly(case.index, previous, ReferenceValues::StandIn);
+        let resolved = resolved.to_planned();
+        // The known parts stay as they are asked, since they may have been merged with the object's values.
+        let Ok(planned) = asked.planned.try_map::<_, std::convert::Infallible>(&mut |path, leaf| {
+            let stand_in = if matches!(leaf, PlannedLeaf::Unknown { .. }) { resolved.at(path) } else { None };
+            Ok(stand_in.or_else(|| Some(Planned::Leaf(leaf.clone()))))
+        });
+        let properties =
+            QuestionValue { planned: planned?, secrets: sources.into_inner(), row: asked.row.clone() };
+        let stack = &self.world.stack(case.node.stack).id;
+        if self.consultation.opinions.restricted && has_new_cross_stack_secret(&properties, stack, case.row) {
+            return None;
+        }
+        Some(Box::new(properties))
     }
 
     /// Records that the plan relies on an answer, so that its problems and warnings are reported.

@@ -462,10 +462,11 @@ impl<'a> PlanDraft<'_, 'a> {
         references.any(|reference| self.planned_outcome_of(case, reference).is_some_and(&is_such))
     }
 
-    /// Whether a reference points to a resource that certainly gets a new object.
+    /// Whether a reference points to a resource that certainly gets a new object, or to a value that is drawn again.
     fn surely_changes(&self, case: &DeclaredResource<'_, '_>, reference: &Ref) -> bool {
         self.planned_outcome_of(case, reference)
             .is_some_and(|planned_outcome| planned_outcome.identity == NativeIdEffect::Changes)
+            || self.follows_draw(case.node.stack, reference)
     }
 
     /// Resolves a declaration into the properties to compare and the inputs to send.

@@ -24,6 +24,7 @@ mod data;
 mod declare;
 mod delete_order;
 mod draft;
+mod draws;
 mod early_deletes;
 mod edges;
 mod hooks;

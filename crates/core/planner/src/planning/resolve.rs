@@ -10,8 +10,9 @@ mod group_outputs;
 mod marked;
 mod partial_texts;
 mod repeated;
+mod stand_in;
 
-pub(crate) use foreseen::Sources;
+pub(crate) use foreseen::{Sources, property};
 
 use super::consult::ReferenceValues;
 use super::draft::{NativeIdEffect, PlannedOutcome};
@@ -309,6 +310,9 @@ impl<'a> Resolver<'_, 'a> {
 
     /// Resolves a reference as far as is possible at plan time.
     fn known(&self, reference: &Ref) -> RefValue {
+        if self.values == ReferenceValues::StandIn {
+            return self.known_or_stand_in(reference);
+        }
         let referent = self.world.find(self.stack, &reference.to);
         // Find the referenced object, the plan's effect on its id, and whether the referenced value stays. The
         // provider's own prediction takes precedence.
@@ -384,8 +388,8 @@ impl<'a> Resolver<'_, 'a> {
         if answered.as_plain().is_some() {
             return RefValue::Unknown;
         }
-        let digest = foreseen::property(reference)
-            .and_then(|path| secret_digest_at(answered, &path, self.world.request.key));
+        let digest =
+            property(reference).and_then(|path| secret_digest_at(answered, &path, self.world.request.key));
         digest.map_or(RefValue::Unknown, |digest| RefValue::Secret(self.part(digest, reference)))
     }
 

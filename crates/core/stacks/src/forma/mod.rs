@@ -26,6 +26,7 @@ pub mod state;
 
 pub use apply::{AppliedForma, ApplyForma};
 pub use destroy::{DestroyForma, DestroySelector};
+pub use generators::{GeneratorUser, ListedGenerator};
 pub use plan::PlannedForma;
 pub use plan_file::ApplyPlanFile;
 pub use rollback::RollBack;

@@ -32,7 +32,7 @@ impl Formations {
         existing: Option<&FormationRecord>,
     ) -> Result<ChosenTemplate, ControlError> {
         let mut supplied = supplied(request.parameters, existing.is_some());
-        let (checked, source) = match (request.template, request.revision, existing) {
+        let (mut checked, source) = match (request.template, request.revision, existing) {
             (Some(_), Some(_), _) => {
                 return Err(ControlError::validation("Pass either `template` or `revision`, not both"));
             }
@@ -49,6 +49,15 @@ impl Formations {
                     .with_meta(serde_json::json!({ "missingFields": ["template"] })));
             }
         };
+        match (existing, source) {
+            (Some(record), TemplateSource::Revision(number)) => {
+                self.add_revision_parameters(record, number, &checked.template, &mut supplied).await?;
+            }
+            (Some(record), _) => {
+                checked.warnings.extend(self.replaced_by_defaults(record, &checked.template, &supplied));
+            }
+            (None, _) => {}
+        }
         Ok(ChosenTemplate { checked, source, supplied })
     }
 

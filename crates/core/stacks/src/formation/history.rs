@@ -2,6 +2,7 @@
 //! kept. Each is written in the transaction that ends its deploy, so neither exists without the
 //! other.
 
+use super::notes::NO_ECHO;
 use super::record::{FormationDoc, FormationRecord, open_template};
 use super::returns::Lineage;
 use super::revision_secrets::mask_later_secrets;
@@ -9,11 +10,12 @@ use super::{FormationRecords, FormationViews};
 use formwork_access::authorise;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{ActorId, Json, OperationId, ProjectId, Sealed, StackId, Timestamp, WireCode};
-use formwork_deploy::secrets::later_secrets::Moment;
+use formwork_deploy::secrets::later_secrets::{Moment, SecretHistory};
 use formwork_identity::Principal;
 use formwork_store_core::{ObjectWrite, Page, Record};
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// How many revisions of a formation are kept.
 const MAX_REVISIONS: u64 = 100;
@@ -54,6 +56,13 @@ struct RevisionDoc {
 
 impl Record for RevisionDoc {
     const TYPE: &'static str = "formation_revision";
+}
+
+/// The value of a parameter in a revision.
+pub(super) enum RecordedParameter {
+    Value(Json),
+    /// It was a secret, or has become one since.
+    Secret,
 }
 
 /// The deploy that creates a revision.
@@ -212,6 +221,33 @@ impl FormationRecords {
             }
         }
         Ok(template)
+    }
+
+    /// The parameters of a revision, to deploy it again. A passed value that its view masks is not reused.
+    pub(super) async fn parameters_of_revision(
+        &self,
+        record: &FormationRecord,
+        number: u64,
+        history: &SecretHistory,
+    ) -> Result<BTreeMap<String, RecordedParameter>, ControlError> {
+        let mut doc = self.revision(record, number).await?;
+        let Some(Json::Object(values)) = doc.resolved_parameters.clone() else { return Ok(BTreeMap::new()) };
+        let template = open_template(&self.key, &record.id, &doc.template)?;
+        let moment = Moment { operation: Some(&doc.operation), at: doc.at };
+        let mut secrets = history.since(std::slice::from_ref(&record.id), moment).await?;
+        let present = record.template(&self.key)?;
+        mask_later_secrets(&template, None, doc.resolved_parameters.as_mut(), &present, &mut secrets);
+        let shown =
+            view(&record.id, doc, &self.secret_parameters(record)?).resolved_parameters.unwrap_or_default();
+        let mut parameters = BTreeMap::new();
+        for (name, value) in values {
+            let is_secret = shown[&name] == NO_ECHO && value != template["parameters"][&name]["default"];
+            parameters.insert(
+                name,
+                if is_secret { RecordedParameter::Secret } else { RecordedParameter::Value(value) },
+            );
+        }
+        Ok(parameters)
     }
 
     /// The parameters that are secret in a formation's present template.

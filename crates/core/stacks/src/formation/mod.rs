@@ -7,6 +7,7 @@ mod deploy;
 mod destroy;
 mod discover;
 mod dropped_properties;
+mod earlier_parameters;
 mod environment;
 mod former_ids;
 mod graph;

@@ -8,6 +8,7 @@
 
 use formwork_core_model::{
     ContentHint, ContentNames, CoverageHint, HostCase, HostSetting, HostSettingKind, HostUse, PluginHints,
+    ReplaceOrder,
 };
 
 const LOCAL: &str = "LOCAL";
@@ -20,6 +21,24 @@ const USUAL_NAMES: ContentNames = ContentNames {
     checksum_words: &["sha1", "sha256", "sha512", "md5", "crc32", "crc64"],
     derived: &["size", "etag"],
 };
+
+/// The providers' types that hold only a secret: Formwork's name, the name inside a module, and the order of a replacement.
+/// A new file has the path of the old one, so it cannot come first.
+const SECRET_HOLDERS: [(&str, &str, ReplaceOrder); 5] = [
+    ("TFAWS::Secretsmanager::SecretVersion", "aws_secretsmanager_secret_version", ReplaceOrder::CreateFirst),
+    (
+        "TFGOOGLE::Secret::ManagerSecretVersion",
+        "google_secret_manager_secret_version",
+        ReplaceOrder::CreateFirst,
+    ),
+    (
+        "TFGOOGLE::Secret::ManagerRegionalSecretVersion",
+        "google_secret_manager_regional_secret_version",
+        ReplaceOrder::CreateFirst,
+    ),
+    ("TFLOCAL::Sensitive::File", "local_sensitive_file", ReplaceOrder::DeleteFirst),
+    ("TFLOCAL::File::File", "local_file", ReplaceOrder::DeleteFirst),
+];
 
 /// Adds the defaults, apart from those of the namespaces whose plugin `is_built_in`, and so declares its own.
 pub(super) fn add(hints: &mut PluginHints, is_built_in: impl Fn(&str) -> bool) {
@@ -38,6 +57,10 @@ pub(super) fn add(hints: &mut PluginHints, is_built_in: impl Fn(&str) -> bool) {
     }
     if !is_built_in(POSTGRES) {
         hints.add_clone_setting(POSTGRES, "cloneName");
+    }
+    for (type_name, in_module, order) in SECRET_HOLDERS {
+        hints.add_secret_holder(type_name, Some(order));
+        hints.add_secret_holder(in_module, None);
     }
     // No schema can declare this, so it holds for every build.
     for coverage in grant_coverage() {

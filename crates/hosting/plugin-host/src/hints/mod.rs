@@ -59,6 +59,9 @@ pub(crate) fn collect(plugins: &[Plugin]) -> PluginHints {
             if rules.abilities().groups_objects {
                 hints.add_nested_targets(&plugin.namespace);
             }
+            if rules.descriptor().is_some_and(|descriptor| descriptor.holds_only_secret == Some(true)) {
+                hints.add_secret_holder(rules.schema().type_name.as_str(), None);
+            }
             for content in rules.descriptor().into_iter().flat_map(|descriptor| &descriptor.contents) {
                 hints.add_content(rules.schema().type_name.clone(), content.clone());
             }

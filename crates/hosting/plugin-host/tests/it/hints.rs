@@ -17,7 +17,7 @@ abstract class Stored extends formae.Resource {
   text: String?
 }
 
-@formae.ResourceHint { type = "ACME::Store::Blob"; identifier = "name" }
+@formae.ResourceHint { type = "ACME::Store::Blob"; identifier = "name"; holdsOnlySecret = true }
 class Blob extends Stored {
   @formae.FieldHint { createOnly = true }
   name: String
@@ -67,6 +67,7 @@ async fn a_plugin_that_does_not_start_has_its_hints_and_is_not_trusted() {
     };
     assert_eq!(hints.contents(&"ACME::Store::Blob".into()), [content]);
     assert_eq!(hints.host_settings("acme"), [HostSetting::new("Dir", HostSettingKind::Directory)]);
+    assert!(hints.holds_only_secret("ACME::Store::Blob"));
     assert!(!hints.is_confined("ACME"));
 }
 

@@ -32,6 +32,9 @@ pub struct ResourceDescriptor {
     /// The values that have several spellings, or attributes that reveal them.
     #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "empty_if_null")]
     pub contents: Vec<ContentHint>,
+    /// Whether its objects hold only a secret, so that a rotation may replace them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub holds_only_secret: Option<bool>,
     /// The name in Pkl of each key that isn't nested.
     pub names: IndexMap<String, String>,
     /// The keys, not nested, that must have a value and have one if none is declared.

@@ -165,6 +165,8 @@ pub struct FoundResource {
     pub alias: Option<Label>,
     /// Its replacement order, if one was declared.
     pub replace_order: Option<ReplaceOrder>,
+    /// The objects that a rotation may replace, if the declaration says so.
+    pub holds_only_secret: Option<crate::SecretHolders>,
     /// Whether it is protected or retained.
     pub deletion_policy: DeletionPolicy,
     /// Its `dependsOn` and `ignoreChanges`.

@@ -150,6 +150,7 @@ struct DeclaredResource {
     protect: Option<bool>,
     retain: Option<bool>,
     import_id: Option<String>,
+    holds_only_secret: Option<crate::SecretHolders>,
     #[serde(default)]
     depends_on: Vec<Json>,
     #[serde(default)]
@@ -315,6 +316,7 @@ impl Reader<'_> {
             group: resource.group,
             alias: resource.alias.map(Into::into),
             replace_order: resource.replace_order,
+            holds_only_secret: resource.holds_only_secret,
             safeguards: Safeguards { protect: resource.protect, retain: resource.retain },
             import_id: resource.import_id.map(formwork_core_model::NativeId::new),
             properties,

@@ -148,6 +148,7 @@ fn resource(resource: &Resource, secrets: Secrets) -> Json {
         ("Protect", json!(resource.safeguards.protect)),
         ("Retain", json!(resource.safeguards.retain)),
         ("ImportId", json!(resource.import_id)),
+        ("HoldsOnlySecret", json!(resource.holds_only_secret)),
         (
             "DependsOn",
             listed(resource.lifecycle.depends_on.iter().map(|on| references::envelope(&Ref::to(on.clone())))),

@@ -356,6 +356,7 @@ impl Walk<'_, '_, '_> {
                 group: Some(Arc::clone(&label)),
                 alias: resource.alias,
                 replace_order: resource.replace_order,
+                holds_only_secret: None,
                 safeguards: resource.safeguards,
                 import_id: resource.import_id,
                 lifecycle: Lifecycle::new(depends_on, resource.ignore_changes),

@@ -6,7 +6,7 @@ use crate::{Forma, Safeguards};
 use formwork_core_model::{
     Diagnostic, DiagnosticCode, DiagnosticDetail, NativeId, Path, Segment, SourceNode, Span,
 };
-use formwork_forma_model::wire;
+use formwork_forma_model::{SecretHolders, wire};
 use pkl_core::{Handle, Key, View};
 
 /// The top-level members that Formwork reads.
@@ -20,6 +20,7 @@ pub(super) const OPTIONS: &str = "formwork";
 pub(super) struct ResourceOptions {
     pub(super) safeguards: Safeguards,
     pub(super) import_id: Option<NativeId>,
+    pub(super) holds_only_secret: Option<SecretHolders>,
     /// Where the import id is written.
     pub(super) import_node: Option<SourceNode>,
 }
@@ -48,7 +49,7 @@ impl Walk<'_, '_, '_> {
         })
     }
 
-    /// Reads `protect`, `retain` and `importId` from a resource's `formwork` block.
+    /// Reads `protect`, `retain`, `importId` and `holdsOnlySecret` from a resource's `formwork` block.
     pub(super) fn resource_options(&mut self, resource: Handle) -> Result<ResourceOptions, Stop> {
         let Some(options) = self.session.find_property(resource, OPTIONS)? else {
             return Ok(ResourceOptions::default());
@@ -61,7 +62,28 @@ impl Walk<'_, '_, '_> {
             _ => None,
         };
         let import_node = self.own_node(options, "importId");
-        Ok(ResourceOptions { safeguards: self.safeguards(options)?, import_id, import_node })
+        let holds_only_secret = self.secret_holders(options)?;
+        Ok(ResourceOptions {
+            safeguards: self.safeguards(options)?,
+            import_id,
+            holds_only_secret,
+            import_node,
+        })
+    }
+
+    fn secret_holders(&mut self, options: Handle) -> Result<Option<SecretHolders>, Stop> {
+        let items = match self.optional(options, "holdsOnlySecret")? {
+            View::Bool(all) => return Ok(Some(SecretHolders::All(all))),
+            View::Items(items) => items,
+            _ => return Ok(None),
+        };
+        let mut addresses = Vec::new();
+        for item in items {
+            if let View::String(address) = self.session.view(item)? {
+                addresses.push(address.to_string());
+            }
+        }
+        Ok(Some(SecretHolders::At(addresses)))
     }
 
     /// The `outputs { }` blocks of the stacks and of the module. They may refer to resources, so those must be known.

@@ -131,6 +131,7 @@ impl Walk<'_, '_, '_> {
             }),
             safeguards: options.safeguards,
             import_id: options.import_id,
+            holds_only_secret: options.holds_only_secret,
             lifecycle,
             properties,
             schema,

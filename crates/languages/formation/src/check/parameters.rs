@@ -125,7 +125,7 @@ impl Checker<'_> {
         })
     }
 
-    /// Notes which parameters are used, and warns of those that are not and of sensitive defaults.
+    /// Notes which parameters are used, and warns of those that are not and of doubtful defaults.
     pub(super) fn check_parameter_uses(&mut self, section: Item<'_>) {
         for ((name, parameter), used) in self.parameters.iter_mut().zip(&self.used) {
             parameter.used = *used;
@@ -135,6 +135,16 @@ impl Checker<'_> {
                 let code = DiagnosticCode::UnusedParameter;
                 let warning = Diagnostic::warning(code, parameter_path(name), message);
                 self.report.push(item.key_span(), warning);
+            }
+            if parameter.use_previous_value
+                && let Some(default) = item.get("default")
+            {
+                let message =
+                    format!("Parameter '{name}' has a default, so `use_previous_value` has no effect");
+                let path = parameter_path(name).key("default");
+                let warning = Diagnostic::warning(DiagnosticCode::InvalidValue, path, message)
+                    .hint("an update that omits the parameter gets the default. To keep its value, remove `default`");
+                self.report.push(default.key_span(), warning);
             }
             if parameter.no_echo
                 && let Some(default) = item.get("default")

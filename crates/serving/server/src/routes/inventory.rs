@@ -1,4 +1,4 @@
-//! `/stacks`, `/targets`, `/resources`, `/stats`, `/plugins`: read-only lists of what the server manages and has
+//! `/stacks`, `/targets`, `/resources`, `/generators`, `/stats`, `/plugins`: read-only lists of what the server manages and has
 //! installed.
 
 use super::formae::{PROJECT, QUERY, asked};
@@ -47,6 +47,14 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "FormaPolicy",
             get(policies),
         ),
+        inventory(
+            "/generators",
+            "listGenerators",
+            "List generators and their rotations",
+            "FormaGenerator",
+            get(generators),
+        )
+        .patient(),
         inventory(
             "/resources",
             "listStackResources",
@@ -138,6 +146,39 @@ async fn policies(State(app): State<App>, Caller(principal): Caller, query: Quer
         attached_stacks: policy.stacks,
     };
     json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
+}
+
+async fn generators(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+    let asked = asked(&query);
+    let found = app
+        .control
+        .formae()
+        .generators(&principal, asked.project_id.as_ref(), asked.query.as_deref())
+        .await?;
+    json(StatusCode::OK, &found.into_iter().map(generator_view).collect::<Vec<_>>())
+}
+
+fn generator_view(generator: control::ListedGenerator) -> wire::FormaGenerator {
+    let mut view = wire::FormaGenerator::default();
+    view.stack = generator.stack;
+    view.label = generator.label;
+    view.type_name = generator.type_name.to_string();
+    view.generation = generator.generation;
+    view.last_rotation = generator.last_rotation.map(Into::into);
+    view.next_rotation = generator.next_rotation.map(Into::into);
+    view.users = generator.users.into_iter().map(generator_user_view).collect();
+    view.hidden_users = generator.hidden_users as u64;
+    view.obstacles = generator.obstacles;
+    view
+}
+
+fn generator_user_view(user: control::GeneratorUser) -> wire::GeneratorUser {
+    let mut view = wire::GeneratorUser::default();
+    view.stack = user.stack;
+    view.label = user.label;
+    view.type_name = user.type_name.to_string();
+    view.has_older_value = user.has_older_value;
+    view
 }
 
 /// The resources that the query finds, cut to its `offset` and `limit`. There is no default limit.

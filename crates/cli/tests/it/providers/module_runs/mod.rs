@@ -4,6 +4,7 @@ mod addresses;
 mod calls;
 mod export;
 mod losses;
+mod rotations;
 mod unsaved;
 
 use super::bridged::Life;

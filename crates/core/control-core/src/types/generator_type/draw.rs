@@ -1,7 +1,9 @@
 //! The settings of password and key pair generators, and the generation ("drawing") of their random values.
 
+use crate::error::ControlError;
+use crate::services::blocking;
 use formwork_core_model::generator::KEY_PAIR;
-use formwork_core_model::{Json, Secret, TypeName};
+use formwork_core_model::{Json, Secret, TypeName, WireCode};
 use formwork_secret::{Draw as _, SystemDraw};
 use rsa::pkcs8::{EncodePrivateKey as _, EncodePublicKey as _, LineEnding};
 use serde::Deserialize;
@@ -103,6 +105,17 @@ impl Settings {
         Ok(Self::KeyPair(pair))
     }
 
+    /// Values like those of a draw, for providers to plan with.
+    pub async fn stand_in(self) -> Result<Secret<Json>, ControlError> {
+        match self {
+            Self::Password(password) => Ok(Secret::new(json!({ "value": password.stand_in() }))),
+            Self::KeyPair(_) => {
+                let drawn = blocking::spawn(move || self.draw()).await?;
+                drawn.map_err(|message| ControlError::new(WireCode::InternalError, message))
+            }
+        }
+    }
+
     /// Draws the values, by the names of their outputs. A key pair can take seconds.
     pub(super) fn draw(&self) -> Result<Secret<Json>, String> {
         match self {
@@ -150,6 +163,15 @@ impl Password {
             return Err(InvalidSetting::at("excludeCharacters", message));
         }
         Ok(())
+    }
+
+    /// A password that could be drawn. It has each kind of character and as many symbols as fit, so that a provider which
+    /// rejects one does so in every plan, and not by chance.
+    fn stand_in(&self) -> String {
+        let alphabets = self.alphabets();
+        let one_of_each = alphabets.iter().filter_map(|(_, alphabet)| alphabet.last());
+        let symbols_first = alphabets.iter().rev().flat_map(|(_, alphabet)| alphabet);
+        one_of_each.chain(symbols_first.cycle()).take(self.length).collect()
     }
 
     /// Draws again until no kind is missing, so that all acceptable passwords are equally likely. Even if a kind has one

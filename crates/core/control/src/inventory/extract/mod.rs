@@ -319,6 +319,7 @@ impl Extractor {
                     group: None,
                     alias: None,
                     replace_order: None,
+                    holds_only_secret: None,
                     lifecycle: Lifecycle::default(),
                     deletion_policy: DeletionPolicy::Delete,
                     properties,
@@ -393,6 +394,7 @@ fn managed(
         group: annotations.group,
         alias: None,
         replace_order: annotations.replace_order,
+        holds_only_secret: annotations.holds_only_secret,
         lifecycle,
         deletion_policy: object.deletion_policy,
     })

@@ -105,6 +105,7 @@ fn as_resource(target: &FoundTarget) -> FoundResource {
         group: None,
         alias: None,
         replace_order: None,
+        holds_only_secret: None,
         lifecycle: formwork_core_model::Lifecycle::default(),
         deletion_policy: DeletionPolicy::Delete,
         properties: Observed::object(

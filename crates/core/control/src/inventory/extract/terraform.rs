@@ -268,6 +268,7 @@ fn extract_input(
             group: object.group.clone(),
             alias: None,
             replace_order: object.instance.replace_order(),
+            holds_only_secret: None,
             deletion_policy: object.instance.deletion_policy(),
             lifecycle: formwork_core_model::Lifecycle::default(),
             properties: Observed::default(),

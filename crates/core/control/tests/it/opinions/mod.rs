@@ -4,6 +4,7 @@ mod export;
 mod lookups;
 mod provider;
 mod refresh;
+mod rotations;
 mod secrets;
 
 use crate::Paused;

@@ -262,6 +262,9 @@ impl ResourcePlugin for Provider {
         if desired["value"] == "invalid" {
             return Ok(opinion.reject(Path::of(["value"]), "it is not allowed"));
         }
+        if desired["name"] == "short" && desired["key"].as_str().is_some_and(|key| key.len() > 32) {
+            return Ok(opinion.reject(Path::of(["key"]), "it is too long"));
+        }
         let Some(id) = &request.native_id else { return Ok(opinion) };
         let prior = state(&cloud, id, request.private.clone());
         for name in FIELDS {
@@ -278,7 +281,10 @@ impl ResourcePlugin for Provider {
                 opinion = opinion
                     .change(PropertyChange::unknown(Path::of(["version"]), prior.get("version").cloned()));
             }
-            if name == "zone" || cloud.changes_its_mind && context.operation.is_some() {
+            // Like the version of a secret at AWS, it shows its replacement only for a known value.
+            let is_new_version =
+                desired["name"] == "version" && name == "key" && !request.unknown_paths.contains(&path);
+            if is_new_version || name == "zone" || cloud.changes_its_mind && context.operation.is_some() {
                 opinion = opinion.replace(path);
             }
         }

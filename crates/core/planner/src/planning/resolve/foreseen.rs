@@ -30,7 +30,7 @@ impl Resolver<'_, '_> {
     pub(super) fn outcome(&self, node: u32) -> Option<PlannedOutcome> {
         let outcome = self.planned_outcomes[node as usize]?;
         Some(match self.values {
-            ReferenceValues::Planned => outcome,
+            ReferenceValues::Planned | ReferenceValues::StandIn => outcome,
             ReferenceValues::Present => {
                 PlannedOutcome { identity: NativeIdEffect::Stays, settled: true, ..outcome }
             }
@@ -197,7 +197,7 @@ impl Resolver<'_, '_> {
 }
 
 /// The path that a reference names among the properties; `None` for the native id.
-pub(super) fn property(reference: &Ref) -> Option<Path> {
+pub(crate) fn property(reference: &Ref) -> Option<Path> {
     match &reference.path {
         RefPath::NativeId => None,
         RefPath::Property(path) => Some(path.clone()),

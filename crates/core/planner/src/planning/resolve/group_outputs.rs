@@ -30,7 +30,7 @@ impl Resolver<'_, '_> {
         let path = property(reference)?;
         let [Segment::Key(first), Segment::Key(name), within @ ..] = path.segments() else { return None };
         let applies = **first == *OUTPUTS
-            && self.values == ReferenceValues::Planned
+            && self.values != ReferenceValues::Present
             && reference.visibility == Visibility::Opaque
             && self.world.abilities(&self.resource.type_name).plans
             && self.outcome(node)?.identity == NativeIdEffect::Stays;

@@ -2,13 +2,24 @@
 //!
 //! A *rotation* is a draw together with the updates of all resources that use the value.
 
-mod create_only;
 mod followers;
+mod holders;
 mod keepers;
+mod list;
+mod new_bindings;
+mod obstacles;
 mod own_login;
+mod pending;
+mod relabelled;
+mod replacements;
 mod rotating;
+mod stand_ins;
 mod texts;
 mod versions;
+
+pub use list::{GeneratorUser, ListedGenerator};
+pub(super) use pending::RotationChoice;
+pub(super) use replacements::lost_objects;
 
 use super::FormaPlanner;
 use super::plan::FormaPlanInput;
@@ -22,8 +33,10 @@ use formwork_core_model::{
 };
 use formwork_deploy::assess::overwrite::ResourceKey;
 use formwork_deploy::effects::{Clearance, each_ref};
+use formwork_deploy::secrets::users::with_users;
 use formwork_forma_model::stack_id;
 use formwork_planner::{PlanOutput, matched_rows};
+use pending::{PendingRotation, PendingWork};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The rotations in one planning.
@@ -36,11 +49,24 @@ pub struct Rotations {
     pub(crate) behind: BTreeSet<RowId>,
     /// The undeclared rows that are in the plan because they use a generated value.
     pub(crate) followers: BTreeSet<RowId>,
+    /// The followers that hold only the secret.
+    pub(crate) holders: BTreeSet<RowId>,
     /// The slots with the [texts](formwork_core_model::Metadata::texts_slot) of the desired resources.
     pub(super) texts: SecretSlots,
 }
 
-/// Rejects a complete plan whose draws, or the later ones of a schedule, cannot reach every bound property in place. Warns
+impl Rotations {
+    fn add(&mut self, rotation: PendingRotation) {
+        match rotation.work {
+            PendingWork::Draw(since) => {
+                self.draws.insert(rotation.generator, format!("is due for rotation since {since}"));
+            }
+            PendingWork::Finish(behind) => self.behind.extend(behind),
+        }
+    }
+}
+
+/// Rejects a complete plan whose draws, or the later ones of a schedule, cannot reach every bound property safely. Warns
 /// of the properties that opt out.
 ///
 /// # Errors
@@ -50,48 +76,94 @@ pub(super) fn check(
     planning: &mut PlanOutput,
     catalog: &TypeCatalog,
 ) -> Result<(), ControlError> {
-    create_only::check_no_replacement(input, &planning.plan, catalog)?;
+    replacements::check_no_replacement(input, &planning.plan, catalog)?;
     versions::check_values_taken(input, &planning.plan, catalog)?;
     own_login::check_no_lockout(input, &planning.plan)?;
     planning.warnings.extend(keepers::keeper_warnings(&input.desired, &planning.plan));
+    planning.warnings.extend(relabelled::warnings(&planning.plan));
     Ok(())
 }
 
 impl FormaPlanner {
-    /// Finishes the earlier rotations of the desired generators, and begins those that are due. Never both for one
-    /// generator: a resource that keeps failing would cause endless draws.
+    /// Finishes the earlier rotations of the desired generators, and begins those that are due.
     pub(crate) async fn add_due_rotations(
         &self,
         p: &Clearance,
         input: &mut FormaPlanInput,
         now: Timestamp,
     ) -> Result<(), ControlError> {
-        if !resources(&input.desired).any(|resource| is_generator(&resource.type_name)) {
-            return Ok(());
-        }
-        let matched = matched_rows(&input.request(self));
-        let mut generators = Vec::new();
-        for (resource, position) in resources(&input.desired).zip(matched) {
-            let Some(row) = position.map(|position| &input.rows[position]) else { continue };
-            if is_generator(&resource.type_name)
-                && let Some(object) = &row.current
-            {
-                generators.push((row.clone(), due_at(&resource.properties, object)));
-            }
-        }
-        for (row, due) in generators {
-            let behind = Box::pin(self.rows_behind(p, &input.desired.project, &row)).await?;
-            if behind.is_empty()
-                && let Some(due) = due.filter(|due| *due <= now)
-            {
-                input.rotations.draws.insert(row.id, format!("is due for rotation since {}", in_words(due)));
-            }
-            input.rotations.behind.extend(behind);
+        for rotation in self.pending_rotations(p, input, now).await? {
+            input.rotations.add(rotation);
         }
         Ok(())
     }
 
-    /// Gives each desired generator its generation, and each desired resource its texts.
+    /// Like [`add_due_rotations`](Self::add_due_rotations), for the accepted generators only. Notes the others in `choice`.
+    pub(super) async fn add_chosen_rotations(
+        &self,
+        p: &Clearance,
+        input: &mut FormaPlanInput,
+        choice: &mut RotationChoice,
+    ) -> Result<(), ControlError> {
+        for rotation in self.pending_rotations(p, input, self.stacks.clock.now()).await? {
+            if choice.accepted.contains(&rotation.generator)
+                || self.is_planned_anyway(input, &rotation).await?
+            {
+                input.rotations.add(rotation);
+            } else {
+                choice.left_out.push(rotation);
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether a rotation only updates resources that are declared.
+    async fn is_planned_anyway(
+        &self,
+        input: &FormaPlanInput,
+        rotation: &PendingRotation,
+    ) -> Result<bool, ControlError> {
+        let PendingWork::Finish(behind) = &rotation.work else { return Ok(false) };
+        let mut updated = with_users(&*self.reader, &input.desired.project, behind.clone()).await?;
+        for position in matched_rows(&input.request(self)).into_iter().flatten() {
+            updated.remove(&input.rows[position].id);
+        }
+        Ok(updated.is_empty())
+    }
+
+    /// The unfinished and the due rotations of the desired generators. Never both for one generator: a resource that keeps
+    /// failing would cause endless draws.
+    async fn pending_rotations(
+        &self,
+        p: &Clearance,
+        input: &FormaPlanInput,
+        now: Timestamp,
+    ) -> Result<Vec<PendingRotation>, ControlError> {
+        let mut pending = Vec::new();
+        if !resources(&input.desired).any(|resource| is_generator(&resource.type_name)) {
+            return Ok(pending);
+        }
+        let mut matched = matched_rows(&input.request(self)).into_iter();
+        for stack in &input.desired.stacks {
+            for (resource, position) in stack.resources.iter().zip(matched.by_ref()) {
+                let Some(row) = position.map(|position| &input.rows[position]) else { continue };
+                let Some(object) = row.current.as_ref().filter(|_| is_generator(&resource.type_name)) else {
+                    continue;
+                };
+                let behind = Box::pin(self.rows_behind(p, &input.desired.project, row)).await?;
+                let work = match due_at(&resource.properties, object) {
+                    _ if !behind.is_empty() => PendingWork::Finish(behind),
+                    Some(due) if due <= now => PendingWork::Draw(in_words(due)),
+                    _ => continue,
+                };
+                let address = format!("{}/{}", stack.key.name, resource.label);
+                pending.push(PendingRotation { generator: row.id.clone(), address, work });
+            }
+        }
+        Ok(pending)
+    }
+
+    /// Gives each desired generator its generation and stand-in, and each desired resource its texts.
     pub(super) async fn prepare_generated(&self, input: &mut FormaPlanInput) -> Result<(), ControlError> {
         let has_texts = |row: &Row| row.declared_metadata().texts_slot().is_some();
         let is_concerned = input.rows.iter().any(|row| is_generator(&row.type_name) || has_texts(row))
@@ -101,14 +173,17 @@ impl FormaPlanner {
         if !is_concerned {
             return Ok(());
         }
-        let matched = matched_rows(&input.request(self));
+        let mut matched = matched_rows(&input.request(self));
         set_generations(input, &matched);
         if self.restore_texts(input, &matched).await? {
             // The texts may refer to stacks that nothing else does.
             let (rows, known) = self.stored_rows(input).await?;
             input.rows = rows;
             input.known = known;
+            matched = matched_rows(&input.request(self));
         }
+        holders::prepare(input, &self.catalog);
+        stand_ins::add(input, &matched, &self.catalog).await?;
         input.rotations.texts = texts::record(&mut input.desired, &input.rows, &self.key);
         Ok(())
     }

@@ -1,6 +1,7 @@
 //! Rejects a rotation that would lock a target out. A target that logs in with a generated password switches to the new
 //! one as soon as it is generated, so it cannot log in to set that password.
 
+use super::new_bindings::NewBindings;
 use super::rotating::{Rotating, drawn, generator_of, scheduled};
 use super::{key_of_resource, locate, references};
 use crate::forma::plan::FormaPlanInput;
@@ -24,6 +25,7 @@ pub(super) fn check_no_lockout(input: &FormaPlanInput, plan: &Plan) -> Result<()
             continue;
         }
         let logins = logins(input, &rotating);
+        let bindings = NewBindings::of(plan, &input.rows);
         let mut found = Diagnostics::default();
         for stack in &input.desired.stacks {
             for resource in stack
@@ -33,8 +35,14 @@ pub(super) fn check_no_lockout(input: &FormaPlanInput, plan: &Plan) -> Result<()
             {
                 let Some(target) = &resource.target else { continue };
                 let Some(generators) = logins.get(target.as_str()) else { continue };
-                let paths = rotating.get(&key_of_resource(&stack.id, resource)).into_iter().flatten();
+                let key = key_of_resource(&stack.id, resource);
+                let paths = rotating.get(&key).into_iter().flatten();
                 for (path, generator) in paths.filter(|(_, generator)| generators.contains(generator)) {
+                    let is_new =
+                        bindings.has(&key, path, generator) || bindings.changes_target(target.as_str());
+                    if !rotates_in_plan && !is_new {
+                        continue;
+                    }
                     let (full, place) = locate(&input.desired, resource, path);
                     let message = format!(
                         "A rotation of `{generator}` could not update `{}.{path}`: its target `{target}` logs in with the same value",

@@ -31,6 +31,20 @@ pub(super) fn scheduled(input: &FormaPlanInput) -> Rotating {
     follow(&input.desired, generators)
 }
 
+/// The places of the values of all generators.
+pub(super) fn generated(input: &FormaPlanInput) -> Rotating {
+    let mut generators = BTreeMap::new();
+    for row in input.rows.iter().filter(|row| is_generator(&row.type_name)) {
+        generators.insert(key_of_row(row), row.label.clone());
+    }
+    for stack in &input.desired.stacks {
+        for resource in stack.resources.iter().filter(|resource| is_generator(&resource.type_name)) {
+            generators.insert(key_of_resource(&stack.id, resource), resource.label.clone());
+        }
+    }
+    follow(&input.desired, generators)
+}
+
 /// The places of the values of the generators that draw again in a plan.
 pub(super) fn drawn(input: &FormaPlanInput, plan: &Plan) -> Rotating {
     let drawing = plan.steps.iter().filter(|step| draws_again(step));

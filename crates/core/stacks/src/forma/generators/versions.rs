@@ -3,6 +3,7 @@
 //! A provider sends a write-only attribute, such as `password_wo`, only when its version attribute changes too. Otherwise
 //! the rotation would succeed and leave the old value in force.
 
+use super::new_bindings::NewBindings;
 use super::rotating::{Rotating, drawn, scheduled};
 use super::{key_of_resource, locate};
 use crate::forma::plan::FormaPlanInput;
@@ -35,6 +36,7 @@ pub(super) fn check_values_taken(
     for step in &plan.steps {
         steps.entry(key_of(step)).or_default().push(step);
     }
+    let bindings = NewBindings::of(plan, &input.rows);
     let mut found = Diagnostics::default();
     for stack in &input.desired.stacks {
         for resource in &stack.resources {
@@ -50,7 +52,11 @@ pub(super) fn check_values_taken(
             // For a resource that the source declares, check future rotations too.
             if resource.handling.follows.is_none() {
                 let mut later = paths(&scheduled);
-                later.retain(|path, _| fixed_version(&resource.properties, path).is_some());
+                later.retain(|path, generator| {
+                    fixed_version(&resource.properties, path).is_some_and(|(version, _)| {
+                        bindings.has(&key, path, generator) || bindings.has(&key, &version, generator)
+                    })
+                });
                 ignored.extend(later);
             }
             for (path, generator) in ignored {

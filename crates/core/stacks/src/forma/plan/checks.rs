@@ -15,6 +15,8 @@ use formwork_deploy::assess::{FrontEndChecks, GuardContext};
 use formwork_forma_model::Forma;
 use std::collections::BTreeSet;
 
+const ROTATE_ELSEWHERE: &str = "pass `--take-over` to rotate there too; no stack changes its environment";
+
 /// The checks of a planned desired state that its guards call.
 pub struct CommandChecks<'a> {
     pub(super) planner: &'a FormaPlanner,
@@ -36,7 +38,9 @@ impl FrontEndChecks for CommandChecks<'_> {
                 assessment.warn(self.planner.managed_elsewhere(context.clearance, context.plan).await?);
             }
             Command::Restore(survey) => survey.check_nothing_lost(context, assessment).await?,
-            Command::Rotate(request) => request.refuse_replacements(context.plan, assessment),
+            Command::Rotate(request) => {
+                request.refuse_replacements(context.plan, &self.planner.catalog, assessment);
+            }
             Command::RollBack(_) | Command::Policy => {}
         }
         Ok(())
@@ -66,7 +70,15 @@ impl FrontEndChecks for CommandChecks<'_> {
         for result in [of_stacks, origin.check_shared(shared)] {
             match result {
                 Ok(warnings) => assessment.warn(warnings),
-                Err(error) => assessment.refuse(RefusalKind::Invalid, error),
+                Err(mut error) => {
+                    // The usual hint leads to the other environment, where the rotation is refused for this one.
+                    if matches!(self.command, Command::Rotate(_)) {
+                        for diagnostic in &mut error.diagnostics {
+                            diagnostic.hint = Some(ROTATE_ELSEWHERE.to_owned());
+                        }
+                    }
+                    assessment.refuse(RefusalKind::Invalid, error);
+                }
             }
         }
         Ok(())

@@ -88,6 +88,7 @@ impl FormaPlanner {
             Dependents::NeedFlag => Some(input.scope),
             Dependents::NeedFlagUnlessBound => {
                 input.scope.followers = input.rotations.followers;
+                input.scope.secret_holders = input.rotations.holders;
                 Some(input.scope)
             }
         };

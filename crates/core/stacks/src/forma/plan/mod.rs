@@ -33,7 +33,7 @@ mod validate;
 mod whole_numbers;
 
 use super::effects::PolicyEdits;
-use super::generators::Rotations;
+use super::generators::{RotationChoice, Rotations};
 use super::objects::requests;
 use super::stacks::settings::{self, SettingChange};
 use super::stacks::{NamedStack, RecordChanges};
@@ -261,7 +261,7 @@ impl Formae {
         intent: Intent,
     ) -> Result<AssessedPlan<'a>, ControlError> {
         self.projects.check_project_exists(project).await?;
-        let (mut prepared, checks) = self.planner.prepare_forma(p, project, request).await?;
+        let (mut prepared, checks) = self.prepare_with_rotations(p, project, request).await?;
         // The notes are the source lines and variables for the history. Only a run records the authors of
         // policies.
         match intent {
@@ -291,11 +291,12 @@ impl Formae {
 impl FormaPlanner {
     /// Reads the live state and plans. The targets' stack is part of the plan only if a target changes, so that
     /// targets which a forma only declares are not locked.
-    async fn prepare_forma<'a>(
+    pub(super) async fn prepare_forma<'a>(
         &'a self,
         p: &Clearance,
         project: &ProjectId,
         request: &'a ApplyForma,
+        rotations: &mut RotationChoice,
     ) -> Result<(PreparedPlan, CommandChecks<'a>), ControlError> {
         let _phase = progress::enter(Phase::Planning);
         // Taken before `--only` narrows the forma, so that changes to its other stacks are not cascades.
@@ -341,6 +342,9 @@ impl FormaPlanner {
         self.stacks.add_renames(&renames, &mut stacks, &mut input).await?;
         warnings.extend(self.exclude(&request.forma.selection, &mut input).await?);
         self.load_with_former_rows(p, &whole.forma, &stacks, &mut input).await?;
+        if mode == Mode::Reconcile && self.alias_relabelled_generators(&whole.forma, &mut input) {
+            self.load(p, &mut input).await?;
+        }
         // Complete `protect` and `retain`, and the properties that a patch omits, from the state.
         safeguards::extend_gained(request, &stacks, &mut input)?;
         let replacements = still_replaced(replacements, &input.desired);
@@ -361,7 +365,7 @@ impl FormaPlanner {
         // A partial apply or an import starts no rotation of generated secrets.
         let is_whole = whole.forma.selection.only.is_empty() && whole.forma.selection.exclude.is_empty();
         if is_whole && instances.is_empty() {
-            Box::pin(self.add_due_rotations(p, &mut input, self.stacks.clock.now())).await?;
+            Box::pin(self.add_chosen_rotations(p, &mut input, rotations)).await?;
         }
         // Plan, and check the complete plan against the forma.
         let apply = Apply { request: whole, selected: Arc::clone(&request.forma), replacements };
@@ -642,7 +646,7 @@ fn scope_of(forma: &Forma, project: &ProjectId) -> RequestScope {
     RequestScope {
         stacks: stack_labels(forma).iter().map(|label| stack_id(project, label)).collect(),
         targets: forma.targets.iter().map(|target| target.label.to_string()).collect(),
-        followers: BTreeSet::new(),
+        ..RequestScope::default()
     }
 }
 

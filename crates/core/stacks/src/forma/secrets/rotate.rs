@@ -1,5 +1,6 @@
 //! Plans a generator's new value, and the updates of the resources that use it, from the state alone.
 
+use crate::forma::generators::lost_objects;
 use crate::forma::plan::FormaPlanInput;
 use crate::forma::plan::checks::CommandChecks;
 use crate::forma::plan::command::Command;
@@ -9,11 +10,12 @@ use crate::forma::{AppliedForma, Formae};
 use formwork_access::stacks::APPLY;
 use formwork_control_core::error::ControlError;
 use formwork_control_core::query::Query;
+use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::generator::is_generator;
-use formwork_core_model::{Action, Desired, OnFailure, OperationKind, Plan, ProjectId, Row};
-use formwork_deploy::assess::AssessRequest;
+use formwork_core_model::{Desired, OnFailure, OperationKind, Plan, ProjectId, Row};
 use formwork_deploy::assess::assessment::{Assessment, Intent, RefusalKind};
 use formwork_deploy::assess::prepared::PreparedPlan;
+use formwork_deploy::assess::{AssessRequest, AssessedPlan};
 use formwork_deploy::effects::{Clearance, Effect, Purpose};
 use formwork_deploy::options::RequestOptions;
 use formwork_deploy::start::retry_if_outdated;
@@ -66,15 +68,27 @@ impl Formae {
             let p = &self
                 .pipeline
                 .authoriser
-                .authorise(p, &project, purpose, Effect::Stack(stack.clone()).into())
+                .authorise(p, &project, purpose, Effect::Stack(stack).into())
                 .await?;
-            let address = format!("{stack}/{}", row.label);
-            let (mut prepared, checks) = Box::pin(self.prepare_rotation(p, &project, request, row)).await?;
-            prepared.notes.rotates = Some(address);
-            let request = AssessRequest { clearance: p, options: &request.options, intent };
-            let assessed = self.pipeline.assessor.assess(prepared, request, &checks).await?;
+            let assessed = self.assess_rotation(p, &project, request, row, intent).await?;
             show_or_start(&self.pipeline, assessed, OperationKind::Update).await
         })
+    }
+
+    /// Plans the rotation of a generator, and assesses its plan.
+    pub(in crate::forma) async fn assess_rotation<'a>(
+        &self,
+        p: &'a Clearance,
+        project: &ProjectId,
+        request: &'a Rotate,
+        generator: Row,
+        intent: Intent,
+    ) -> Result<AssessedPlan<'a>, ControlError> {
+        let address = format!("{}/{}", self.stacks.name_of_stack(&generator.stack).await?, generator.label);
+        let (mut prepared, checks) = Box::pin(self.prepare_rotation(p, project, request, generator)).await?;
+        prepared.notes.rotates = Some(address);
+        let request = AssessRequest { clearance: p, options: &request.options, intent };
+        self.pipeline.assessor.assess(prepared, request, &checks).await
     }
 
     /// Whether a generator's schedule has work: a rotation is due, or an earlier one has left a resource behind.
@@ -166,16 +180,24 @@ impl Formae {
 }
 
 impl Rotate {
-    /// Rejects the plan of a rotation if it replaces a resource.
-    pub(in crate::forma) fn refuse_replacements(&self, plan: &Plan, assessment: &mut Assessment) {
+    /// Rejects the plan of a rotation if it loses an object that holds more than the secret, even for another reason.
+    pub(in crate::forma) fn refuse_replacements(
+        &self,
+        plan: &Plan,
+        catalog: &TypeCatalog,
+        assessment: &mut Assessment,
+    ) {
         // A replacement may have a second step, as its fallback.
         let mut reported = BTreeSet::new();
-        for step in
-            plan.steps.iter().filter(|step| step.action == Action::Replace && reported.insert(&step.row))
-        {
+        for step in &plan.steps {
+            let lost = lost_objects(plan, step, catalog);
+            if lost.is_empty() || !reported.insert(&step.row) {
+                continue;
+            }
             let message = format!(
                 "Cannot rotate `{}`: that would replace `{}`. Apply the forma that declares it, then try again.",
-                self.generator, step.label
+                self.generator,
+                lost.join("`, `")
             );
             assessment.refuse(RefusalKind::Invalid, ControlError::validation(message).about(step));
         }

@@ -121,6 +121,7 @@ pub fn document(
             group: found.group.clone(),
             alias: alias.as_deref().map(Into::into),
             replace_order: found.replace_order,
+            holds_only_secret: found.holds_only_secret.clone(),
             properties: adopted.declared(&found.properties),
             schema: Arc::clone(schema),
             path: Path::root(),

@@ -6,6 +6,7 @@ use super::values::{Unwritable, ValueContext, ValueWriter, WriteFindings};
 use super::{FoundResource, Observed, Report};
 use crate::Safeguards;
 use formwork_core_model::{Json, Lifecycle, NativeId, Ref, ReplaceOrder};
+use formwork_forma_model::SecretHolders;
 
 /// The reason for leaving out a resource whose type sets `extractable = false`.
 pub(super) const NOT_EXTRACTABLE: &str = "its schema marks its type as not extractable";
@@ -71,6 +72,16 @@ impl ValueWriter<'_, '_> {
             .filter_map(|(name, value)| Some(Member::from(MemberKind::Property(name.into(), value?))));
         let mut options = flags(head.safeguards);
         options.extend(head.import_id.map(|id| Member::property("importId", Code::text(id.as_str()))));
+        if let Some(holders) = &resource.holds_only_secret {
+            let value = match holders {
+                SecretHolders::All(all) => Code::Bool(*all),
+                SecretHolders::At(addresses) => {
+                    let addresses = addresses.iter().map(|address| Code::text(address.as_str()));
+                    Code::Call(None, "List".into(), addresses.collect())
+                }
+            };
+            options.push(Member::property("holdsOnlySecret", value));
+        }
         let mut lifecycle = Vec::new();
         for (name, entries) in self.lifecycle(&resource.lifecycle) {
             // If the type has a property of this name, the option goes into the `formwork` block.

@@ -1,5 +1,10 @@
 //! Generated secrets and their rotation (INV-43).
 
+mod holders;
+mod list;
+mod postponed;
+mod relabelled;
+
 use crate::world::{Cloud, World, forma, open};
 use crate::{MINUTE, Paused};
 use formwork_control::{
@@ -154,6 +159,13 @@ fn password(world: &World) -> String {
         assert_eq!(value(world, &name), expected, "{name}");
     }
     password
+}
+
+/// The stack `b`, whose `far` also has the password in a create-only property.
+fn far_and_fixed() -> Json {
+    let mut declared = stack("b", &[("far", generated())]);
+    declared["Resources"][0]["Properties"]["fixed"] = generated();
+    declared
 }
 
 pub(crate) fn rotation() -> Rotate {

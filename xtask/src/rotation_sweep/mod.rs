@@ -1,30 +1,22 @@
-//! SIGKILLs during rotations of a password that a PostgreSQL role and a Kubernetes Secret share. After each kill and one
-//! apply, the Secret's password must log in, and no value may be in any output or stored file.
+//! SIGKILLs during rotations of a password that a PostgreSQL role and a store of secrets share. After each kill and one
+//! apply, the stored password must log in, and no value may be in any output or stored file.
+
+mod store;
 
 use crate::process::Process;
 use crate::{TaskError, cargo};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use formwork_rig::{Cluster, TestPostgres, close_environment, is_step_progress};
+use formwork_rig::{Terraform, TestPostgres, close_environment, is_step_progress};
 use std::fs;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
+use store::Store;
 
-const FORMA: &str = include_str!("rotation_sweep.pkl");
-const MINOR: u8 = 34;
-const SECRET_IMPORTS: &str = "import \"@k8s/v1.34/k8s.pkl\"\nimport \"@k8s/v1.34/core/Secret.pkl\"\n";
-const SECRET: &str = r#"new formae.Target { label = "cluster"; config = new k8s.Config { kubernetesVersion = "1.34" } }
-  new Secret.Secret {
-    label = "login"
-    metadata { name = "login"; namespace = "default" }
-    stringData { ["password"] = secret.gen.value; ["url"] = url }
-  }"#;
-const FILE_IMPORTS: &str = "import \"@local/target.pkl\" as files\nimport \"@local/fs.pkl\"\n";
-const FILE: &str = r#"new formae.Target { label = "files"; config = new files.Config { root = "ROOT" } }
-  new fs.File { label = "login"; path = "url"; secretContent = url }"#;
+const FORMA: &str = include_str!("forma.pkl");
 
 const ROTATE: &str = "rotate password --yes";
 const APPLY: &str = "apply --yes";
@@ -38,17 +30,12 @@ const VIEWS: [&str; 7] = [
     "plan --plan-out saved.plan",
     "rotate password --submit",
 ];
-/// A command is killed after at most this many lines of progress. A rotation prints one for each start and end of its three
-/// steps.
-const MOST_LINES: u64 = 5;
-/// It is killed at most this much later, so that kills also fall between a call and its record.
+/// A command is killed at most this long after a line of progress, so that kills also fall between a call and its record.
 const MOST_DELAY_MICROS: u64 = 30_000;
 
 struct Sweep {
     server: TestPostgres,
-    /// Without one, a file in `files` has the connection string.
-    cluster: Option<Cluster>,
-    files: tempfile::TempDir,
+    store: Store,
     /// The project, the data directory, and the log with the output of all commands.
     home: tempfile::TempDir,
     formwork: PathBuf,
@@ -58,12 +45,12 @@ struct Sweep {
 pub(crate) fn run(mut arguments: &[&str]) -> Result<(), TaskError> {
     let mut rotations = 50;
     let mut seed = 1;
-    let mut is_quick = false;
+    let mut store = "cluster";
     let mut bin = None;
     while let [flag, rest @ ..] = arguments {
         arguments = rest;
         if *flag == "--quick" {
-            is_quick = true;
+            store = "file";
             continue;
         }
         let (value, rest) = rest.split_first().ok_or(TaskError::Usage)?;
@@ -71,29 +58,34 @@ pub(crate) fn run(mut arguments: &[&str]) -> Result<(), TaskError> {
         match *flag {
             "--rotations" => rotations = value.parse().map_err(|_| TaskError::Usage)?,
             "--seed" => seed = value.parse().map_err(|_| TaskError::Usage)?,
+            "--store" => store = value,
             "--bin" => bin = Some(*value),
             _ => return Err(TaskError::Usage),
         }
     }
     let formwork = cargo::formwork(bin, cargo::FAST)?;
-    let cluster = if is_quick { None } else { Some(Cluster::start(MINOR)?) };
-    let swept = Sweep::new(formwork, cluster).and_then(|sweep| sweep.run(rotations, seed));
+    let store = Store::start(store).ok_or(TaskError::Usage)?;
+    let swept = store.and_then(|store| Sweep::new(formwork, store)?.run(rotations, seed));
     swept.map_err(|source| TaskError::Run { command: "rotation-sweep".to_owned(), source })
 }
 
 impl Sweep {
-    /// Starts PostgreSQL, and writes a project in which a Secret, or else a file, holds the role's password.
-    fn new(formwork: PathBuf, cluster: Option<Cluster>) -> io::Result<Self> {
+    /// Starts PostgreSQL, and writes a project in which the store holds the role's password.
+    fn new(formwork: PathBuf, store: Store) -> io::Result<Self> {
         let server = TestPostgres::start().map_err(io::Error::other)?;
         server.require_password("app");
-        let (plugin, imports, user) =
-            if cluster.is_some() { ("k8s", SECRET_IMPORTS, SECRET) } else { ("local", FILE_IMPORTS, FILE) };
-        let sweep =
-            Self { server, cluster, files: tempfile::tempdir()?, home: tempfile::tempdir()?, formwork };
-        sweep.finish(&format!("project init . --include postgres --include {plugin}"))?;
+        let (imports, user) = store.source();
+        let sweep = Self { server, store, home: tempfile::tempdir()?, formwork };
+        if matches!(sweep.store, Store::SecretsManager(_)) {
+            let mirror = Terraform::locate().map_err(io::Error::other)?.mirror();
+            if !sweep.command("provider add hashicorp/aws --mirror")?.arg(mirror).status()?.success() {
+                return Err(sweep.failure("cannot install the provider"));
+            }
+        }
+        sweep.finish(&format!("project init . --include postgres --include {}", sweep.store.plugin()))?;
         let forma = FORMA
             .replacen("import", &format!("{imports}import"), 1)
-            .replace("OTHER_USER", &user.replace("ROOT", &sweep.files.path().to_string_lossy()))
+            .replace("OTHER_USER", &user)
             .replace("SOCKETS", &sweep.server.directory().to_string_lossy());
         fs::write(sweep.home.path().join("main.pkl"), forma)?;
         Ok(sweep)
@@ -115,13 +107,15 @@ impl Sweep {
                 dice.finish()
             };
             let delay = Duration::from_micros(roll("delay") % MOST_DELAY_MICROS);
-            kills += u64::from(self.kill(ROTATE, 1 + roll("lines") % MOST_LINES, delay)?);
+            // Each step prints a line at its start and at its end.
+            let lines = 1 + roll("lines") % (2 * self.store.steps() - 1);
+            kills += u64::from(self.kill(ROTATE, lines, delay)?);
             // Read the files before the recovery too, since it could remove a leaked value again.
             let mut stored = Vec::new();
             read_files(self.home.path(), &mut stored)?;
-            // If the published password does not log in, the kill fell between the two updates.
-            let interim = self.published_password()?;
-            halfway += u64::from(!self.server.logs_in("app", &interim));
+            // If the published password does not log in, the kill fell between two updates.
+            let interim = self.store.passwords()?;
+            halfway += u64::from(interim.iter().any(|password| !self.server.logs_in("app", password)));
             // Sometimes the recovery is killed too.
             if roll("again") % 4 == 0 {
                 kills += u64::from(self.kill(APPLY, 1, delay)?);
@@ -134,7 +128,7 @@ impl Sweep {
             if password == earlier || self.server.logs_in("app", &earlier) {
                 return Err(self.failure(&format!("round {round}: the earlier password still logs in")));
             }
-            if interim != earlier && interim != password {
+            if interim.iter().any(|seen| *seen != earlier && *seen != password) {
                 return Err(self.failure(&format!("round {round}: the recovery has drawn another password")));
             }
             self.finish("plan --detailed-exitcode")?;
@@ -151,42 +145,19 @@ impl Sweep {
         read_files(self.home.path(), &mut stored)?;
         check_absent(&stored, &passwords)?;
         println!(
-            "{round} rotations, {kills} kills, {halfway} of them between the two updates; no failure, and no value in {} files",
+            "{round} rotations, {kills} kills, {halfway} of them between two updates; no failure, and no value in {} files",
             stored.len()
         );
         Ok(())
     }
 
-    /// The password that applications would read.
-    fn published_password(&self) -> io::Result<String> {
-        let mut whole = None;
-        let url = if let Some(cluster) = &self.cluster {
-            let secret = cluster.get("default", "secret/login").map_err(io::Error::other)?;
-            let member = |key: &str| {
-                let bytes =
-                    STANDARD.decode(secret["data"][key].as_str().unwrap_or_default()).unwrap_or_default();
-                String::from_utf8_lossy(&bytes).into_owned()
-            };
-            whole = Some(member("password"));
-            member("url")
-        } else {
-            fs::read_to_string(self.files.path().join("url"))?
-        };
-        let password = url.strip_prefix("postgres://app:").and_then(|rest| rest.strip_suffix("@db/shop"));
-        // A Secret has the password twice, and the two must agree.
-        let password = password.filter(|password| whole.as_deref().is_none_or(|whole| whole == *password));
-        password
-            .map(str::to_owned)
-            .ok_or_else(|| self.failure("the connection string does not have the password"))
-    }
-
-    /// The published password, which must log in.
+    /// The published password, each copy of which must log in.
     fn working_password(&self) -> io::Result<String> {
-        let password = self.published_password()?;
-        if self.server.logs_in("app", &password) {
-            Ok(password)
-        } else {
-            Err(self.failure("the published password does not log in"))
+        let mut passwords = self.store.passwords()?;
+        passwords.dedup();
+        match passwords.as_slice() {
+            [password] if self.server.logs_in("app", password) => Ok(password.clone()),
+            _ => Err(self.failure("a published password does not log in")),
         }
     }
 
@@ -206,7 +177,7 @@ impl Sweep {
         let log = fs::File::options().create(true).append(true).open(self.log())?;
         let mut command = Command::new(&self.formwork);
         close_environment(&mut command, self.home.path());
-        command.envs(self.cluster.iter().map(|cluster| ("KUBECONFIG", cluster.kubeconfig())));
+        self.store.connect(&mut command);
         command.args(line.split(' ')).current_dir(self.home.path());
         command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
         Ok(command)
@@ -243,6 +214,10 @@ fn read_files(directory: &Path, files: &mut Vec<(PathBuf, String)>) -> io::Resul
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
         let kind = entry.file_type()?;
+        // The installed provider and its schema are large, and no rotation writes them.
+        if entry.path().ends_with("plugins/tfaws") {
+            continue;
+        }
         if kind.is_dir() {
             read_files(&entry.path(), files)?;
         } else if kind.is_file() {

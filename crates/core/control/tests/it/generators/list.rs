@@ -1,0 +1,40 @@
+//! The list of generators.
+
+use super::*;
+use crate::effects::allow;
+use formwork_control::{ListedGenerator, Principal};
+
+async fn listed(world: &World, caller: &Principal) -> ListedGenerator {
+    world.control.formae().generators(caller, None, None).await.unwrap().remove(0)
+}
+
+#[tokio::test(start_paused = true)]
+async fn it_has_the_rotations_and_the_users_that_one_has_not_reached() {
+    let world = applied(&hourly()).await;
+    fail_update(&world, "far");
+    rotate(&world).await.unwrap();
+    let generator = listed(&world, &world.admin).await;
+    assert_eq!(generator.generation, 2);
+    assert_eq!(generator.next_rotation, Some(generator.last_rotation.unwrap().plus(3_600_000)));
+    let users: Vec<_> =
+        generator.users.iter().map(|user| (user.label.as_str(), user.has_older_value)).collect();
+    assert_eq!(users, [("copy", false), ("role", false), ("url", false), ("far", true)]);
+    assert_eq!(generator.obstacles, Some(Vec::new()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn drift_is_an_obstacle() {
+    let world = applied(&hourly()).await;
+    world.cloud().objects.get_mut(&NativeId::from("far")).unwrap()["name"] = "edited".into();
+    assert!(listed(&world, &world.admin).await.obstacles.unwrap()[0].contains("the drift of `far`"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_caller_learns_nothing_of_other_stacks_and_causes_no_read() {
+    let world = applied(&hourly()).await;
+    let reads = world.provider.calls(Operation::Read);
+    let generator = listed(&world, &world.developer(&[allow("stacks:ListStacks", "stack:a")])).await;
+    assert_eq!((generator.users.len(), generator.hidden_users, generator.obstacles), (3, 1, None));
+    assert_eq!(world.provider.calls(Operation::Read), reads);
+    assert!(world.control.formae().generators(&world.developer(&[]), None, None).await.unwrap().is_empty());
+}

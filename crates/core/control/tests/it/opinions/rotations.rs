@@ -1,0 +1,109 @@
+//! Providers plan a rotation with stand-ins for the new values.
+
+use super::*;
+use crate::generators::rotation;
+use formwork_control::AppliedForma;
+use formwork_core_model::generator::PASSWORD;
+
+fn secret(type_name: &str, label: &str, property: &str) -> Json {
+    json!({ "$res": true, "$label": label, "$type": type_name, "$stack": "s", "$property": property, "$visibility": "Opaque" })
+}
+
+fn generated() -> Json {
+    secret(PASSWORD, "password", "value")
+}
+
+/// The resources, and a generator. The one with the label `holder` holds only the secret.
+fn with_generator(resources: &Json, length: u32) -> Json {
+    let mut declared = forma(resources);
+    declared["Schemas"][PASSWORD] = declared["Schemas"][THING].clone();
+    let resources = declared["Resources"].as_array_mut().unwrap();
+    for resource in resources.iter_mut().filter(|resource| resource["Label"] == "holder") {
+        resource["HoldsOnlySecret"] = true.into();
+        resource["ReplaceOrder"] = "createFirst".into();
+    }
+    resources.push(json!({ "Label": "password", "Type": PASSWORD, "Stack": "s", "Target": "", "Properties": { "length": length } }));
+    declared
+}
+
+impl Scene {
+    async fn with_generator(resources: &Json) -> Self {
+        let scene = Self::with(&json!({ "role": { "name": "role" } })).await;
+        scene.apply_with_length(resources, 32).await.unwrap();
+        scene.calls();
+        scene
+    }
+
+    async fn apply_with_length(&self, resources: &Json, length: u32) -> Result<(), ControlError> {
+        let forma =
+            formwork_forma_model::wire::from_json(with_generator(resources, length), &self.project).unwrap();
+        self.finish(self.control.formae().apply(&self.admin, World::reconciling(forma)).await?).await;
+        Ok(())
+    }
+
+    async fn rotate(&self) -> Result<(), ControlError> {
+        self.finish(self.control.formae().rotate(&self.admin, &rotation()).await?).await;
+        Ok(())
+    }
+
+    async fn finish(&self, applied: AppliedForma) {
+        let operation = applied.operation.unwrap();
+        self.control.operations().wait(&operation).await.unwrap();
+        assert_eq!(self.control.operations().record(&self.admin, &operation).await.unwrap().failure, None);
+    }
+
+    #[track_caller]
+    fn assert_refused(&self, result: Result<(), ControlError>, reason: &str) {
+        let error = result.unwrap_err();
+        assert!(error.diagnostics[0].message.contains(reason), "{error:?}");
+        assert_eq!(self.writes(), [""; 0]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_holder_whose_replacement_shows_only_for_a_known_value_gets_the_drawn_one() {
+    for key in [generated(), secret(THING, "role", "key")] {
+        let role = json!({ "name": "role", "key": generated() });
+        let scene =
+            Scene::with_generator(&json!({ "role": role, "holder": { "name": "version", "key": key } }))
+                .await;
+        for _ in 0..2 {
+            let before = scene.object("role");
+            scene.rotate().await.unwrap();
+            assert_ne!(scene.object("role")["key"], before["key"]);
+            assert_eq!(scene.object("version")["key"], scene.object("role")["key"]);
+            assert_eq!(scene.writes().last().unwrap(), "delete holder");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn any_other_such_object_is_refused_before_a_user_changes() {
+    let resources =
+        json!({ "role": { "key": generated() }, "other": { "name": "version", "key": generated() } });
+    let scene = Scene::with_generator(&resources).await;
+    scene.assert_refused(scene.rotate().await, "would replace `other`");
+    scene.assert_refused(scene.apply_with_length(&resources, 40).await, "would replace `other`");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_new_id_of_a_holder_replaces_no_other_object() {
+    let resources = json!({ "holder": { "name": "version", "key": generated() }, "machine": { "zone": to("holder", "id") } });
+    let scene = Scene::with_generator(&resources).await;
+    scene.assert_refused(scene.rotate().await, "would replace `machine`");
+    scene.assert_refused(scene.apply_with_length(&resources, 40).await, "would replace `machine`");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_value_that_a_provider_would_reject_is_not_drawn() {
+    let resources =
+        json!({ "role": { "key": generated() }, "other": { "name": "short", "key": generated() } });
+    let scene = Scene::with_generator(&resources).await;
+    scene.assert_refused(scene.apply_with_length(&resources, 40).await, "it is too long");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replacement_that_a_dry_run_finds_is_refused() {
+    let scene = Scene::with_generator(&json!({ "tried": { "zone": generated() } })).await;
+    scene.assert_refused(scene.rotate().await, "would replace `tried`");
+}

@@ -1,0 +1,69 @@
+//! Resolves the references to values that generators are yet to draw, to stand-ins. Only questions to providers have those.
+
+use super::foreseen::property;
+use super::{RefValue, Resolver, select_part};
+use crate::planning::consult::ReferenceValues;
+use crate::planning::request_index::Referent;
+use formwork_core_model::group::OUTPUTS;
+use formwork_core_model::{Diagnostics, Expr, ExprLeaf, Json, Operand, Part, Path, Ref, Segment, as_text};
+
+impl Resolver<'_, '_> {
+    /// The planned value of a reference, or else its stand-in, or else its present value. One unknown part would make a
+    /// whole text unknown, and hide the stand-in in it.
+    pub(super) fn known_or_stand_in(&self, reference: &Ref) -> RefValue {
+        let known =
+            |values| Resolver { values, found: &mut Diagnostics::default(), ..*self }.known(reference);
+        known(ReferenceValues::Planned)
+            .or_else(|| self.stand_in(reference).map_or(RefValue::Unknown, RefValue::Value))
+            .or_else(|| known(ReferenceValues::Present))
+    }
+
+    /// The stand-in for a generator's output, or for a value that another resource passes on from there.
+    fn stand_in(&self, reference: &Ref) -> Option<Json> {
+        let Referent::Node(node) = self.world.find(self.stack, &reference.to) else { return None };
+        let resource = self.world.node(node).resource;
+        let path = property(reference)?;
+        let drawn = resource.handling.stand_in.as_ref().and_then(|values| path.get(values.expose()).cloned());
+        let value = drawn
+            .or_else(|| self.stand_in_output(node, &path))
+            .or_else(|| self.with_stand_ins(resource.properties.at(&path)?))?;
+        select_part(value, reference.json.as_ref())
+    }
+
+    /// The value that a group has planned with stand-ins for a secret output.
+    fn stand_in_output(&self, node: u32, path: &Path) -> Option<Json> {
+        let outputs = self.foreseen.get(&node)?.stand_in_outputs.as_ref()?;
+        let [Segment::Key(first), Segment::Key(name), within @ ..] = path.segments() else { return None };
+        if **first != *OUTPUTS {
+            return None;
+        }
+        let within: Path = within.iter().cloned().collect();
+        within.get(&outputs.0.expose().get(&**name)?["value"]).cloned()
+    }
+
+    /// A declared value, computed from stand-ins.
+    fn with_stand_ins(&self, declared: Expr) -> Option<Json> {
+        let value_of = |part: &Part| match part {
+            Part::Text(text) => Some(Json::from(&**text)),
+            Part::Secret(secret) => Some(secret.expose().clone()),
+            Part::Ref(reference) => match self.known_or_stand_in(reference) {
+                RefValue::Value(value) => Some(value),
+                RefValue::Secret(_) | RefValue::Unknown => None,
+            },
+        };
+        match declared {
+            Expr::Plain(value) => Some(value),
+            Expr::Leaf(ExprLeaf::Ref(reference)) => value_of(&Part::Ref(reference)),
+            Expr::Leaf(ExprLeaf::Template(parts)) => {
+                let text: Option<String> = parts.iter().map(|part| Some(as_text(&value_of(part)?))).collect();
+                text.map(Json::String)
+            }
+            Expr::Leaf(ExprLeaf::Formula(formula, parts)) => {
+                let operands: Option<Vec<Operand>> =
+                    parts.iter().map(|part| value_of(part).map(Operand::Known)).collect();
+                formula.evaluate(&operands?).ok()?
+            }
+            _ => None,
+        }
+    }
+}
