@@ -2,7 +2,7 @@
 
 use crate::TaskError;
 use crate::campaign_options::CampaignOptions;
-use formwork_edits::versus::{Comparison, Report};
+use formwork_edits::versus::{Comparison, Provider, Report};
 use std::ops::ControlFlow;
 use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
@@ -12,10 +12,12 @@ use std::time::Instant;
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let mut sequences = 200;
     let mut plugin_dir = None;
+    let mut servers = None;
     let options = CampaignOptions::parse(arguments, &[], |flag, value| {
         match flag {
             "--sequences" => sequences = value.parse().ok()?,
             "--plugin-dir" => plugin_dir = Some(value),
+            "--servers" => servers = Some(providers_named(value)?),
             _ => return None,
         }
         Some(())
@@ -46,9 +48,12 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         if passed || options.keep_going { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     };
     let seeds: Vec<u64> = (options.first_seed..=u64::MAX).take(sequences).collect();
-    Comparison { formwork: &formwork, plugins: &plugins, jobs: options.jobs }
-        .run(&seeds, &each)
-        .map_err(failed)?;
+    let comparison = Comparison { formwork: &formwork, plugins: &plugins, jobs: options.jobs };
+    let played = match servers {
+        Some(providers) => comparison.run_on_servers(&providers, &seeds, &each),
+        None => comparison.run(&seeds, &each),
+    };
+    played.map_err(failed)?;
 
     let reproductions = reproductions.into_inner().unwrap_or_else(PoisonError::into_inner);
     if !reproductions.is_empty() {
@@ -60,6 +65,13 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     }
     println!("all {sequences} sequences pass");
     Ok(())
+}
+
+fn providers_named(name: &str) -> Option<Vec<Provider>> {
+    if name == "all" {
+        return Some(Provider::ALL.into());
+    }
+    Provider::ALL.into_iter().find(|provider| provider.name() == name).map(|provider| vec![provider])
 }
 
 fn failed(reason: impl Into<formwork_edits::Error>) -> TaskError {

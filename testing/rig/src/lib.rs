@@ -1,9 +1,10 @@
 //! The real programs that tests run against: OpenTofu, Terraform and their providers, an AWS emulator, Kubernetes, Helm,
-//! PostgreSQL and an OpenID provider.
+//! PostgreSQL, Vault, BIND and an OpenID provider.
 //!
-//! `cargo xtask rig` installs all but PostgreSQL. Every server listens on loopback and ends with the process that started
+//! `cargo xtask rig` installs all but PostgreSQL and BIND. Every server listens on loopback and ends with the process that started
 //! it, even after a SIGKILL. A test passes the result of a constructor to [`or_skip`].
 
+mod bind;
 mod cluster;
 mod console;
 mod delay;
@@ -20,7 +21,9 @@ mod server;
 mod sign_on;
 mod sweep;
 mod terraform;
+mod vault;
 
+pub use bind::Bind;
 pub use cluster::Cluster;
 pub use console::console_tests;
 pub use environment::close_environment;
@@ -35,6 +38,7 @@ pub use search_path::has_programs;
 pub use sign_on::OpenIdProvider;
 pub use sweep::{BridgeSweep, sweep_bridge};
 pub use terraform::{Program, Terraform};
+pub use vault::Vault;
 
 /// Set (to anything) where every test must run: a missing server is a failure then.
 pub const REQUIRE_ALL: &str = "FORMWORK_TEST_REQUIRE_ALL";
@@ -57,6 +61,9 @@ pub enum RigError {
     /// There is no browser.
     #[error("Chromium is not installed: run `apt-get install chromium`")]
     NoBrowser,
+    /// There is no name server.
+    #[error("BIND is not installed: run `apt-get install bind9 bind9-dnsutils`")]
+    NoBind,
     /// A command failed, or a server did not start.
     #[error("`{program}` failed:\n{output}")]
     Failed {
@@ -84,7 +91,8 @@ pub fn or_skip<T>(result: Result<T, RigError>) -> Option<T> {
             error @ (RigError::NotInstalled(_)
             | RigError::LeftOut(_)
             | RigError::NotOnPath(_)
-            | RigError::NoBrowser),
+            | RigError::NoBrowser
+            | RigError::NoBind),
         ) if std::env::var_os(REQUIRE_ALL).is_none() => {
             eprintln!("skipped: {error}");
             None

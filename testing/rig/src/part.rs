@@ -19,6 +19,8 @@ const TERRAFORM_PACKAGES: [&str; 7] = [
     "terraform-provider-tls=4.3.0",
 ];
 const HASHICORP_TERRAFORM: &str = "terraform=1.15.5";
+const VAULT_PACKAGES: [&str; 2] = ["vault=2.0.1", "terraform-provider-vault=5.9.0"];
+const DNS_PROVIDER: &str = "terraform-provider-dns=3.5.0";
 const HELM_3: &str = "kubernetes-helm=3.19.0";
 const HELM_4: &str = "kubernetes-helm=4.2.0";
 const MOTO: &str = "moto[server]==5.2.7";
@@ -44,6 +46,10 @@ pub enum Part {
     Terraform,
     /// HashiCorp's Terraform, which uses the providers beside OpenTofu.
     HashicorpTerraform,
+    /// Vault and its provider.
+    Vault,
+    /// The dns provider.
+    Dns,
     /// The AWS emulator.
     Moto,
     /// An OpenID provider, a driver of browsers, GitHub's client of its runner, and the linter of the scripts that use them.
@@ -62,9 +68,11 @@ pub enum Part {
 
 impl Part {
     /// What the tests need.
-    pub const FOR_TESTS: [Self; 9] = [
+    pub const FOR_TESTS: [Self; 11] = [
         Self::Terraform,
         Self::HashicorpTerraform,
+        Self::Vault,
+        Self::Dns,
         Self::Moto,
         Self::SignOn,
         Self::Console,
@@ -78,7 +86,7 @@ impl Part {
     pub fn all() -> impl Iterator<Item = Self> {
         [Self::Terraform, Self::HashicorpTerraform, Self::Moto, Self::SignOn, Self::Console, Self::Mcp]
             .into_iter()
-            .chain([Self::Cross])
+            .chain([Self::Vault, Self::Dns, Self::Cross])
             .chain([3, 4].map(Self::Helm))
             .chain(KUBERNETES_MINORS.map(Self::Kubernetes))
     }
@@ -139,6 +147,8 @@ impl Part {
             Self::HashicorpTerraform => vec![HASHICORP_TERRAFORM.to_owned()],
             Self::Helm(major) => vec![if major == 3 { HELM_3 } else { HELM_4 }.to_owned()],
             Self::Cross => CROSS_PACKAGES.map(str::to_owned).to_vec(),
+            Self::Vault => VAULT_PACKAGES.map(str::to_owned).to_vec(),
+            Self::Dns => vec![DNS_PROVIDER.to_owned()],
             Self::Moto => vec![MOTO.to_owned()],
             Self::Mcp => vec![MCP_FOR_PYTHON.to_owned(), MCP_FOR_NODE.to_owned()],
             Self::Console => CONSOLE_PACKAGES.map(str::to_owned).to_vec(),
@@ -174,6 +184,8 @@ impl fmt::Display for Part {
         match self {
             Self::Terraform => formatter.write_str("terraform"),
             Self::HashicorpTerraform => formatter.write_str("hashicorp-terraform"),
+            Self::Vault => formatter.write_str("vault"),
+            Self::Dns => formatter.write_str("dns"),
             Self::Moto => formatter.write_str("moto"),
             Self::Cross => formatter.write_str("cross"),
             Self::Mcp => formatter.write_str("mcp"),

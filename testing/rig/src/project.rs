@@ -38,7 +38,7 @@ impl Project {
     /// Adds a provider of the rig's mirror to the project, and installs it unless the home has it.
     pub(crate) fn add_provider(&self, name: &str) -> Result<(), RigError> {
         let mut add = self.command(&format!("provider add hashicorp/{name} --mirror"));
-        crate::output_of(add.arg(Terraform::locate()?.mirror())).map(drop)
+        crate::output_of(add.arg(Terraform::locate()?.mirror_with(name)?)).map(drop)
     }
 
     /// The home directory, which also has the state.

@@ -66,13 +66,24 @@ impl Servers {
         arguments: &str,
         variables: &[(&str, &str)],
     ) -> Result<(), RigError> {
+        self.start_program(&prefix.join("bin").join(name), arguments, variables)
+    }
+
+    /// Like [`start_with`](Self::start_with), for a program in any directory.
+    pub(crate) fn start_program(
+        &mut self,
+        program: &Path,
+        arguments: &str,
+        variables: &[(&str, &str)],
+    ) -> Result<(), RigError> {
+        let name = program.file_name().unwrap_or_default().display().to_string();
         let log = File::create(self.directory.join(format!("{name}.log")))?;
         let mut command = Command::new("sh");
         crate::close_environment(&mut command, &self.directory).current_dir(&self.directory);
         command.envs(variables.iter().copied());
-        command.args(["-c", SUPERVISE, "sh"]).arg(prefix.join("bin").join(name));
+        command.args(["-c", SUPERVISE, "sh"]).arg(program);
         command.args(arguments.split_whitespace()).stdout(log.try_clone()?).stderr(log);
-        self.running.push((name.to_owned(), Guard::spawn(&mut command)?));
+        self.running.push((name, Guard::spawn(&mut command)?));
         Ok(())
     }
 

@@ -79,10 +79,19 @@ impl Terraform {
         self.prefix.join("plugins")
     }
 
+    /// The mirror that has a provider. `vault` and `dns` are parts of their own.
+    pub fn mirror_with(&self, name: &str) -> Result<PathBuf, RigError> {
+        match name {
+            "vault" => Ok(Part::Vault.locate()?.join("plugins")),
+            "dns" => Ok(Part::Dns.locate()?.join("plugins")),
+            _ => Ok(self.mirror()),
+        }
+    }
+
     /// The binary of a provider, such as `random`.
     pub fn provider(&self, name: &str) -> Result<PathBuf, RigError> {
         // Below the name are the version, the platform and the file, one of each.
-        let mut path = self.mirror().join("registry.terraform.io/hashicorp").join(name);
+        let mut path = self.mirror_with(name)?.join("registry.terraform.io/hashicorp").join(name);
         while path.is_dir() {
             path = std::fs::read_dir(&path)?.next().ok_or(RigError::NotInstalled(Part::Terraform))??.path();
         }

@@ -9,7 +9,7 @@ struct Sweep {
     size: u64,
 }
 
-const SWEEPS: [Sweep; 12] = [
+const SWEEPS: [Sweep; 13] = [
     Sweep { words: "blackbox --jobs 4 --sequences", size: 40 },
     Sweep { words: "tenants --seeds", size: 100 },
     Sweep { words: "edits --backend local --sequences", size: 5 },
@@ -17,6 +17,7 @@ const SWEEPS: [Sweep; 12] = [
     Sweep { words: "edits --backend kubernetes --sequences", size: 2 },
     Sweep { words: "edits --backend aws --sequences", size: 1 },
     Sweep { words: "versus --sequences", size: 5 },
+    Sweep { words: "versus --servers all --sequences", size: 4 },
     Sweep { words: "postgres --kills", size: 10 },
     Sweep { words: "bridge --kills", size: 4 },
     Sweep { words: "kubernetes --kills", size: 3 },

@@ -2,6 +2,7 @@
 //!
 //! No oracle predicts anything. Each tool has a directory and an emulator of its own, and the test lists both itself.
 //! `config`, `edit`, `hcl`, `pkl` and `judge` are pure. `testing/README.md` describes the method.
+//! `servers` has the sequences on real servers.
 
 mod account;
 mod config;
@@ -10,6 +11,8 @@ mod hcl;
 mod judge;
 mod pkl;
 mod play;
+mod report;
+mod servers;
 mod site;
 mod tofu;
 
@@ -22,7 +25,8 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
-pub use play::Report;
+pub use report::Report;
+pub use servers::Provider;
 
 /// The providers of every sequence.
 const PROVIDERS: [&str; 3] = ["local", "random", "tls"];

@@ -1,10 +1,10 @@
 //! Writes a configuration in Pkl.
 
-use super::config::{Block, Config, Expression, Kind};
+use super::config::{Block, Config, Expression};
 use super::providers;
 use std::collections::BTreeSet;
 
-const HEADER: &str = "extends \"@formae/forma.pkl\"\nimport \"@formae/formae.pkl\"";
+pub(super) const HEADER: &str = "extends \"@formae/forma.pkl\"\nimport \"@formae/formae.pkl\"";
 const VARIABLES: &str =
     "class Settings { generation: Number; @formae.Sensitive token: String }\nproperties: Settings";
 
@@ -24,7 +24,11 @@ pub(super) fn render(config: &Config, root: &str, uses_aws: bool) -> String {
         ));
     }
     for block in &blocks {
-        imports.insert(format!(r#"import "@{}.pkl" as {}"#, class_of(block.kind).0, block.kind.type_name()));
+        imports.insert(format!(
+            r#"import "@{}.pkl" as {}"#,
+            class_of(block.kind.type_name()).0,
+            block.kind.type_name()
+        ));
         locals.push((block.label.clone(), declaration(block)));
     }
 
@@ -37,19 +41,12 @@ pub(super) fn render(config: &Config, root: &str, uses_aws: bool) -> String {
     lines.join("\n")
 }
 
-/// The module and the class of a kind.
-fn class_of(kind: Kind) -> (&'static str, &'static str) {
-    match kind {
-        Kind::File => ("tflocal/file/file", "File"),
-        Kind::SensitiveFile => ("tflocal/sensitive/file", "File"),
-        Kind::RandomId => ("tfrandom/id/id", "Id"),
-        Kind::Password => ("tfrandom/password/password", "Password"),
-        Kind::PrivateKey => ("tftls/private/key", "Key"),
-        Kind::Parameter => ("tfaws/ssm/parameter", "Parameter"),
-        Kind::Topic => ("tfaws/sns/topic", "Topic"),
-        Kind::Object => ("tfaws/s3/object", "Object"),
-        Kind::BucketObject => ("tfaws/s3/bucket_object", "BucketObject"),
-    }
+/// The module and the class of a type: `aws_s3_bucket_object` has `tfaws/s3/bucket_object` and `BucketObject`.
+pub(super) fn class_of(type_name: &str) -> (String, String) {
+    let (provider, rest) = type_name.split_once('_').expect("a type begins with its provider");
+    let (service, name) = rest.split_once('_').unwrap_or((rest, rest));
+    let class = name.split('_').map(|word| word[..1].to_uppercase() + &word[1..]).collect();
+    (format!("tf{provider}/{service}/{name}"), class)
 }
 
 fn declaration(block: &Block) -> String {
@@ -69,11 +66,11 @@ fn declaration(block: &Block) -> String {
         members.push(r#"replaceOrder = "createFirst""#.to_owned());
     }
     members.extend(options.moved_from.iter().map(|old| format!(r#"alias = "{old}""#)));
-    format!("new {type_name}.{} {{ {} }}", class_of(*kind).1, members.join("; "))
+    format!("new {type_name}.{} {{ {} }}", class_of(type_name).1, members.join("; "))
 }
 
 /// The Pkl name of a provider's attribute.
-fn property(attribute: &str) -> String {
+pub(super) fn property(attribute: &str) -> String {
     if attribute == "type" {
         return "type_".to_owned();
     }

@@ -3,6 +3,7 @@
 use super::config::Kind;
 use super::edit::Editor;
 use super::judge::{self, ACCEPTED_REFUSALS, Effect, Listing};
+use super::report::Report;
 use super::site::Site;
 use super::tofu::{Outcome, Tofu};
 use super::{has_aws, hcl, pkl, providers};
@@ -12,40 +13,9 @@ use crate::oracle::CHANGES;
 use crate::play::differing_parts;
 use crate::project::{Project, Ran};
 use formwork_rig::Moto;
-use std::fmt;
 use std::ops::ControlFlow;
 
 const ROUNDS: usize = 5;
-
-/// The result of one sequence. It displays as the whole story, up to the first command with a fault.
-#[derive(Debug, Default)]
-pub struct Report {
-    /// The seed that generated it.
-    pub seed: u64,
-    /// The ways in which Formwork did worse than OpenTofu; empty if it passed.
-    pub faults: Vec<String>,
-    /// How many applies of both tools were compared.
-    pub compared: usize,
-    /// How many edits Formwork refused with a good reason.
-    pub refusals: usize,
-    story: Vec<String>,
-}
-
-impl Report {
-    /// The command that plays this sequence again.
-    pub fn reproduction(&self) -> String {
-        format!("cargo xtask sweep versus --seed {} --sequences 1", self.seed)
-    }
-}
-
-impl fmt::Display for Report {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(formatter, "=== seed {}", self.seed)?;
-        self.story.iter().try_for_each(|line| writeln!(formatter, "{line}"))?;
-        self.faults.iter().try_for_each(|fault| writeln!(formatter, "FAULT: {fault}"))?;
-        write!(formatter, "To reproduce: {}", self.reproduction())
-    }
-}
 
 /// Plays a seed's sequence until it ends, has a fault, or the tools have gone different ways.
 pub(super) fn play(seed: u64, project: &Project<'_>, emulators: Option<&[Moto; 2]>) -> Result<Report, Error> {
@@ -229,20 +199,12 @@ impl Player<'_> {
         let mut variables = self.ours.variables();
         variables.push(("FORMWORK_VAR_generation", self.editor.config.generation.to_string()));
         variables.push(("FORMWORK_VAR_token", SECRET.to_owned()));
-        let ran = self.project.run(line, &variables, None)?;
-        self.report.story.push(format!("$ formwork {line}"));
-        self.report.story.extend(ran.transcript());
-        if ran.printed(SECRET) {
-            self.report.faults.push("the command printed the secret".to_owned());
-        }
-        let files = self.project.files_with(SECRET)?;
-        self.report.faults.extend(files.iter().map(|file| format!("{} has the secret", file.display())));
-        Ok(ran)
+        self.report.run_formwork(self.project, line, &variables)
     }
 
     fn tofu_plan(&mut self) -> Result<Outcome, Error> {
         let outcome = self.tofu.plan()?;
-        self.tell("plan", &outcome);
+        self.report.tell_of_tofu("plan", &outcome);
         Ok(outcome)
     }
 
@@ -254,14 +216,7 @@ impl Player<'_> {
             judge::tofu_loses(applied, config, &first.destroyed)
                 || (creates_first && !first.destroyed.is_empty())
         })?;
-        self.tell("apply", &outcome);
+        self.report.tell_of_tofu("apply", &outcome);
         Ok(outcome)
-    }
-
-    fn tell(&mut self, command: &str, outcome: &Outcome) {
-        self.report.story.push(format!("$ tofu {command}"));
-        self.report
-            .story
-            .extend(outcome.changes.iter().chain(&outcome.errors).map(|line| format!("  | {line}")));
     }
 }

@@ -5,6 +5,7 @@ use crate::backend::Variables;
 use formwork_rig::Terraform;
 use serde_json::Value;
 use std::collections::BTreeSet;
+use std::path::Path;
 
 /// Two resources with one object race in an apply, which may fail or lose it. A user would apply again.
 const MOST_APPLIES: usize = 4;
@@ -48,6 +49,11 @@ impl Tofu {
         let settings = format!("disable_checkpoint = true\nprovider_installation {{\n{installation}\n}}\n");
         std::fs::write(directory.path().join(SETTINGS), settings)?;
         Ok(Self { terraform, directory, variables: Variables::new() })
+    }
+
+    /// The directory of its source and its state.
+    pub(super) fn directory(&self) -> &Path {
+        self.directory.path()
     }
 
     pub(super) fn declare(&self, hcl: &str) -> Result<(), Error> {
