@@ -85,7 +85,8 @@ pub(crate) struct Rollback {
     /// Leave this resource as it is now (repeatable)
     #[arg(long, value_name = "LABEL")]
     pub(crate) exclude: Vec<String>,
-    /// Overwrite changes that were made outside Formwork: to this resource (repeatable), or to all
+    /// Overwrite changes that were made outside Formwork: to this resource (repeatable), or to all. With a label, also
+    /// delete its object if that may have existed before its create
     #[arg(long, value_name = "LABEL", num_args = 0..=1, require_equals = true, value_parser = NonEmptyStringValueParser::new())]
     pub(crate) force: Option<Vec<String>>,
     /// What to do if resources in other stacks depend on one that is replaced or deleted

@@ -2,19 +2,18 @@
 //! Going back to an earlier state must not delete them.
 
 use formwork_control_core::types::catalog::TypeCatalog;
-use formwork_core_model::{Catalog as _, Json, Object, Path, Planned, Row, RowId, TypeName};
+use formwork_core_model::{
+    Catalog as _, Json, Object, Path, Planned, RefTarget, Row, RowId, Stored, StoredLeaf, TypeName,
+};
 use formwork_engine_core::namespace_of;
 use formwork_planner::{ObjectName, with_plain_path};
 use formwork_plugin::EXISTED;
-use std::collections::BTreeSet;
-
-/// The reason not to roll back such an object, as the end of a sentence.
-pub const TAKEN_OVER: &str =
-    "its create took over an existing object, or may have, and a rollback would delete that";
+use std::collections::BTreeMap;
 
 /// An object that a create has taken over. A create also takes over the object of an earlier resource, as after a
 /// change of its type. That one is recognised by its name, and going back to it loses nothing.
 pub struct Takeover<'a> {
+    row: &'a Row,
     object: &'a Object,
     /// Whether its plugin has found it before the create, and not only been unable to look.
     is_certain: bool,
@@ -23,15 +22,42 @@ pub struct Takeover<'a> {
 }
 
 impl<'a> Takeover<'a> {
+    /// The takeovers among the objects that were created since an earlier state, by row. An object that is a part of a
+    /// new one cannot be older than that, and so was not taken over.
+    pub fn among(created: &[&'a Row], catalog: &TypeCatalog) -> BTreeMap<RowId, Self> {
+        let mut takeovers = BTreeMap::new();
+        let mut new = Vec::new();
+        for row in created {
+            match Self::of(row, catalog) {
+                Some(takeover) => _ = takeovers.insert(row.id.clone(), takeover),
+                None if catalog.get(&row.type_name).is_some_and(|rules| !rules.abilities().data_source) => {
+                    new.push(*row)
+                }
+                None => {}
+            }
+        }
+        while let Some(parent) = new.pop() {
+            takeovers.retain(|_, takeover| {
+                let is_part = takeover.is_part_of(parent);
+                if is_part {
+                    new.push(takeover.row);
+                }
+                !is_part
+            });
+        }
+        takeovers
+    }
+
     /// Recognises a takeover from the plugin's response to the create; `None` if the create made a new object.
-    pub fn of(object: &'a Object, catalog: &TypeCatalog) -> Option<Self> {
+    fn of(row: &'a Row, catalog: &TypeCatalog) -> Option<Self> {
+        let object = row.current.as_ref()?;
         let existed = object.echo.at(&Path::of([EXISTED]))?.comparable();
         if existed == false {
             return None;
         }
         let is_certain = existed == true;
         let Some(rules) = catalog.get(&object.type_name) else {
-            return Some(Self { object, is_certain, paths: Vec::new() });
+            return Some(Self { row, object, is_certain, paths: Vec::new() });
         };
         let paths = if let Some(name) = ObjectName::of(&*rules, object) {
             name.paths
@@ -43,13 +69,50 @@ impl<'a> Takeover<'a> {
                 .filter(|(_, property)| property.hint.required || property.hint.required_on_create);
             required.map(|(name, _)| Path::of([name])).collect()
         };
-        Some(Self { object, is_certain, paths })
+        Some(Self { row, object, is_certain, paths })
     }
 
-    /// Whether the object can be deleted after all: the takeover is uncertain, and its resource refers to one of
-    /// `new_rows`, which are deleted too. For example, a grant to a new role cannot be older than that role.
-    pub fn goes_with(&self, row: &Row, new_rows: &BTreeSet<RowId>) -> bool {
-        !self.is_certain && row.references.iter().any(|id| new_rows.contains(id))
+    /// Whether the object is known to have existed.
+    pub fn is_certain(&self) -> bool {
+        self.is_certain
+    }
+
+    /// The reason not to delete the object, as a clause.
+    pub fn reason(&self) -> &'static str {
+        if self.is_certain {
+            "its create took over an existing object"
+        } else {
+            "its object may have existed before its create"
+        }
+    }
+
+    /// Whether the object's name includes another object. An equal text is not enough, since a topic may be called like
+    /// a role: the property must be called after the other's type, as `bucket` and `policy_arn` are. If no lookup has found the
+    /// object, a reference does too.
+    fn is_part_of(&self, parent: &Row) -> bool {
+        let Some(whole) =
+            parent.current.as_ref().filter(|whole| whole.target.name == self.object.target.name)
+        else {
+            return false;
+        };
+        let kind = whole.type_name.as_str().to_lowercase();
+        let names =
+            ["id", "name", "arn"].map(|name| whole.echo.at(&Path::of([name])).and_then(Stored::into_plain));
+        let is_referred = !self.is_certain && self.row.references.contains(&parent.id);
+        self.paths.iter().any(|path| {
+            let property = path.to_string();
+            let value = sent_at(self.object, path);
+            let Some(text) = value.as_str() else { return false };
+            let mut names = names.iter().flatten().filter_map(Json::as_str);
+            if property.split('_').any(|word| kind.ends_with(word)) && names.clone().any(|name| name == text)
+            {
+                return true;
+            }
+            is_referred
+                && property != "name"
+                && (refers_to(self.object, path, parent)
+                    || names.any(|name| text.starts_with(&format!("{name}/"))))
+        })
     }
 
     /// Whether an earlier record is of this object.
@@ -79,4 +142,12 @@ impl<'a> Takeover<'a> {
 /// The value that was last sent at a path, or null.
 fn sent_at(object: &Object, path: &Path) -> Json {
     object.sent.at(path).map_or(Json::Null, |value| value.comparable())
+}
+
+/// Whether the value at a path is a reference to a row.
+fn refers_to(object: &Object, path: &Path, row: &Row) -> bool {
+    let Some(Stored::Leaf(StoredLeaf::Resolved { reference, .. })) = object.sent.at(path) else {
+        return false;
+    };
+    matches!(&reference.to, RefTarget::Resource { label, .. } if *label == row.label)
 }

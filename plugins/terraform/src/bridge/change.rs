@@ -8,6 +8,7 @@
 use super::Bridge;
 use super::existing::{ExistenceProbe, with_takeover};
 use super::jobs::Job;
+use super::new_parents::Origin;
 use super::opinion::plan;
 use crate::calls::{Applied, Planned, ProviderSession};
 use crate::declared::CheckedDeclaration;
@@ -76,7 +77,8 @@ impl Bridge {
         // Of two creates with one identity, the second must see the first's object, or it would claim it.
         let _turn = self.0.jobs.lock_identity(&session.kind.name, identity.as_ref()).await;
         // Some creates take over an existing object, which a rollback must then not delete.
-        let probe = ExistenceProbe::of(&session.kind.name);
+        let probe =
+            ExistenceProbe::of(&session.kind.name).or(ExistenceProbe::of_declaration(&planned.config));
         let relies_on_identity = identity.is_some() && probe.is_some_and(ExistenceProbe::yields_to_identity);
         let exists = match probe {
             Some(probe) if !relies_on_identity => {
@@ -91,14 +93,17 @@ impl Bridge {
         let unique = job.token.to_string();
         let (message, is_answered) = match answer {
             Ok(Applied { mut object, errors }) if !object.state.is_null() => {
-                let taken_over_in = if start.existed { job.step.clone() } else { None };
                 let token = Some(job.token);
                 let sent = object.notes.sent.clone();
-                object.notes = Notes { sent, token, taken_over_in, ..declared.notes(&object.state) };
+                object.notes = Notes { sent, token, ..declared.notes(&object.state) };
                 // A lookup that has failed does not show that there was no object.
-                if !start.existed && (exists.is_none() || relies_on_identity && start.absent.is_none()) {
-                    object.notes.maybe_taken_over_in.clone_from(&job.step);
-                }
+                let is_known = if relies_on_identity {
+                    start.existed || start.absent.is_some()
+                } else {
+                    exists.is_some() && probe.is_none_or(|probe| probe.was_about(&object, &planned.config))
+                };
+                let existed = is_known.then_some(start.existed);
+                self.note_age(job, request, &session.kind.name, &mut object, existed);
                 let native_id = session.native_id(&object, &unique);
                 return Ok(if errors.is_empty() {
                     succeeded(&session, Operation::Create, native_id, &object)
@@ -130,6 +135,27 @@ impl Bridge {
                 format!("{}. {MAY_BE_LEFT}", message.trim_end_matches('.')),
             ),
         })
+    }
+
+    /// Notes whether a created object is new, was taken over, or may have been. `existed` is the answer of its lookup.
+    fn note_age(
+        &self,
+        job: &Job,
+        request: &CreateRequest,
+        provider_type: &str,
+        object: &mut Object,
+        existed: Option<bool>,
+    ) {
+        let Some(operation) = job.operation.clone() else { return };
+        let origin = Origin::new(operation, &request.target_config);
+        let parents = &self.0.jobs.new_parents;
+        if existed == Some(false) || parents.has_parent_of(&origin, &object.state) {
+            parents.add(origin, provider_type, &object.state);
+        } else if existed == Some(true) {
+            object.notes.taken_over_in.clone_from(&job.step);
+        } else {
+            object.notes.maybe_taken_over_in.clone_from(&job.step);
+        }
     }
 
     /// Plans and applies an update. Fails without sending it if the provider's plan has become a replacement.

@@ -26,8 +26,8 @@ pub(super) enum ExistenceProbe {
     DataSource(&'static str),
     /// An import finds it by these attributes, joined by the separator.
     Import(&'static [&'static str], &'static str),
-    /// There is no way to find out.
-    Impossible,
+    /// An import may find it by its [likely id](likely_id). The answer counts only if the create then returns that id.
+    LikelyId,
 }
 
 /// The attribute in which a grant lists its privileges.
@@ -47,7 +47,7 @@ impl ExistenceProbe {
             "postgresql_grant" | "postgresql_default_privileges" => Self::Privileges,
             "aws_sns_topic" | "aws_sqs_queue" => Self::DataSource("name"),
             "aws_ecs_cluster" => Self::DataSource("cluster_name"),
-            "aws_s3_object" if provider_type == "aws_s3_object_copy" => Self::Impossible,
+            "aws_s3_object" if provider_type == "aws_s3_object_copy" => Self::LikelyId,
             "aws_s3_object" => Self::Import(&["bucket", "key"], "/"),
             "aws_s3_bucket_policy"
             | "aws_s3_bucket_cors_configuration"
@@ -69,15 +69,25 @@ impl ExistenceProbe {
             | "vault_kv_secret"
             | "vault_kv_secret_v2"
             | "vault_policy"
-            | "consul_keys" => Self::Impossible,
-            other if IDEMPOTENT_ENDINGS.iter().any(|ending| other.ends_with(ending)) => Self::Impossible,
+            | "consul_keys" => Self::LikelyId,
+            other if IDEMPOTENT_ENDINGS.iter().any(|ending| other.ends_with(ending)) => Self::LikelyId,
             _ => return None,
         })
     }
 
+    /// The probe for any other create. DNS merges a new record into the set that has its name.
+    pub(super) fn of_declaration(config: &Value) -> Option<Self> {
+        dns_zone(config).map(|_| Self::LikelyId)
+    }
+
+    /// Whether its answer was about the object that the create has returned.
+    pub(super) fn was_about(self, created: &Object, config: &Value) -> bool {
+        self != Self::LikelyId || likely_id(config).as_deref() == created.state.get("id").as_str()
+    }
+
     /// Whether the lookup of a declared identity makes this probe unnecessary.
     pub(super) fn yields_to_identity(self) -> bool {
-        matches!(self, Self::Import(..) | Self::Impossible)
+        matches!(self, Self::Import(..) | Self::LikelyId)
     }
 }
 
@@ -109,7 +119,11 @@ impl Bridge {
                     None => Some(false),
                 }
             }
-            ExistenceProbe::Impossible => None,
+            ExistenceProbe::LikelyId => {
+                let id = likely_id(&planned.config)?;
+                let found = session.import(ImportKey::Id(id.clone())).await.ok()?;
+                Some(found.is_some_and(|object| has_content(&object.state, &planned.config, &id)))
+            }
         }
     }
 
@@ -147,6 +161,27 @@ impl Bridge {
         let request = DataRequest::new(type_name, target_config.clone(), Secret::new(arguments));
         self.read_data_source(&request).await.is_ok()
     }
+}
+
+/// The id that an object has if its provider names it as most do: by its path, its name or its domain name.
+fn likely_id(config: &Value) -> Option<String> {
+    let name = config.get("path").as_str().or(config.get("name").as_str());
+    match (name, dns_zone(config)) {
+        (Some(name), Some(zone)) => Some(format!("{name}.{zone}")),
+        (name, zone) => name.or(zone).map(str::to_owned),
+    }
+}
+
+/// The zone of a DNS record. Unlike a zone of a cloud, it ends with a dot.
+fn dns_zone(config: &Value) -> Option<&str> {
+    config.get("zone").as_str().filter(|zone| zone.ends_with('.'))
+}
+
+/// Whether an import has found more than its id says. Some providers answer for a missing object with empty values.
+fn has_content(found: &Value, config: &Value, id: &str) -> bool {
+    let is_in_id = |value: &Value| value.as_str().is_some_and(|text| id.contains(text));
+    let has_more = |object: &Value| object.members().any(|(_, value)| !value.is_zero() && !is_in_id(value));
+    has_more(found) || !has_more(config)
 }
 
 /// The state with which to read the object of a planned create. The attribute `without` is set to null, because a read
@@ -193,16 +228,33 @@ pub(super) fn step_of(context: &CallContext) -> Option<String> {
 mod tests {
     use super::*;
 
+    fn texts(members: &[(&str, &str)]) -> Value {
+        Value::Map(members.iter().map(|(name, text)| ((*name).to_owned(), Value::text(text))).collect())
+    }
+
+    #[test]
+    fn a_lookup_by_a_likely_id_counts_only_if_the_create_returns_that_id() {
+        let record = texts(&[("name", "www"), ("zone", "example.test.")]);
+        let probe = ExistenceProbe::of_declaration(&record).expect("a record is looked up");
+        let created = |id| Object { state: texts(&[("id", id)]), ..Object::default() };
+        assert!(probe.was_about(&created("www.example.test."), &record));
+        assert!(!probe.was_about(&created("4711"), &record));
+        assert_eq!(ExistenceProbe::of_declaration(&texts(&[("name", "www"), ("zone", "west-1a")])), None);
+    }
+
+    #[test]
+    fn an_import_with_nothing_but_its_name_has_found_no_object() {
+        let policy = |text| texts(&[("name", "app"), ("policy", text)]);
+        assert!(!has_content(&policy(""), &policy("new"), "app"));
+        assert!(has_content(&policy("old"), &policy("new"), "app"));
+    }
+
     #[test]
     fn only_a_type_whose_create_may_take_over_an_object_is_probed() {
         assert_eq!(ExistenceProbe::of("local_sensitive_file"), Some(ExistenceProbe::File));
         assert_eq!(ExistenceProbe::of("aws_s3_bucket_object"), ExistenceProbe::of("aws_s3_object"));
         for provider_type in ["mysql_grant", "google_project_iam_member", "aws_iam_policy_attachment"] {
-            assert_eq!(
-                ExistenceProbe::of(provider_type),
-                Some(ExistenceProbe::Impossible),
-                "{provider_type}"
-            );
+            assert_eq!(ExistenceProbe::of(provider_type), Some(ExistenceProbe::LikelyId), "{provider_type}");
         }
         for provider_type in ["aws_iam_policy", "aws_instance", "random_id"] {
             assert_eq!(ExistenceProbe::of(provider_type), None, "{provider_type}");

@@ -5,6 +5,7 @@
 use super::Bridge;
 use super::change::{Change, claim_leftover, failed};
 use super::existing::step_of;
+use super::new_parents::NewParents;
 use crate::calls::{Applied, Planned, ProviderSession};
 use crate::failure::Failure;
 use crate::object::{ImportKey, Object};
@@ -37,6 +38,7 @@ pub(super) struct Jobs {
     closing: watch::Sender<bool>,
     /// A lock for each identity that is being created.
     identity_locks: Mutex<HashMap<String, Weak<tokio::sync::Mutex<()>>>>,
+    pub(super) new_parents: NewParents,
 }
 
 #[derive(Clone)]
@@ -57,7 +59,7 @@ pub(super) struct Job {
     pub(super) token: ClientToken,
     /// The step that asked for it.
     pub(super) step: Option<String>,
-    operation: Option<OperationId>,
+    pub(super) operation: Option<OperationId>,
     target_config: Secret<Json>,
     bridge: Bridge,
     receipts: Arc<Receipts>,

@@ -11,6 +11,7 @@ mod identity;
 mod import;
 mod jobs;
 mod listing;
+mod new_parents;
 mod opinion;
 mod plugin;
 pub(crate) mod private_files;

@@ -5,13 +5,11 @@
 use formwork_control_core::error::ControlError;
 use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::{
-    Action, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode, Object, Path, Plan, Row, RowId,
-    Step,
+    Action, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode, Object, Path, Plan, Row, Step,
 };
 use formwork_deploy::history::{EarlierRows, HistorySubject, read_entry};
-use formwork_deploy::takeover::{TAKEN_OVER, Takeover};
+use formwork_deploy::takeover::Takeover;
 use formwork_store_core::Reader;
-use std::collections::BTreeSet;
 
 /// The number of history entries that one query reads.
 const BATCH: usize = 100;
@@ -26,25 +24,25 @@ pub(super) async fn check_none_deleted(
     plan: &Plan,
     rows: &[Row],
 ) -> Result<(), ControlError> {
-    let removals = plan.steps.iter().filter(|step| step.action == Action::Delete { replacing: false });
-    // A template's targets say nothing about the age of their objects.
-    let removals = removals.filter(|step| !step.is_target());
-    // The revision lacks these rows, so they were added after it.
-    let new_rows: BTreeSet<RowId> = removals.filter_map(|step| step.row.existing().cloned()).collect();
     let mut refusals = Vec::new();
+    let mut created = Vec::new();
     for step in plan.steps.iter().filter(|step| deletes_current_object(step)) {
         let Some(row) = rows.iter().find(|row| step.row.existing() == Some(&row.id)) else { continue };
-        let Some(object) = &row.current else { continue };
-        let is_lost = |takeover: Takeover<'_>| {
-            !takeover.goes_with(row, &new_rows) && !is_written_again(plan, object, &takeover)
-        };
-        if Takeover::of(object, catalog).is_some_and(is_lost) {
-            refusals.push(refusal(row, TAKEN_OVER));
-        } else if step.action == (Action::Delete { replacing: false }) && was_imported(reader, row).await? {
+        if step.action == (Action::Delete { replacing: false }) && was_imported(reader, row).await? {
             refusals.push(refusal(
                 row,
                 "it was imported, and a rollback would delete an object that may be older",
             ));
+        } else {
+            created.push(row);
+        }
+    }
+    let takeovers = Takeover::among(&created, catalog);
+    for row in created {
+        if let (Some(takeover), Some(object)) = (takeovers.get(&row.id), &row.current)
+            && !is_written_again(plan, object, takeover)
+        {
+            refusals.push(refusal(row, &format!("{}, and a rollback would delete that", takeover.reason())));
         }
     }
     if refusals.is_empty() {

@@ -318,6 +318,19 @@ async fn a_rollback_deletes_no_object_that_a_create_took_over() {
         .succeeds(&world.control.formae().roll_back(&world.admin, &request).await.unwrap().operation.unwrap())
         .await;
     assert_eq!(scene.values(), json!({ "one/x": "live", "two/a": "1", "two/old": "1" }));
+
+    request.exclude.clear();
+    request.options.force = true;
+    world
+        .control
+        .formae()
+        .roll_back(&world.admin, &request)
+        .await
+        .expect_err("only its label confirms the delete");
+    request.force.push("old".to_owned());
+    let confirmed = world.control.formae().roll_back(&world.admin, &request).await.unwrap();
+    world.succeeds(&confirmed.operation.unwrap()).await;
+    assert_eq!(scene.values(), json!({ "one/x": "live", "two/a": "1" }));
 }
 
 #[tokio::test(start_paused = true)]

@@ -7,8 +7,8 @@ use super::{RestoreDeletes, Restorer, limits};
 use formwork_control_core::error::ControlError;
 use formwork_core_model::restore::{LastSteps, Reinstatement};
 use formwork_core_model::{
-    Action, Catalog as _, Entry, IntentKind, JournalEntry, Lookup, Object, OperationId, Outcome, Plan, Row,
-    RowId, RowRef, StackId, Step, StepId, TargetName,
+    Action, Catalog as _, Entry, IntentKind, JournalEntry, Lookup, OperationId, Outcome, Plan, Row, RowId,
+    RowRef, StackId, Step, StepId, TargetName,
 };
 use formwork_deploy::approval::changes_state;
 use formwork_deploy::assess::overwrite::stack_name;
@@ -110,10 +110,13 @@ impl Restorer {
             }
         }
         planned.retain(|_, row| row.then.is_some() || row.now.is_live());
-        let new_rows: BTreeSet<RowId> =
-            planned.iter().filter(|(_, row)| row.then.is_none()).map(|(id, _)| id.clone()).collect();
-        let earlier_objects: Vec<Object> =
-            planned.values().filter_map(|row| row.then.as_ref()?.current.clone()).collect();
+        let created: Vec<Row> =
+            planned.values().filter(|row| row.has_new_object(progress)).map(|row| row.now.clone()).collect();
+        // A create may have taken over an existing object, which the restore must not delete.
+        let mut takeovers = Takeover::among(&Vec::from_iter(&created), &self.catalog);
+        for object in planned.values().filter_map(|row| row.then.as_ref()?.current.as_ref()) {
+            takeovers.retain(|_, takeover| !takeover.is_recorded_as(object));
+        }
 
         let mut changes = BTreeMap::new();
         let mut untouched = Vec::new();
@@ -122,17 +125,10 @@ impl Restorer {
                 row.steps.iter().copied().filter(|step| progress.effective.contains(&step.id)).collect();
             let mut groups = row.steps.iter().filter_map(|step| self.restore_group(step));
             let rewrites = row.then.is_some() && groups.any(|group| begun_groups.contains(&group));
-            let is_taken_over =
-                row.now.current.as_ref().and_then(|object| Takeover::of(object, &self.catalog));
-            // A create may have taken over an existing object, which the restore must not delete.
-            let is_taken_over = is_taken_over.is_some_and(|takeover| {
-                !takeover.goes_with(&row.now, &new_rows)
-                    && !earlier_objects.iter().any(|object| takeover.is_recorded_as(object))
-            });
             let intended = if earlier.edited.contains(&id) && !effective.is_empty() {
                 RestoreAction::Stay("it has imported objects, which a restore must not delete".to_owned())
             } else {
-                action_for(plan, &row, &effective, is_taken_over)
+                action_for(plan, &row, &effective, takeovers.get(&id))
             };
             let is_touched = rewrites || !effective.is_empty() || row.is_recorded_otherwise();
             let write = effective.iter().rev().find(|step| step.action.has_effect()).map(|step| step.id);
@@ -235,6 +231,13 @@ impl Restorer {
 }
 
 impl PlannedRow<'_> {
+    /// Whether the apply has sent the create of its present object.
+    fn has_new_object(&self, progress: &ApplyProgress) -> bool {
+        self.steps.iter().any(|step| {
+            matches!(step.action, Action::Create | Action::Replace) && progress.effective.contains(&step.id)
+        })
+    }
+
     /// Whether the row has other references or options than before. A call records its references before it is made.
     fn is_recorded_otherwise(&self) -> bool {
         self.then.as_ref().is_some_and(|then| {
@@ -245,7 +248,12 @@ impl PlannedRow<'_> {
 }
 
 /// The action for a row, regardless of the other rows. `effective` has its steps that may have had an effect.
-fn action_for(plan: &Plan, row: &PlannedRow<'_>, effective: &[&Step], is_taken_over: bool) -> RestoreAction {
+fn action_for(
+    plan: &Plan,
+    row: &PlannedRow<'_>,
+    effective: &[&Step],
+    takeover: Option<&Takeover<'_>>,
+) -> RestoreAction {
     let PlannedRow { then, now, .. } = row;
     let has = |is_such: fn(&Action) -> bool| effective.iter().any(|step| is_such(&step.action));
     let stay = |reason: &str| RestoreAction::Stay(reason.to_owned());
@@ -259,8 +267,10 @@ fn action_for(plan: &Plan, row: &PlannedRow<'_>, effective: &[&Step], is_taken_o
             stay("the outcome of its create is unknown")
         } else if let Some(obstacle) = obstacle {
             stay(obstacle.reason())
-        } else if is_taken_over && has(|action| *action == Action::Replace) {
-            stay("its replacement took over an existing object, or may have")
+        } else if let Some(takeover) = takeover
+            && has(|action| *action == Action::Replace)
+        {
+            stay(takeover.reason())
         } else {
             RestoreAction::Return
         };
@@ -269,8 +279,14 @@ fn action_for(plan: &Plan, row: &PlannedRow<'_>, effective: &[&Step], is_taken_o
     if plan.is_data_source(&now.type_name) {
         return RestoreAction::Delete;
     }
-    if is_taken_over || has(|action| matches!(action, Action::Adopt { .. })) {
+    if takeover.is_some_and(Takeover::is_certain) || has(|action| matches!(action, Action::Adopt { .. })) {
         return RestoreAction::Release;
+    }
+    if let Some(takeover) = takeover {
+        return stay(&format!(
+            "{}. Apply the earlier forma to delete it, or run `formwork state rm` to keep it",
+            takeover.reason()
+        ));
     }
     match obstacle {
         Some(obstacle) => stay(obstacle.reason()),

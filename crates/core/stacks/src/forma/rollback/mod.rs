@@ -51,7 +51,8 @@ pub struct RollBack {
     pub to: OperationId,
     /// The resources to leave as they are now.
     pub exclude: Vec<String>,
-    /// The resources whose drift may be overwritten. The options can allow that for all.
+    /// The resources whose drift may be overwritten, or whose objects may be deleted although they may be older than their
+    /// creates. The options can allow only the former for all.
     pub force: Vec<String>,
     /// Whether only to plan.
     pub simulate: bool,
@@ -112,10 +113,10 @@ impl Formae {
         let mut warnings = origin.check(Mode::Reconcile, &docs, None)?;
         // Work out the earlier declarations from the history.
         let now = self.reader.rows(&stack.id).await?;
-        let mut undone = past::undone(&*self.reader, project, &stack, &now, &request.to, &self.key).await?;
-        past::keep_taken_over(&mut undone, &self.catalog);
+        let undone = past::undone(&*self.reader, project, &stack, &now, &request.to, &self.key).await?;
+        let taken_over = past::taken_over(&undone, &self.catalog);
         let secrets = PresentSecrets::of(&undone, &now);
-        let Selected { undone, excluded } = without_excluded(undone, &now, request)?;
+        let Selected { undone, excluded } = without_excluded(undone, &now, &taken_over, request)?;
         let stack_policy = stack.doc().map(|doc| doc.safeguards.policy()).unwrap_or_default();
         let mut resources = self.earlier_declarations(project, &now, undone, stack_policy).await?;
         warnings.extend(secrets.keep(&mut resources, &self.catalog, &self.key));
@@ -240,6 +241,7 @@ struct Selected {
 fn without_excluded(
     mut undone: Vec<Undone>,
     now: &[Row],
+    taken_over: &BTreeMap<RowId, &str>,
     request: &RollBack,
 ) -> Result<Selected, ControlError> {
     let changed: BTreeSet<&RowId> = undone.iter().map(|resource| &resource.row().id).collect();
@@ -259,19 +261,23 @@ fn without_excluded(
         find(name, &addresses[..undone.len()], among).or_else(|_| find(name, &addresses, among))
     };
     let excluded = request.exclude.iter().map(position).collect::<Result<BTreeSet<usize>, _>>()?;
+    let confirmed: BTreeSet<usize> = request.force.iter().filter_map(|name| position(name).ok()).collect();
     let refusal = |(at, resource): (usize, &Undone)| {
         if excluded.contains(&at) {
             return None;
         }
-        let reason = resource.obstacle.as_ref()?;
+        let takeover = taken_over.get(&resource.row().id).copied().filter(|_| !confirmed.contains(&at));
+        let reason = resource.obstacle.as_deref().or(takeover)?;
         let label = addresses[at].label;
         let is_unique = addresses.iter().filter(|other| other.label == label).count() == 1;
         let name = if is_unique { label.to_owned() } else { addresses[at].full() };
         let message = format!("Cannot roll back `{label}`: {reason}");
-        let hint = format!(
-            "apply the source of that operation, or leave it as it is with `--exclude {}`",
-            shell_word(&name)
-        );
+        let name = shell_word(&name);
+        let hint = if takeover.is_some() {
+            format!("`--force={name}` deletes the object, and `--exclude {name}` leaves it as it is")
+        } else {
+            format!("apply the source of that operation, or leave it as it is with `--exclude {name}`")
+        };
         let error = Diagnostic::error(DiagnosticCode::InvalidValue, Path::of(["resources", label]), message);
         Some(error.refined(ErrorCode::CannotRollBack).hint(hint))
     };

@@ -4,11 +4,9 @@ use super::secrets::lost_secret;
 use crate::forma::stacks::NamedStack;
 use formwork_control_core::error::ControlError;
 use formwork_control_core::types::catalog::TypeCatalog;
-use formwork_core_model::{
-    Catalog as _, InstanceKey, Object, OperationId, ProjectId, Row, RowId, Stored, WireCode,
-};
+use formwork_core_model::{InstanceKey, Object, OperationId, ProjectId, Row, RowId, Stored, WireCode};
 use formwork_deploy::history::{EarlierRows, HistorySubject, read_entry};
-use formwork_deploy::takeover::{TAKEN_OVER, Takeover};
+use formwork_deploy::takeover::Takeover;
 use formwork_store_core::{HistoryKey, Reader};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -122,31 +120,21 @@ pub(super) async fn undone(
     Ok(all)
 }
 
-/// Gives an obstacle to each resource whose create has taken over an object that no resource had then.
-pub(super) fn keep_taken_over(all: &mut [Undone], catalog: &TypeCatalog) {
-    let earlier: Vec<Object> =
-        all.iter().filter_map(|undone| undone.then.as_ref()?.current.clone()).collect();
-    let is_created = |object: &Object| {
-        Takeover::of(object, catalog).is_none()
-            && catalog.get(&object.type_name).is_some_and(|rules| !rules.abilities().data_source)
+/// The resources whose creates have, or may have, taken over an object that no resource had then, each with the reason.
+pub(super) fn taken_over(all: &[Undone], catalog: &TypeCatalog) -> BTreeMap<RowId, &'static str> {
+    let earlier: Vec<&Object> =
+        all.iter().filter_map(|undone| undone.then.as_ref()?.current.as_ref()).collect();
+    let has_new_object = |row: &&Row| {
+        row.current.as_ref().is_some_and(|object| {
+            earlier.iter().all(|old| old.native_id != object.native_id || old.type_name != object.type_name)
+        })
     };
-    let new_rows: BTreeSet<RowId> = (all.iter())
-        .filter(|undone| undone.then.is_none() && undone.obstacle.is_none())
-        .map(Undone::row)
-        .filter(|row| row.current.as_ref().is_some_and(is_created))
-        .map(|row| row.id.clone())
-        .collect();
-    for undone in all.iter_mut().filter(|undone| undone.obstacle.is_none()) {
-        let Some(row) = &undone.now else { continue };
-        let Some(takeover) = row.current.as_ref().and_then(|object| Takeover::of(object, catalog)) else {
-            continue;
-        };
-        if !takeover.goes_with(row, &new_rows)
-            && !earlier.iter().any(|object| takeover.is_recorded_as(object))
-        {
-            undone.obstacle = Some(TAKEN_OVER.to_owned());
-        }
-    }
+    let present =
+        all.iter().filter(|undone| undone.obstacle.is_none()).filter_map(|undone| undone.now.as_ref());
+    let created: Vec<&Row> = present.filter(has_new_object).collect();
+    let mut takeovers = Takeover::among(&created, catalog);
+    takeovers.retain(|_, takeover| !earlier.iter().any(|object| takeover.is_recorded_as(object)));
+    takeovers.into_iter().map(|(row, takeover)| (row, takeover.reason())).collect()
 }
 
 /// Walks a stack's history back to the operation `to`, and collects the changes of the later ones.

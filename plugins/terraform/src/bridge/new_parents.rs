@@ -1,0 +1,86 @@
+//! The objects that running operations have newly created. A part of one, such as the encryption that comes with a new
+//! bucket, may be found before its own create, but was not taken over.
+//!
+//! They are kept in memory, for the undo of a step. The host decides from its state for later operations.
+
+use crate::provider::pool::lock;
+use crate::value::Value;
+use formwork_model::{Json, OperationId, Secret};
+use std::collections::VecDeque;
+use std::sync::Mutex;
+
+/// The number of objects that are remembered.
+const CAPACITY: usize = 10_000;
+
+#[derive(Default)]
+pub(super) struct NewParents(Mutex<VecDeque<NewObject>>);
+
+/// The operation and the target of a create.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) struct Origin {
+    operation: OperationId,
+    target_digest: String,
+}
+
+struct NewObject {
+    origin: Origin,
+    /// The last word of its type, such as `bucket`.
+    kind: String,
+    id: String,
+}
+
+impl Origin {
+    pub(super) fn new(operation: OperationId, target_config: &Secret<Json>) -> Self {
+        let target_digest =
+            formwork_model::sha256_hex(&formwork_model::canonical_bytes(target_config.expose()));
+        Self { operation, target_digest }
+    }
+}
+
+impl NewParents {
+    /// Remembers an object that is known to be new.
+    pub(super) fn add(&self, origin: Origin, provider_type: &str, state: &Value) {
+        let (Some(kind), Some(id)) = (provider_type.rsplit('_').next(), state.get("id").as_str()) else {
+            return;
+        };
+        let mut objects = lock(&self.0);
+        if objects.len() == CAPACITY {
+            objects.pop_front();
+        }
+        objects.push_back(NewObject { origin, kind: kind.to_owned(), id: id.to_owned() });
+    }
+
+    /// Whether an object is a part of a new one: its id includes that one's, which it has in an attribute that is called after
+    /// that one's type.
+    pub(super) fn has_parent_of(&self, origin: &Origin, state: &Value) -> bool {
+        let own_id = state.get("id").as_str().unwrap_or_default();
+        let is_parent = |parent: &NewObject| {
+            parent.origin == *origin
+                && formwork_rules::is_in_id(&parent.id, own_id)
+                && state.members().any(|(name, value)| {
+                    value.as_str() == Some(&parent.id) && name.split('_').any(|word| word == parent.kind)
+                })
+        };
+        lock(&self.0).iter().any(is_parent)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_part_of_an_object_that_the_same_operation_has_created_is_new() {
+        let origin = |operation: &str| Origin::new(operation.into(), &Secret::new(Json::Null));
+        let object = |attribute: &str| {
+            Value::Map(
+                ["id", attribute].into_iter().map(|name| (name.to_owned(), Value::text("assets"))).collect(),
+            )
+        };
+        let parents = NewParents::default();
+        parents.add(origin("op_1"), "aws_s3_bucket", &object("bucket"));
+        assert!(parents.has_parent_of(&origin("op_1"), &object("bucket")));
+        assert!(!parents.has_parent_of(&origin("op_1"), &object("name")));
+        assert!(!parents.has_parent_of(&origin("op_2"), &object("bucket")));
+    }
+}
