@@ -41,11 +41,14 @@ pub struct RestoredResource {
     pub type_name: String,
     /// Its label.
     pub label: String,
-    /// `restored`, `deleted` or `released`; or else `recreated`, `kept` or `not_restored`.
+    /// `restored`, `deleted` or `released`; or else `recreated`, `kept`, `not_restored` or `not_checked`.
     pub outcome: String,
     /// Why it is not as it was, or an effect of the apply that lasts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
+    /// The properties that the apply has changed, and that no read shows.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub not_checked: Vec<String>,
 }
 
 impl RestoreReport {

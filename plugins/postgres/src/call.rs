@@ -27,6 +27,8 @@ pub(crate) struct Call {
     pub(crate) pool: Arc<Pool>,
     pub(crate) deadline: Instant,
     pub(crate) effects: EffectTracker,
+    /// Whether it is made for the restore of a failed apply, which deletes no data.
+    pub(crate) is_restore: bool,
 }
 
 impl Call {
@@ -243,6 +245,9 @@ impl Call {
                     && let Some(current) = kind.read(&session, id, &[]).await?
                 {
                     borrow_involved(&session, &[&current]).await?;
+                }
+                if self.is_restore {
+                    kind.ensure_empty(&session, id).await?;
                 }
                 kind.delete(&session, id).await
             };

@@ -48,6 +48,12 @@ impl std::fmt::Debug for PostgresPlugin {
     }
 }
 
+/// Whether a call is a step of a restore, or asks for the contents of the objects that one would delete.
+fn is_restore(context: &CallContext) -> bool {
+    context.operation.as_ref().is_some_and(|id| id.as_str().ends_with("_restore"))
+        || context.actor.as_str() == "agent:contents_restore"
+}
+
 /// The error of a call whose outcome is not known.
 fn lost(reason: String) -> PluginError {
     PluginError::Lost { namespace: NAMESPACE.to_owned(), reason }
@@ -113,7 +119,12 @@ impl PostgresPlugin {
         let left = until.saturating_sub(now);
         let effects = EffectTracker::default();
         let pool = self.pools.of(Target::parse(config)?)?;
-        let made = Call { pool, deadline: Instant::now() + left, effects: effects.clone() };
+        let made = Call {
+            pool,
+            deadline: Instant::now() + left,
+            effects: effects.clone(),
+            is_restore: is_restore(context),
+        };
         let outcome = tokio::time::timeout(left, call(made)).await;
         // The deadline has passed. The outcome is unknown if a commit was sent, or something has taken effect.
         let outcome = outcome.unwrap_or_else(|_| {

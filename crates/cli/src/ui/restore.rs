@@ -10,11 +10,17 @@ pub(crate) fn render(report: &RestoreReport) -> String {
     }
     let (restored, others): (Vec<_>, Vec<_>) =
         report.resources.iter().partition(|resource| resource.is_restored());
+    let is_all_read = restored.iter().all(|resource| resource.not_checked.is_empty());
+    let state =
+        if others.iter().all(|resource| resource.outcome == "not_checked") { "checked" } else { "restored" };
     let verdict = match others.len() {
+        0 if report.status == "restored" && !is_all_read => {
+            "restore: everything is restored, as far as it can be read".to_owned()
+        }
         0 if report.status == "restored" => "restore: everything is restored".to_owned(),
         0 => clean(&format!("restore: {}", report.status)),
-        1 => "restore: 1 resource is not restored".to_owned(),
-        count => format!("restore: {count} resources are not restored"),
+        1 => format!("restore: 1 resource is not {state}"),
+        count => format!("restore: {count} resources are not {state}"),
     };
     let lines = restored.into_iter().chain(others).map(line);
     std::iter::once(verdict).chain(lines).collect::<Vec<_>>().join("\n")
@@ -23,6 +29,9 @@ pub(crate) fn render(report: &RestoreReport) -> String {
 fn line(resource: &RestoredResource) -> String {
     let RestoredResource { stack, type_name, label, .. } = resource;
     let outcome = resource.outcome.replace('_', " ");
-    let reason = resource.reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
+    let unread =
+        resource.not_checked.iter().map(|path| format!("`{path}` is not checked, since it cannot be read"));
+    let clauses: Vec<String> = resource.reason.iter().cloned().chain(unread).collect();
+    let reason = if clauses.is_empty() { String::new() } else { format!(": {}", clauses.join("; ")) };
     clean(&format!("  {outcome} `{label}` ({type_name}) in stack `{stack}`{reason}"))
 }

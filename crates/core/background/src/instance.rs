@@ -10,7 +10,7 @@ use formwork_control_core::services::engine::RunningOperations;
 use formwork_core_model::restore::restore_id;
 use formwork_core_model::{InstanceKey, Json, OperationId, OwnerId, WireCode};
 use formwork_deploy::interrupted::{InterruptedOperation, PendingRollback};
-use formwork_deploy::restore::{RestoreNote, RestoreReport, report_of};
+use formwork_deploy::restore::{RestoreNote, RestoreReport};
 use formwork_engine::{OperationHandle, Resumption};
 use formwork_secret::KeyId;
 use formwork_stacks::forma::restore::{RestoreDeletes, Restorer};
@@ -153,7 +153,7 @@ impl Instance {
     ) -> BoxFuture<'a, Result<Option<RestoreReport>, ControlError>> {
         Box::pin(async move {
             let Some(record) = self.reader.operation(apply).await? else { return Ok(None) };
-            report_of(&*self.reader, &record).await
+            self.restorer.report(&record).await
         })
     }
 

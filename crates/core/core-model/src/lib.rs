@@ -35,6 +35,7 @@ mod moves;
 mod omitted_secrets;
 mod pinned_type;
 mod plan;
+mod recorded;
 mod resource_kind;
 pub mod restore;
 mod row;
@@ -68,6 +69,7 @@ pub use plan::{
     Action, BaseRow, Cause, CauseKind, CauseLink, Condition, Guard, PLAN_FORMAT, Patch, PatchOp, Plan,
     PlannedStack, RowRef, RowState, Step, Undo, fingerprint,
 };
+pub use recorded::{RecordedValues, with_value};
 pub use resource_kind::ResourceKind;
 pub use row::{Certainty, Lookup, Object, OpenIntent, Row, TargetRev, UniqueValue};
 pub use safeguards::{GainedSafeguard, stricter};

@@ -187,6 +187,9 @@ pub struct Step {
     /// The secret outputs that its write leaves as they are. They keep their [marks](crate::Object::secret_mark).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unchanged: Vec<Path>,
+    /// For a step of a restore or a rollback, the values that the state records in place of those that it sends.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recorded: Option<Box<crate::RecordedValues>>,
 }
 
 impl Step {

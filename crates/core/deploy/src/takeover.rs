@@ -31,7 +31,7 @@ impl<'a> Takeover<'a> {
             match Self::of(row, catalog) {
                 Some(takeover) => _ = takeovers.insert(row.id.clone(), takeover),
                 None if catalog.get(&row.type_name).is_some_and(|rules| !rules.abilities().data_source) => {
-                    new.push(*row)
+                    new.push(*row);
                 }
                 None => {}
             }

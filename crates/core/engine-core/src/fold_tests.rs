@@ -33,6 +33,7 @@ fn plan(action: Action) -> Plan {
         ownership: None,
         hooks: None,
         unchanged: Vec::new(),
+        recorded: None,
         position: 7,
         cause: Cause::default(),
         place: None,

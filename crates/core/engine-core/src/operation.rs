@@ -438,6 +438,12 @@ impl Operation {
     pub(crate) fn settle(&mut self, now: Timestamp, key: TrackKey, mut outcome: Outcome) {
         let Some(step) = self.plan.step(key.step) else { return };
         // Complete the outcome's object before it is journaled: the marks of its secrets, and its unset properties.
+        if let Outcome::Present { object, .. } | Outcome::Recorded { object: Some(object) } = &mut outcome
+            && let Some(recorded) = &step.recorded
+        {
+            recorded.apply_to(object);
+            self.note_unset(step, object, false);
+        }
         self.follow_marking(step, &mut outcome);
         self.follow_omissions(step, &mut outcome);
         let row = self.row_id(&step.row);

@@ -83,3 +83,11 @@ pub(super) async fn users(call: &Call, of: &Address) -> Result<Vec<String>, Fail
     session.roll_back().await?;
     Ok(names)
 }
+
+/// Whether a table may have a row.
+pub(super) async fn has_rows(call: &Call, table: &Address) -> Result<bool, Failure> {
+    let Some(session) = if_database_exists(call.begin_read(&table.database).await)? else { return Ok(false) };
+    let has_rows = crate::kinds::has_rows(&session, &table.object.schema, &table.object.name).await?;
+    session.roll_back().await?;
+    Ok(has_rows)
+}

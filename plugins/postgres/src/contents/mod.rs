@@ -64,6 +64,9 @@ pub(crate) async fn contents(call: &Call, request: &ContentsRequest) -> Result<V
                 contents.add_unmanaged(member.to_string());
             }
         }
+        if call.is_restore && whole.kind == "Table" && catalog::has_rows(call, whole).await? {
+            contents.add_unmanaged("its rows".to_owned());
+        }
         // A schema is dropped only if it is empty.
         contents.blocks = whole.kind == "Schema";
         if matches!(whole.kind.as_str(), "Role" | "Table" | "Function") {

@@ -20,6 +20,8 @@ mod securable;
 mod settings;
 mod table;
 
+pub(crate) use table::has_rows;
+
 use crate::call::Call;
 use crate::failure::Failure;
 use crate::id::Id;
@@ -114,6 +116,11 @@ pub(crate) trait Kind: Send + Sync {
 
     /// Waits for statements on this object that an earlier call left running at the server.
     async fn wait_for_earlier_statements(&self, _session: &Session, _id: &Id) -> Result<(), Failure> {
+        Ok(())
+    }
+
+    /// Fails if an object holds data. It gains none until the transaction ends.
+    async fn ensure_empty(&self, _session: &Session, _id: &Id) -> Result<(), Failure> {
         Ok(())
     }
 

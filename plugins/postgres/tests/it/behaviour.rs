@@ -1,8 +1,11 @@
 //! Each type's behaviour beyond create, update and delete: spelling, drift, takeovers, refusals.
 
-use crate::support::{FUNCTION, Fixture, GRANT, ROLE, TABLE, failure};
-use formwork_model::Json;
-use formwork_plugin::{OperationErrorCode, OperationStatus, ResourcePlugin as _};
+use crate::support::{FUNCTION, Fixture, GRANT, ROLE, TABLE, context, failure};
+use formwork_model::{Json, Secret};
+use formwork_plugin::{
+    ContentsRequest, DeleteRequest, Fate, ManagedObject, OperationErrorCode, OperationStatus,
+    ResourcePlugin as _,
+};
 use formwork_plugin_postgres::PostgresPlugin;
 use serde_json::json;
 use std::time::{Duration, Instant};
@@ -381,4 +384,46 @@ async fn join_all<F: Future + Unpin>(mut calls: Vec<F>) -> Vec<F::Output> {
     })
     .await;
     results.into_iter().map(|result| result.expect("each is over")).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_column_is_dropped_without_consent_only_if_it_is_null_once_the_table_is_locked() {
+    let Some(fixture) = Fixture::new().await else { return };
+    let both = table(&fixture, json!([{ "name": "a", "type": "text" }, { "name": "b", "type": "text" }]));
+    let one = table(&fixture, json!([{ "name": "a", "type": "text" }]));
+    let (id, _) = fixture.made(TABLE, both.clone()).await;
+    let writer = fixture.server.client(&fixture.database).await;
+    writer.batch_execute("BEGIN; INSERT INTO app.t VALUES ('x', 'late')").await.unwrap();
+    let commit = async {
+        fixture.until_waiting("LOCK TABLE", 1).await;
+        writer.batch_execute("COMMIT").await.unwrap();
+    };
+    let (refused, ()) = tokio::join!(fixture.update(TABLE, &id, &both, &one), commit);
+    assert!(failure(&refused).1.contains("`b` would be dropped"));
+
+    fixture.sql("UPDATE app.t SET b = NULL").await;
+    assert_eq!(fixture.update(TABLE, &id, &both, &one).await.operation_status, OperationStatus::Success);
+    assert_eq!(fixture.ask("SELECT t::text FROM app.t").await, "(x)");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_drops_only_a_table_without_rows() {
+    let Some(fixture) = Fixture::new().await else { return };
+    let (id, _) = fixture.made(TABLE, table(&fixture, json!([{ "name": "a", "type": "text" }]))).await;
+    let mut restore = context(120_000);
+    restore.operation = Some("op_1_restore".into());
+    let target = || Secret::new(fixture.target.clone());
+    for (statement, status, contents) in [
+        ("INSERT INTO app.t VALUES ('x')", OperationStatus::Failure, 1),
+        ("TRUNCATE app.t", OperationStatus::Success, 0),
+    ] {
+        fixture.sql(statement).await;
+        let deleted = vec![ManagedObject::new(TABLE.into(), Some(id.clone()), Fate::Deleted)];
+        let listed =
+            fixture.plugin.list_contents(&restore, ContentsRequest::new(target(), deleted)).await.unwrap();
+        assert_eq!(listed[0].unmanaged.len(), contents);
+        let request =
+            DeleteRequest { resource_type: TABLE.into(), native_id: id.clone(), target_config: target() };
+        assert_eq!(fixture.plugin.delete(&restore, request).await.unwrap().operation_status, status);
+    }
 }

@@ -28,7 +28,7 @@ async fn table(fixture: &Fixture) -> (NativeId, Json, Json) {
         "database": fixture.database, "schema": "app", "name": "t", "columns": columns(), "primaryKey": { "columns": ["id"] },
     });
     let (id, made) = fixture.made(TABLE, declared.clone()).await;
-    fixture.sql("INSERT INTO app.t VALUES (1, NULL, 1); CREATE VIEW app.v AS SELECT shown FROM app.t").await;
+    fixture.sql("INSERT INTO app.t VALUES (1, NULL, 1), (2, 'a', 1); CREATE VIEW app.v AS SELECT shown FROM app.t").await;
     (id, made, declared)
 }
 
@@ -156,5 +156,5 @@ async fn a_table_is_renamed_with_its_rows_unless_the_name_is_taken() {
     assert_eq!(renamed.as_str(), id.as_str().replace("/app/t", "/app/a%20%22b%22%3B%20c"));
     let shown = succeeded(result);
     assert_eq!(fixture.seen(TABLE, &renamed, Some(&shown)).await, shown);
-    assert_eq!(fixture.ask("SELECT count(*)::text FROM app.\"a \"\"b\"\"; c\"").await, "1");
+    assert_eq!(fixture.ask("SELECT count(*)::text FROM app.\"a \"\"b\"\"; c\"").await, "2");
 }

@@ -237,6 +237,9 @@ impl Bridge {
             let Some(present) = session.read(&prior).await? else { return Ok(deleted) };
             prior = present;
         }
+        if job.operation.as_ref().is_some_and(|id| id.as_str().ends_with("_restore")) {
+            spare_contents(&mut prior);
+        }
         // A delete in the step that created the object is a rollback.
         if job.step.is_some() && job.step == prior.notes.taken_over_in {
             let message = "the object existed before its create, so it was not deleted".to_owned();
@@ -274,6 +277,17 @@ fn has_movable_stages(provider_type: &str, object: &Object) -> bool {
     let is_own = |stage: &Value| matches!(stage, Value::String(name) if name != "AWSCURRENT");
     provider_type == "aws_secretsmanager_secret_version"
         && matches!(object.state.get("version_stages"), Value::Set(stages) if stages.iter().any(is_own))
+}
+
+/// Switches off the attributes by which providers let a delete take an object's contents along. A restore keeps a new bucket that has
+/// gained data.
+fn spare_contents(object: &mut Object) {
+    let Value::Map(attributes) = &mut object.state else { return };
+    for name in ["force_destroy", "force_delete"] {
+        if let Some(Value::Bool(forces)) = attributes.get_mut(name) {
+            *forces = false;
+        }
+    }
 }
 
 /// The identity that a created object will have, if the configuration states all that an import requires.

@@ -94,6 +94,8 @@ struct StartedRequest {
     response: Value,
     /// The stacks whose outputs the command may end with.
     stacks: BTreeSet<String>,
+    /// Whether it is a rollback that cannot return some property.
+    is_incomplete: bool,
 }
 
 /// The options for planning, confirming and running one request.
@@ -243,13 +245,14 @@ impl PlanWorkflow<'_> {
             return Ok(Exit::Failed);
         }
         let stacks = applied_outputs::stacks_of(&request, &planned);
+        let is_incomplete = is_incomplete_rollback(&planned);
         // The hash makes the server reject any plan but the one that was shown.
         request.simulate = false;
         request.plan_hash = planned.plan.plan_hash;
         // The plan may be large, so free it before the operation runs.
         drop((planned.plan.changes, response));
         let response = self.submit(session, &request, parked, &sources).await?;
-        self.finish(session, &request, StartedRequest { response, stacks }).await
+        self.finish(session, &request, StartedRequest { response, stacks, is_incomplete }).await
     }
 
     /// Fails if the plan has no change, and the command expects one.
@@ -408,6 +411,7 @@ impl PlanWorkflow<'_> {
                 return Ok(Some(StartedRequest {
                     response,
                     stacks: applied_outputs::stacks_of(request, &planned),
+                    is_incomplete: is_incomplete_rollback(&planned),
                 }));
             }
             Err(failure) => failure,
@@ -491,12 +495,31 @@ impl PlanWorkflow<'_> {
         Ok(changed)
     }
 
-    /// Follows the operation that a request started, if any, and prints the result.
+    /// Follows a request to its end. A rollback that has left a property as it was is no success.
     async fn finish(
         &self,
         session: &Session,
         request: &FormaCommand,
-        StartedRequest { response: started, stacks }: StartedRequest,
+        started: StartedRequest,
+    ) -> Result<Exit, CommandError> {
+        let is_incomplete = started.is_incomplete;
+        let exit = self.follow(session, request, started).await?;
+        if is_incomplete && exit == Exit::Done {
+            say(format_args!(
+                "{}: incomplete; the warnings name the properties that are not rolled back",
+                self.verb
+            ));
+            return Ok(Exit::Failed);
+        }
+        Ok(exit)
+    }
+
+    /// Follows the operation that a request started, if any, and prints the result.
+    async fn follow(
+        &self,
+        session: &Session,
+        request: &FormaCommand,
+        StartedRequest { response: started, stacks, .. }: StartedRequest,
     ) -> Result<Exit, CommandError> {
         let machine = self.is_machine();
         // Without an id, there was nothing to do, and no operation was started.
@@ -700,6 +723,11 @@ fn takes_target_over(planned: &FormaResult) -> bool {
         .warnings
         .iter()
         .any(|warning| warning.precise_code() == Some(ErrorCode::WrongCluster.as_str()))
+}
+
+fn is_incomplete_rollback(planned: &FormaResult) -> bool {
+    let warnings = &planned.plan.warnings;
+    warnings.iter().any(|warning| warning.precise_code() == Some(ErrorCode::CannotRollBack.as_str()))
 }
 
 fn needs_approval(planned: &FormaResult) -> bool {

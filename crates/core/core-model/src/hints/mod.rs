@@ -32,6 +32,7 @@ pub struct PluginHints {
     clone_settings: BTreeMap<String, String>,
     loss_consents: BTreeMap<TypeName, String>,
     secret_holders: BTreeMap<String, Option<ReplaceOrder>>,
+    fully_described: BTreeSet<TypeName>,
 }
 
 impl PluginHints {
@@ -106,6 +107,17 @@ impl PluginHints {
     /// The best order for the replacement of a [secret holder](Self::add_secret_holder), if it is known.
     pub fn secret_holder_order(&self, type_name: &str) -> Option<ReplaceOrder> {
         self.secret_holders.get(type_name).copied().flatten()
+    }
+
+    /// Records that a type's objects have nothing but their properties, so that one which is created again has lost nothing.
+    pub fn add_fully_described(&mut self, type_name: TypeName) {
+        self.fully_described.insert(type_name);
+    }
+
+    /// Whether a type is [fully described](Self::add_fully_described). One whose content must be declared is.
+    pub fn is_fully_described(&self, type_name: &TypeName) -> bool {
+        self.fully_described.contains(type_name)
+            || self.contents(type_name).iter().any(|content| content.required)
     }
 
     /// The contents that a type declares.

@@ -1,13 +1,12 @@
-//! Finds the updates that would lose data, and that rely on a property by which the declaration consents to such a
-//! loss.
+//! Finds the updates that would drop a part of an object.
 //!
-//! A user gave that consent for a plan that they saw. It does not cover what a stack policy finds later, such as a
-//! column that was added by hand.
+//! A user consents to that for a plan that they see. It does not cover what a stack policy finds later, such as a column that was added by
+//! hand, even if that is still empty.
 
 use crate::effects::Clearance;
 use crate::stages::Assessor;
 use formwork_control_core::error::ControlError;
-use formwork_core_model::{Action, Json, Observation, Path, Planned, Row, RowId, Step};
+use formwork_core_model::{Action, Observation, Row, RowId, Step};
 use formwork_engine::ReviewPlan;
 use formwork_planner::PlanOutput;
 use std::collections::BTreeMap;
@@ -25,13 +24,10 @@ impl Assessor {
         observed: &BTreeMap<RowId, Observation>,
     ) -> Result<BTreeMap<RowId, String>, ControlError> {
         let plan = &planning.plan;
-        let consents = |step: &&Step| {
-            let name = self.catalog.hints().loss_consent(&step.type_name);
-            let consent = name.and_then(|name| step.after.as_ref()?.at(&Path::of([name])));
-            step.action == Action::Update
-                && !matches!(consent, None | Some(Planned::Plain(Json::Null | Json::Bool(false))))
+        let may_lose = |step: &&Step| {
+            step.action == Action::Update && self.catalog.hints().loss_consent(&step.type_name).is_some()
         };
-        let steps: Vec<&Step> = plan.steps.iter().filter(consents).collect();
+        let steps: Vec<&Step> = plan.steps.iter().filter(may_lose).collect();
         if steps.is_empty() {
             return Ok(BTreeMap::new());
         }

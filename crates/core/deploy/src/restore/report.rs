@@ -1,14 +1,14 @@
 //! The report of a restore. It is stored with the intended outcomes when the restore begins, and corrected from the
-//! restore's journal when it is read.
+//! restore's journal. Reads of the objects then *complete* it.
 
 use super::RestoreNote;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::restore::restore_id;
 use formwork_core_model::{
-    Action, Diagnostic, Entry, JournalEntry, OperationId, OperationRecord, OperationStatus, Outcome, Plan,
-    StepId, Subject,
+    Action, Diagnostic, Entry, JournalEntry, Json, OperationId, OperationRecord, OperationStatus, Outcome,
+    Plan, Sealed, StepId, Subject,
 };
-use formwork_store_core::{ObjectWrite, Reader, Record};
+use formwork_store_core::{DomainTx, ObjectWrite, Reader, Record, Store};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,6 +25,9 @@ pub struct RestoreReport {
     pub reason: Option<String>,
     /// The resources that the apply has changed, once the restore has ended.
     pub resources: Vec<RestoredResource>,
+    /// The encrypted earlier objects, if the restore has ended and the report is not yet complete.
+    #[serde(skip)]
+    pub baseline: Option<Sealed>,
 }
 
 /// The state of a restore.
@@ -58,24 +61,45 @@ pub struct RestoredResource {
     /// Why it is not as it was, or an effect of the apply that lasts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
+    /// The properties that the apply has changed, and that no read shows.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub not_checked: Vec<String>,
+}
+
+impl RestoredResource {
+    /// Adds a clause to its reason.
+    pub fn add_reason(&mut self, clause: &str) {
+        let earlier = self.reason.take().map(|reason| format!("{}; ", reason.trim_end_matches('.')));
+        self.reason = Some(earlier.unwrap_or_default() + clause);
+    }
+
+    /// Adds a finding, whose outcome replaces only that of a restored resource.
+    pub fn demote(&mut self, outcome: RestoreOutcome, clause: &str) {
+        if self.outcome == RestoreOutcome::Restored {
+            self.outcome = outcome;
+        }
+        self.add_reason(clause);
+    }
 }
 
 /// The result of a restore for one resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum RestoreOutcome {
-    /// Its object has the earlier declaration again.
+    /// Its object is as it was before the apply.
     Restored,
     /// The apply had created it, and it is gone.
     Deleted,
     /// The apply had adopted it, and it has left the state.
     Released,
-    /// It has the earlier declaration again, but not all of its data.
+    /// It has its earlier properties again, but not all of its data.
     Recreated,
     /// An object that the apply has created or adopted is still in the state.
     Kept,
-    /// It still has changes of the apply.
+    /// It differs from the object that the apply has found.
     NotRestored,
+    /// Its steps have succeeded, but it could not be read afterwards.
+    NotChecked,
 }
 
 /// The stored form of a report.
@@ -84,6 +108,12 @@ pub struct ReportDoc {
     /// Why nothing is undone.
     pub skipped: Option<String>,
     pub entries: Vec<ReportEntry>,
+    /// The encrypted objects from before the apply, until they are compared.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub baseline: Option<Sealed>,
+    /// The outcomes after that comparison.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub completed: Option<Vec<RestoredResource>>,
 }
 
 /// A resource as it will be if its steps of the restore succeed.
@@ -100,7 +130,27 @@ impl Record for ReportDoc {
 impl ReportDoc {
     /// The report of a restore that undoes nothing, for this reason.
     pub fn skipped(reason: impl Into<String>) -> Self {
-        Self { skipped: Some(reason.into()), entries: Vec::new() }
+        Self { skipped: Some(reason.into()), ..Self::default() }
+    }
+
+    /// Stores the outcomes that reads have shown, unless another process was first.
+    pub async fn complete(
+        store: &dyn Store,
+        apply: &OperationId,
+        resources: Vec<RestoredResource>,
+    ) -> Result<(), ControlError> {
+        let id = Self::id_of(apply);
+        let job = Box::new(move |tx: &mut dyn DomainTx| {
+            if let Some(mut stored) = tx.get(&id)?.map(Self::decode).transpose()?
+                && stored.doc.baseline.take().is_some()
+            {
+                stored.doc.completed = Some(resources);
+                ObjectWrite::Update(stored.doc.change(&stored.original)).apply(tx)?;
+            }
+            Ok(Json::Null)
+        });
+        store.domain(None, None, job).await?;
+        Ok(())
     }
 
     /// Adds a warning to the resource that it is about, if the restore's plan deletes that.
@@ -110,8 +160,7 @@ impl ReportDoc {
             let is_subject =
                 steps.iter().filter_map(|id| plan.step(*id)).any(|step| Subject::of(step) == *subject);
             if is_subject && resource.outcome == RestoreOutcome::Deleted {
-                let earlier = resource.reason.take().map(|reason| reason + "; ").unwrap_or_default();
-                resource.reason = Some(earlier + &warning.message);
+                resource.add_reason(&warning.message);
             }
         }
     }
@@ -132,7 +181,13 @@ pub async fn report_of(
     reader: &dyn Reader,
     apply: &OperationRecord,
 ) -> Result<Option<RestoreReport>, ControlError> {
-    let bare = |status| RestoreReport { status, operation_id: None, reason: None, resources: Vec::new() };
+    let bare = |status| RestoreReport {
+        status,
+        operation_id: None,
+        reason: None,
+        resources: Vec::new(),
+        baseline: None,
+    };
     if apply.status != OperationStatus::Failed {
         return Ok(None);
     }
@@ -141,7 +196,7 @@ pub async fn report_of(
         return Ok(Some(bare(RestoreStatus::Pending)));
     }
     let Some(stored) = ReportDoc::load(reader, &ReportDoc::id_of(&apply.id)).await? else { return Ok(None) };
-    let ReportDoc { skipped, mut entries } = stored.doc;
+    let ReportDoc { skipped, mut entries, baseline, completed } = stored.doc;
     if skipped.is_some() {
         return Ok(Some(RestoreReport { reason: skipped, ..bare(RestoreStatus::Skipped) }));
     }
@@ -155,7 +210,8 @@ pub async fn report_of(
             correct_outcomes(&mut entries, &plan, &reader.journal(&restore.id).await?);
         }
     }
-    let resources: Vec<RestoredResource> = entries.into_iter().map(|entry| entry.resource).collect();
+    let resources: Vec<RestoredResource> =
+        completed.unwrap_or_else(|| entries.into_iter().map(|entry| entry.resource).collect());
     let is_complete = resources.iter().all(|resource| {
         matches!(
             resource.outcome,
@@ -163,7 +219,7 @@ pub async fn report_of(
         )
     });
     let status = if is_complete { RestoreStatus::Restored } else { RestoreStatus::Incomplete };
-    Ok(Some(RestoreReport { status, operation_id, reason: None, resources }))
+    Ok(Some(RestoreReport { status, operation_id, reason: None, resources, baseline }))
 }
 
 /// The steps that have succeeded.
@@ -205,7 +261,7 @@ fn correct_outcomes(entries: &mut [ReportEntry], plan: &Plan, journal: &[Journal
                     "the restore did not complete, so it may be in use"
                 },
             ),
-            _ if has_failed => (RestoreOutcome::NotRestored, "its return to the earlier declaration failed"),
+            _ if has_failed => (RestoreOutcome::NotRestored, "its return failed"),
             _ => (RestoreOutcome::NotRestored, "the restore ended before its turn"),
         };
         resource.outcome = outcome;

@@ -192,6 +192,7 @@ impl<'a> PlanDraft<'_, 'a> {
             verdict = ChangeDecision::Update { patch: Vec::new() };
         }
         self.warn_taken_as_given(case, &subject, &bag, &verdict);
+        let verdict = self.note_dropped_defaults(case, &subject, &bag, verdict);
         let amendments = if case.adopts { Vec::new() } else { self.amendments(case, row, object) };
         if verdict == ChangeDecision::NoOp && amendments.is_empty() && !case.adopts {
             // A rename waits for the resource's dependencies, as this step would. A move does not.

@@ -224,6 +224,7 @@ pub(crate) fn blank_step(
         ownership: None,
         hooks: None,
         unchanged: Vec::new(),
+        recorded: None,
         position: 0,
         cause: Cause::default(),
         place: None,

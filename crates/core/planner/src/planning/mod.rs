@@ -25,6 +25,7 @@ mod declare;
 mod delete_order;
 mod draft;
 mod draws;
+mod dropped_defaults;
 mod early_deletes;
 mod edges;
 mod hooks;

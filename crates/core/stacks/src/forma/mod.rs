@@ -23,6 +23,7 @@ mod secrets;
 pub mod stacks;
 pub mod start;
 pub mod state;
+mod undo;
 
 pub use apply::{AppliedForma, ApplyForma};
 pub use destroy::{DestroyForma, DestroySelector};

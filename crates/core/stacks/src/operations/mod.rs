@@ -14,7 +14,7 @@ use formwork_control_core::services::Services;
 use formwork_control_core::services::engine::RunningOperations;
 use formwork_core_model::restore::restore_id;
 use formwork_core_model::{Event, OperationId, OperationRecord, Plan, StackId};
-use formwork_deploy::restore::{self, ReportDoc, RestoreReport, RestoreStatus};
+use formwork_deploy::restore::{self, ReportDoc, RestoreStatus};
 use formwork_deploy::secrets::later_secrets::SecretHistory;
 use formwork_engine::Waiting;
 use formwork_identity::Principal;
@@ -95,21 +95,9 @@ impl Operations {
         })
     }
 
-    /// The report on the restore of an apply; `None` unless that has failed with `--on-failure restore`. The caller must have
-    /// got the record from [`record`](Self::record) or [`get`](Self::get).
-    ///
-    /// # Errors
-    /// Store errors.
-    pub fn restore_report<'a>(
-        &'a self,
-        apply: &'a OperationRecord,
-    ) -> BoxFuture<'a, Result<Option<RestoreReport>, ControlError>> {
-        Box::pin(restore::report_of(&*self.reader, apply))
-    }
-
     /// Whether an apply has failed, and its restore has not ended.
     async fn awaits_restore(&self, apply: &OperationRecord) -> Result<bool, ControlError> {
-        let status = self.restore_report(apply).await?.map(|report| report.status);
+        let status = restore::report_of(&*self.reader, apply).await?.map(|report| report.status);
         Ok(matches!(status, Some(RestoreStatus::Pending | RestoreStatus::Running)))
     }
 

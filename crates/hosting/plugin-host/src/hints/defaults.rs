@@ -15,6 +15,15 @@ const LOCAL: &str = "LOCAL";
 const K8S: &str = "K8S";
 const POSTGRES: &str = "POSTGRES";
 
+/// The types whose objects have nothing but their properties.
+const FULLY_DESCRIBED: [&str; 5] = [
+    "LOCAL::FS::Symlink",
+    "POSTGRES::Database::Grant",
+    "POSTGRES::Database::GrantOnAll",
+    "POSTGRES::Database::DefaultPrivileges",
+    "TFLOCAL::File::File",
+];
+
 /// The names that Terraform providers use, as in `local_file` and `aws_s3_object`.
 const USUAL_NAMES: ContentNames = ContentNames {
     prefix: "content",
@@ -45,6 +54,9 @@ pub(super) fn add(hints: &mut PluginHints, is_built_in: impl Fn(&str) -> bool) {
     hints.add_content_names(USUAL_NAMES);
     hints.add_nested_targets("TERRAFORM");
     hints.add_loss_consent("POSTGRES::Database::Table".into(), "allowDataLoss");
+    for type_name in FULLY_DESCRIBED {
+        hints.add_fully_described(type_name.into());
+    }
     for (namespace, setting) in [(LOCAL, root()), (K8S, kubeconfig()), (POSTGRES, socket())] {
         hints.trust_as_confined(namespace);
         hints.add_complete_reads(namespace);

@@ -56,7 +56,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 /// Returns an operation, with its restore report and its emergency reason if it has them.
 async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
     let view = app.control.operations().get(&principal, &id.into()).await?;
-    let report = app.control.operations().restore_report(&view.record).await?;
+    let report = app.control.instance().restore_report(&view.record.id).await?;
     let emergency = app.control.history().emergency(&view.record).await?;
     if report.is_none() && emergency.is_none() {
         return json(StatusCode::OK, &views::operation(&view));

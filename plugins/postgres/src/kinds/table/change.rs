@@ -1,5 +1,6 @@
 //! Alters a table to match its declaration. A change that would lose data is rejected unless `allowDataLoss` is set.
 
+use super::data;
 use super::declared::{Column, Part, Properties};
 use super::found::{elements, named};
 use super::widening::is_widening;
@@ -27,8 +28,11 @@ pub(super) async fn change(
     // Types and expressions are resolved in the table's schema.
     let types = declared.types(session).await?;
     let (columns, losses) = column_actions(declared, &types, current, change.desired)?;
-    if let Some(message) = refusal(declared, &losses) {
-        return Err(Failure::invalid(message));
+    if !losses.is_empty() && declared.allow_data_loss != Some(true) {
+        data::lock(session, &table).await?;
+        if let Some(message) = refusal(&data::with_data(session, &table, &losses).await?) {
+            return Err(Failure::invalid(message));
+        }
     }
     if !columns.is_empty() {
         session.run(&format!("ALTER TABLE {table} {}", columns.join(", "))).await?;
@@ -193,9 +197,9 @@ pub(super) enum Loss {
     Converted { column: String, from: String, to: String },
 }
 
-/// Why an update with these losses is rejected, unless the declaration allows them.
-pub(super) fn refusal(declared: &Properties, losses: &[Loss]) -> Option<String> {
-    if losses.is_empty() || declared.allow_data_loss == Some(true) {
+/// Why an update with these losses is rejected without `allowDataLoss`.
+pub(super) fn refusal(losses: &[&Loss]) -> Option<String> {
+    if losses.is_empty() {
         return None;
     }
     let words = |loss: &Loss| match loss {
@@ -204,7 +208,7 @@ pub(super) fn refusal(declared: &Properties, losses: &[Loss]) -> Option<String> 
             format!("the column `{column}` would change from `{from}` to `{to}`")
         }
     };
-    let losses: Vec<_> = losses.iter().map(words).collect();
+    let losses: Vec<_> = losses.iter().copied().map(words).collect();
     Some(format!(
         "data would be lost: {}. Set `allowDataLoss` to true if that is intended",
         losses.join("; ")

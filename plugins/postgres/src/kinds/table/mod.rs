@@ -1,10 +1,13 @@
 //! The resource type `POSTGRES::Database::Table`: an ordinary table with its columns, constraints and indexes.
 
 mod change;
+mod data;
 mod declared;
 mod found;
 mod review;
 mod widening;
+
+pub(crate) use data::has_rows;
 
 use super::common::{set_comment, set_owner};
 use super::{Kind, irreplaceable, with_lookup_by};
@@ -128,12 +131,13 @@ impl Kind for Table {
         set_comment(session, &object, change, declared.comment.as_ref(), Some(current)).await
     }
 
+    async fn ensure_empty(&self, session: &Session, id: &Id) -> Result<(), Failure> {
+        data::ensure_empty(session, id).await
+    }
+
     async fn delete(&self, session: &Session, id: &Id) -> Result<(), Failure> {
-        if found::oid_of(session, id.part(1), id.part(2)).await?.is_none() {
-            return Ok(());
-        }
-        let name = |at| Name::try_from(id.part(at).to_owned()).map_err(Failure::invalid);
-        session.run(&format!("DROP TABLE IF EXISTS {}", qualified(&name(1)?, &name(2)?))).await
+        let Some(table) = data::existing(session, id.part(1), id.part(2)).await? else { return Ok(()) };
+        session.run(&format!("DROP TABLE IF EXISTS {table}")).await
     }
 
     /// The query runs in each database. `parts` is the id without its first part, the database's name.

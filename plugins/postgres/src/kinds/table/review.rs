@@ -1,6 +1,7 @@
 //! Plan-time review of changes to a table.
 
 use super::change::{Loss, Parts, column_actions, refusal};
+use super::data;
 use super::declared::Properties;
 use super::found::{self, elements, named};
 use crate::call::{Call, if_database_exists, respell};
@@ -101,8 +102,12 @@ async fn review_table(
         Err(failure) => return rejecting(review, Err(failure)),
     };
     let columns = || Path::of(["columns"]);
-    if let Some(message) = refusal(&declared, &losses) {
-        review = review.reject(columns(), message);
+    let mut are_empty = false;
+    if declared.allow_data_loss != Some(true) {
+        match refusal(&data::with_data(session, &declared.table(), &losses).await?) {
+            Some(message) => review = review.reject(columns(), message),
+            None => are_empty = true,
+        }
     }
     // A dropped or converted column must have no view on it, and a conversion needs a cast.
     for loss in &losses {
@@ -114,6 +119,9 @@ async fn review_table(
             );
         }
         review = match loss {
+            Loss::Dropped { .. } if are_empty => {
+                review.warn(format!("drops the column `{column}`, which is null in every row"))
+            }
             Loss::Dropped { .. } => review.warn(format!("drops the column `{column}` and its data")),
             Loss::Converted { from, to, .. }
                 if !missing.contains(&to.as_str()) && !has_cast(session, from, to).await? =>
@@ -123,6 +131,9 @@ async fn review_table(
                      with `ALTER TABLE … USING`, or declare a new column"
                 );
                 review.reject(columns(), message)
+            }
+            Loss::Converted { to, .. } if are_empty => {
+                review.warn(format!("converts the column `{column}`, which is null in every row, to `{to}`"))
             }
             Loss::Converted { from, to, .. } => review
                 .warn(format!("converts the column `{column}` from `{from}` to `{to}`, which may lose data")),

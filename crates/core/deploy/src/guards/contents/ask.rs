@@ -9,6 +9,7 @@ use crate::assess::prepared::PreparedPlan;
 use crate::locate::places::Places;
 use crate::locate::scopes::is_target_named;
 use crate::stages::Assessor;
+use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{ActorId, Diagnostic, Json, Plan, Row, is_target_stack};
 use formwork_engine::{Endpoint, Transition};
 use formwork_plugin::{Fate, ManagedObject};
@@ -16,6 +17,8 @@ use std::collections::BTreeSet;
 
 /// The actor that plugins see in the call.
 const ACTOR: &str = "agent:contents";
+/// The actor for a restore. A plugin then lists plain data too, such as rows, since nobody reads the warning about its loss.
+const RESTORE_ACTOR: &str = "agent:contents_restore";
 /// How many levels of a remaining object's properties a plugin gets. They only have to show where the object is, and a
 /// request has those of all new objects.
 const MAX_LEVELS: usize = 4;
@@ -51,7 +54,8 @@ impl Assessor {
         // The plan may be replacing credentials that no longer work.
         let declared = places.reconfigured.get(target.label.as_str()).cloned();
         let endpoint = declared.unwrap_or_else(|| Endpoint::from(target.clone()));
-        let actor = ActorId::from(ACTOR);
+        let is_restore = matches!(plan.restore, Some(RestoreRole::Restore { .. }));
+        let actor = ActorId::from(if is_restore { RESTORE_ACTOR } else { ACTOR });
         match self.engine.contents(&plan.project, &actor, &*plugin, &endpoint, objects).await {
             Ok(all) => {
                 for contents in all {

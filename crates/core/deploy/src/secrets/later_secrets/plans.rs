@@ -108,6 +108,7 @@ impl LaterSecrets {
 
     /// Replaces the secrets in a step's values and property changes with digests, and empties its inputs.
     fn conceal_step(&self, step: &mut Step, places: &[Path]) {
+        step.recorded = None;
         // Readers need only to know that there were inputs.
         if step.has_inputs() {
             step.inputs = Some(Inputs::empty_object());

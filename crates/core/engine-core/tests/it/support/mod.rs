@@ -143,6 +143,7 @@ impl World {
             ownership: None,
             hooks: None,
             unchanged: Vec::new(),
+            recorded: None,
             position: id.0,
             cause: formwork_core_model::Cause::default(),
             place: None,

@@ -177,6 +177,7 @@ impl PlanMaker {
             ownership: None,
             hooks: None,
             unchanged: Vec::new(),
+            recorded: None,
             position: number,
             cause: Cause::default(),
             place: None,

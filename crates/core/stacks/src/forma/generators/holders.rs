@@ -9,7 +9,7 @@ use formwork_core_model::{Catalog as _, ImmutableRule, LookupRule, Metadata, Rep
 use formwork_forma_model::Annotations;
 
 /// Whether a resource's own object is a holder. Its declaration takes precedence over its type.
-pub(super) fn is_holder(type_name: &TypeName, metadata: &Metadata, catalog: &TypeCatalog) -> bool {
+pub(in crate::forma) fn is_holder(type_name: &TypeName, metadata: &Metadata, catalog: &TypeCatalog) -> bool {
     let declared = Annotations::of(metadata).holds_only_secret.and_then(|holders| holders.includes(None));
     let is_replaceable = catalog
         .get(type_name)
@@ -18,7 +18,7 @@ pub(super) fn is_holder(type_name: &TypeName, metadata: &Metadata, catalog: &Typ
 }
 
 /// Whether the object at an address in a group is a holder.
-pub(super) fn is_inner_holder(address: &str, metadata: &Metadata, catalog: &TypeCatalog) -> bool {
+pub(in crate::forma) fn is_inner_holder(address: &str, metadata: &Metadata, catalog: &TypeCatalog) -> bool {
     let declared =
         Annotations::of(metadata).holds_only_secret.and_then(|holders| holders.includes(Some(address)));
     declared.unwrap_or_else(|| catalog.hints().holds_only_secret(type_in(address)))

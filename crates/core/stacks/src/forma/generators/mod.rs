@@ -17,6 +17,7 @@ mod stand_ins;
 mod texts;
 mod versions;
 
+pub(super) use holders::{is_holder, is_inner_holder};
 pub use list::{GeneratorUser, ListedGenerator};
 pub(super) use pending::RotationChoice;
 pub(super) use replacements::lost_objects;
@@ -206,9 +207,9 @@ fn set_generations(input: &mut FormaPlanInput, matched: &[Option<usize>]) {
             continue;
         };
         let sent = object.sent.comparable();
-        // A restore has no cascade that could bring a new value to all of its users.
+        // A restore never draws. Its declaration has the present settings, and the earlier schedule.
         if view.is_some() {
-            *declared = sent;
+            declared[GENERATION] = sent[GENERATION].clone();
             continue;
         }
         let stored = generator::generation(&object.sent).unwrap_or_default();

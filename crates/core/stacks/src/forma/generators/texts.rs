@@ -190,6 +190,20 @@ impl FormaPlanner {
         Ok(is_restored)
     }
 
+    /// A declaration that was rebuilt from a row, with the row's texts in place of their placeholders.
+    pub(in crate::forma) async fn with_texts(
+        &self,
+        project: &ProjectId,
+        row: &Row,
+        declared: &Expr,
+    ) -> Result<Expr, ControlError> {
+        let addresses = PlannedAddresses { declared: BTreeMap::new(), reconciled: BTreeSet::new() };
+        Ok(match (self.texts_of(project, row, &addresses).await?, &row.current) {
+            (Some(texts), Some(object)) => restored(declared, &Path::root(), &texts, &object.sent),
+            _ => declared.clone(),
+        })
+    }
+
     /// The texts of a row, whose references name their resources as the plan does. `None` if one of those is gone.
     async fn texts_of(
         &self,

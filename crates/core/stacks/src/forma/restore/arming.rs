@@ -1,5 +1,6 @@
 //! Prepares an apply for its restore: warns of the steps that cannot be undone, and keeps the facts that it will overwrite.
 
+use super::before::Before;
 use super::records::EarlierRecords;
 use super::{Restorer, limits};
 use formwork_control_core::error::ControlError;
@@ -19,6 +20,10 @@ use std::sync::Arc;
 pub(super) struct RestoreInputs {
     /// The secrets that the apply replaces, by the hexadecimal form of their digests.
     pub(super) secrets: BTreeMap<String, Secret<Json>>,
+    /// The declarations of the secret strings that the apply changes, in wire format and by the same digests.
+    pub(super) texts: BTreeMap<String, Secret<Json>>,
+    /// The objects that the apply may change.
+    pub(super) before: BTreeMap<RowId, Before>,
     pub(super) records: EarlierRecords,
     /// The rows of the data sources that the apply reads again.
     pub(super) data_sources: Vec<Row>,
@@ -30,6 +35,10 @@ pub(super) struct RestoreInputs {
 #[derive(Serialize, Deserialize)]
 struct StoredInputs {
     secrets: BTreeMap<String, Json>,
+    #[serde(default)]
+    texts: BTreeMap<String, Json>,
+    #[serde(default)]
+    before: BTreeMap<RowId, Before>,
     records: EarlierRecords,
     data_sources: Vec<Row>,
     environment: Option<EnvironmentName>,
@@ -43,9 +52,12 @@ impl RestoreInputs {
             || ControlError::new(WireCode::SecretNotDecryptable, "Its record cannot be decrypted.");
         let opened = key.open(&associated_data(&note.project), &note.inputs).map_err(|_| unreadable())?;
         let stored: StoredInputs = serde_json::from_slice(opened.expose()).map_err(|_| unreadable())?;
-        let StoredInputs { secrets, records, data_sources, environment, project_rules } = stored;
+        let StoredInputs { secrets, texts, before, records, data_sources, environment, project_rules } =
+            stored;
         Ok(Self {
             secrets: secrets.into_iter().map(|(digest, value)| (digest, Secret::new(value))).collect(),
+            texts: texts.into_iter().map(|(digest, text)| (digest, Secret::new(text))).collect(),
+            before,
             records,
             data_sources,
             options: RequestOptions {
@@ -64,6 +76,8 @@ impl RestoreInputs {
                 .into_iter()
                 .map(|(digest, value)| (digest, value.expose().clone()))
                 .collect(),
+            texts: self.texts.into_iter().map(|(digest, text)| (digest, text.expose().clone())).collect(),
+            before: self.before,
             records: self.records,
             data_sources: self.data_sources,
             environment: self.options.environment,
@@ -93,8 +107,14 @@ impl Restorer {
         if intent == Intent::Run {
             let records = EarlierRecords::before(&*self.reader, prepared).await?;
             let data_sources = data_sources(prepared);
-            let inputs =
-                RestoreInputs { secrets: secrets.found, records, data_sources, options: options.clone() };
+            let inputs = RestoreInputs {
+                secrets: secrets.found,
+                texts: secrets.texts,
+                before: Before::all(prepared),
+                records,
+                data_sources,
+                options: options.clone(),
+            };
             prepared.restore_inputs = Some(inputs.seal(&self.key, &prepared.plan.project));
         }
         Ok(())

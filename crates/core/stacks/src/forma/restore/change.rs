@@ -1,12 +1,15 @@
 //! One resource that a failed apply has changed, and the action that the restore intends for it.
 
+use crate::forma::generators::is_holder;
+use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::restore::Reinstatement;
-use formwork_core_model::{Object, Row, StepId, TargetName};
+use formwork_core_model::{Object, Path, Row, StepId, TargetName};
+use std::collections::BTreeMap;
 
 /// The action that a restore intends for a resource.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum RestoreAction {
-    /// It gets its earlier declaration.
+    /// It gets its earlier values.
     Return,
     /// It is deleted.
     Delete,
@@ -17,6 +20,7 @@ pub(super) enum RestoreAction {
 }
 
 /// A resource that the apply has changed.
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub(super) struct ChangedResource {
     /// Its row before the apply, if it had an object.
     pub(super) then: Option<Row>,
@@ -40,6 +44,10 @@ pub(super) struct ChangedResource {
     pub(super) stays_put: bool,
     /// Whether its object is updated even if nothing differs.
     pub(super) rewrites: bool,
+    /// Whether a create of the apply has overwritten its earlier object.
+    pub(super) is_overwritten: bool,
+    /// The properties whose return its plugin has refused, each with the reason.
+    pub(super) refused: BTreeMap<Path, String>,
 }
 
 impl ChangedResource {
@@ -49,6 +57,11 @@ impl ChangedResource {
 
     pub(super) fn is_target(&self) -> bool {
         self.now.is_target()
+    }
+
+    /// Whether its object holds only a secret, so that a replacement loses nothing.
+    pub(super) fn is_holder(&self, catalog: &TypeCatalog) -> bool {
+        is_holder(&self.now.type_name, self.now.declared_metadata(), catalog)
     }
 
     /// Whether its current object is a replacement.

@@ -5,6 +5,7 @@ use super::change::RestoreAction;
 use super::refusals::{refuse, refuse_as};
 use super::survey::{Survey, UNCONFIRMED};
 use super::{RestoreDeletes, limits};
+use crate::forma::generators::is_inner_holder;
 use crate::forma::plan::FormaPlanInput;
 use formwork_control_core::error::ControlError;
 use formwork_control_core::types::catalog::TypeCatalog;
@@ -30,7 +31,10 @@ impl Survey {
             // A failed write may have left its values behind, which look like drift. The drift check recognises them
             // only for an object that never became ready.
             let may_be_own = change.has_failed && !row.is_unready() && change.reinstatement().is_none();
-            if !may_be_own && overwrites.iter().any(|overwrite| overwrite.resource == key_of(step)) {
+            if !may_be_own
+                && !change.is_overwritten
+                && overwrites.iter().any(|overwrite| overwrite.resource == key_of(step))
+            {
                 reasons.push((row.id.clone(), "it was changed outside Formwork meanwhile".to_owned()));
             }
         }
@@ -84,6 +88,10 @@ impl Survey {
     /// The reason why a step of the restore is unsafe, if it is.
     fn harm(&self, plan: &Plan, step: &Step, catalog: &TypeCatalog) -> Option<String> {
         let change = step.row.existing().and_then(|row| self.changes.get(row));
+        // An object that is created again may get the row of a deleted resource with the same label.
+        if step.action == Action::Create && change.is_none() {
+            return None;
+        }
         let Some(change) = change.filter(|change| !change.is_staying()) else {
             return Some(format!("the restore would also have to change `{}`", step.label));
         };
@@ -95,7 +103,10 @@ impl Survey {
         if change.intended != RestoreAction::Return {
             return None;
         }
-        if matches!(step.action, Action::Replace | Action::Delete { .. }) && !change.has_lost_object() {
+        // Finishing a rotation may replace the objects that hold only the secret, as the apply would have.
+        let is_rotated = self.rotated.contains_key(&change.now.id);
+        let may_replace = change.has_lost_object() || is_rotated && change.is_holder(catalog);
+        if matches!(step.action, Action::Replace | Action::Delete { .. }) && !may_replace {
             return Some(
                 "only a replacement would undo its change, and that would delete its data".to_owned(),
             );
@@ -108,7 +119,11 @@ impl Survey {
                 object.address == address && (object.action.deletes() || object.action == InnerAction::Create)
             })
         };
-        let older = GroupChanges::of(plan, step)?.deleted().find(|address| !is_new(address))?;
+        let is_renewed =
+            |address: &str| is_rotated && is_inner_holder(address, change.now.declared_metadata(), catalog);
+        let older = GroupChanges::of(plan, step)?
+            .deleted()
+            .find(|address| !is_new(address) && !is_renewed(address))?;
         Some(format!("its return would delete `{older}`, which the apply has not created"))
     }
 }

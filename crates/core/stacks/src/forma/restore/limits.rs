@@ -2,9 +2,10 @@
 //!
 //! The plan of the apply warns of each such step.
 
-use super::defaults::{Overridden, overridden};
 use super::obstacle::Obstacle;
+use super::values::reads_own_values;
 use crate::forma::state::from_rows::by_id;
+use crate::forma::undo::added::{added, sendable};
 use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::group::{GroupChanges, InnerAction};
 use formwork_core_model::restore::LastSteps;
@@ -40,12 +41,8 @@ pub(super) fn warnings(
         reasons.extend(losses(plan, step, catalog));
         if let Some(row) = row {
             reasons.extend(limit_of_row(step, row, catalog));
-            reasons.extend(lost_drift(step, row));
-            if let (Some(object), Some(rules)) = (&row.current, catalog.get(&step.type_name)) {
-                reasons.extend(
-                    overridden(step, object, rules.schema()).iter().filter_map(Overridden::remainder),
-                );
-            }
+            reasons.extend(lost_drift(step, row, catalog));
+            reasons.extend(lost_defaults(step, row, catalog));
         }
         reasons.extend(lost_secrets.get(&step.id).into_iter().flatten().map(|path| {
             format!("the present value of the secret `{path}` cannot be read, so it could not be sent again")
@@ -125,12 +122,21 @@ fn limit_of_row(step: &Step, row: &Row, catalog: &TypeCatalog) -> Option<String>
     if gains_safeguard(row, step.deletion_policy, &step.metadata) {
         return Some("its new safeguard stays, since only an edit of the source lifts one".to_owned());
     }
-    // `name` is the property that allows an update of this type to drop data.
-    let name = catalog.hints().loss_consent(&step.type_name)?;
-    let stays_allowed =
-        is_set(&object.sent, name) && step.after.as_ref().is_some_and(|after| is_set(after, name));
-    (step.action == Action::Update && !stays_allowed && may_change_parts(step))
-        .then(|| format!("without `{name}`, a restore drops nothing that it adds, such as a column"))
+    let holds_data = catalog.hints().loss_consent(&object.type_name).is_some();
+    (step.action == Action::Update && holds_data && may_change_parts(step))
+        .then(|| "a restore keeps a part that it adds, such as a column, once that holds data".to_owned())
+}
+
+/// A clause for each provider's default that an update overrides, and that has no value to return to.
+fn lost_defaults(step: &Step, row: &Row, catalog: &TypeCatalog) -> Vec<String> {
+    let (Action::Update, Some(before), Some(after)) = (&step.action, &step.before, &step.after) else {
+        return Vec::new();
+    };
+    let (Some(object), Some(rules)) = (&row.current, catalog.get(&step.type_name)) else { return Vec::new() };
+    let added = added(rules.schema(), &object.sent.masked(), &after.masked()).into_iter();
+    let lost = added.filter(|added| added.has_default && sendable(before, &added.path).is_none());
+    lost.map(|added| format!("`{}` had no value before, and leaving it out keeps the new one", added.path))
+        .collect()
 }
 
 /// Whether an update may change a list or a mapping, such as a table's columns, and not only single values.
@@ -146,13 +152,13 @@ fn may_change_parts(step: &Step) -> bool {
 }
 
 /// Why a restore does not bring back a change from outside that a step overwrites.
-fn lost_drift(step: &Step, row: &Row) -> Option<String> {
+fn lost_drift(step: &Step, row: &Row, catalog: &TypeCatalog) -> Option<String> {
     let object = row.current.as_ref().filter(|object| object.certainty == Certainty::Certain)?;
     match (&step.action, &step.patch) {
         (Action::Create, _) if object.type_name == step.type_name => {
             Some("it was deleted outside Formwork, and a restore keeps the new object".to_owned())
         }
-        (Action::Update, Patch::Final(changes)) => {
+        (Action::Update, Patch::Final(changes)) if !reads_own_values(catalog, &step.type_name) => {
             let path = &changes.iter().find(|change| change.drift)?.path;
             Some(format!("`{path}` was changed outside Formwork, and a restore returns to the declaration"))
         }

@@ -3,20 +3,25 @@
 //! Before the apply, `arming.rs` keeps the facts that it is about to overwrite, and `limits.rs` names the steps that cannot be
 //! undone. After its failure, `survey.rs` picks an action for each resource that it has changed, and `planning.rs` plans those and
 //! passes them through the guards. A resource that a guard refuses stays, and the rest is planned again (`refusals.rs`).
+//! At the end, `reading.rs` reads the objects again for the report.
 //!
 //! An apply's *note* is the stored record that it wants a restore.
 
 mod arming;
+mod before;
 mod change;
 mod checks;
-mod defaults;
+mod comparison;
 mod limits;
 mod obstacle;
+mod outcomes;
 mod planning;
+mod reading;
 mod records;
 mod refusals;
 mod secrets;
 mod survey;
+mod values;
 mod view;
 
 pub(super) use survey::Survey;
@@ -29,10 +34,10 @@ use formwork_control_core::services::Services;
 use formwork_control_core::services::attendance::Attendance;
 use formwork_control_core::services::engine::RunningOperations;
 use formwork_control_core::types::catalog::TypeCatalog;
-use formwork_core_model::restore::{RestoreRole, restored_apply};
+use formwork_core_model::restore::{RestoreRole, restore_id, restored_apply};
 use formwork_core_model::target::is_target;
 use formwork_core_model::{
-    Action, ErrorCode, Guard, InstanceKey, OperationId, OperationRecord, Plan, WireCode,
+    Action, ErrorCode, Guard, InstanceKey, OperationId, OperationRecord, Plan, StackId, WireCode,
 };
 use formwork_deploy::assess::overwrite::stack_name;
 use formwork_deploy::effects::{Effects, Purpose};
@@ -47,6 +52,7 @@ use formwork_rules::Backoff;
 use formwork_store_core::{LeaseHolder, Reader, Record as _, RestoreRecord, Store, StoredRecord};
 use futures_util::future::BoxFuture;
 use refusals::is_about_access;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The pauses between the attempts to start a restore.
@@ -147,6 +153,13 @@ impl Restorer {
                 tracing::warn!(%apply, error, "the restore is left to the next recovery");
             }
             drop(attending);
+            if let Some(handle) = restorer.runs.handle(&restore_id(&apply)) {
+                handle.finished().await;
+            }
+            // The objects are read now, even if nobody waits for the report. After an error, its first reader does that.
+            if let Ok(Some(record)) = restorer.reader.operation(&apply).await {
+                let _ = restorer.report(&record).await;
+            }
         };
         tokio::spawn(Requester::current().scope(work));
     }
@@ -322,10 +335,20 @@ impl Restorer {
             let reason = "every step but the final deletes has succeeded; the next apply repeats those";
             return Ok(Some(reason.to_owned()));
         }
+        self.later_operation(apply, plan, stacks).await
+    }
+
+    /// A clause about one of an apply's stacks that an operation other than its restore has changed since, if there is one.
+    async fn later_operation(
+        &self,
+        apply: &OperationId,
+        plan: &Plan,
+        stacks: &BTreeSet<StackId>,
+    ) -> Result<Option<String>, ControlError> {
         for stack in stacks {
             let total = self.reader.operations(stack, 0, 0).await?.total;
             let latest = self.reader.operations(stack, 1, total.saturating_sub(1)).await?.items.pop();
-            if latest.is_some_and(|latest| latest.id != *apply) {
+            if latest.is_some_and(|latest| latest.id != *apply && latest.id != restore_id(apply)) {
                 let name = stack_name(plan, stack);
                 return Ok(Some(format!("another operation has changed the stack `{name}` since")));
             }

@@ -34,7 +34,7 @@ impl Obstacle {
         match self {
             Self::NeverComplete => self.reason(),
             Self::Forgotten => "it leaves the state before the other steps have ended",
-            Self::Drawn => "it keeps its new value",
+            Self::Drawn => "it keeps its new value, which its users get too",
             Self::MayBeOlder => "an earlier operation may have created the object, so a restore keeps it",
             Self::Protected => "it is protected, so a restore keeps it",
             Self::Retained => "it is retained, so a restore keeps it",

@@ -4,11 +4,11 @@
 
 use super::arming::RestoreInputs;
 use super::change::{ChangedResource, RestoreAction};
-use super::defaults::overridden;
-use super::limits::gains_safeguard;
+use super::outcomes::intended_report;
 use super::refusals::refuse;
-use super::secrets::{is_unchanged, kept_paths, own_secrets, with_secrets};
+use super::secrets::{drifted_secret, is_unchanged, kept_paths, own_secrets};
 use super::survey::Survey;
+use super::values::EarlierValues;
 use super::view::{Address, mask_of};
 use super::{Restorer, RowView};
 use crate::forma::plan::FormaPlanInput;
@@ -17,34 +17,36 @@ use crate::forma::plan::command::Command;
 use crate::forma::rollback::{PresentSecrets, Undone, lost_secret};
 use crate::forma::start::record_conflict;
 use crate::forma::state::from_rows::{by_id, without_former_references};
+use crate::forma::undo::{Adjustment, Adjustments, Pinning, record_unadjusted, source_row};
 use formwork_control_core::error::ControlError;
 use formwork_core_model::restore::{RestoreRole, restore_id};
 use formwork_core_model::{
-    Action, Catalog as _, DeletionPolicy, Desired, Label, Matching, Mode, OperationKind, Ownership, Path,
-    Plan, PlanOverrides, ResourceDesired, Row, RowId, StackDesired, StackId, StackKey, Step, is_target_stack,
+    Action, Catalog as _, Cause, Condition, Desired, Digest, Expr, ExprLeaf, Guard, Label, Matching, Mode,
+    Observation, OperationKind, Ownership, Patch, Path, Plan, PlanOverrides, ResourceDesired, Row, RowId,
+    StackDesired, StackId, StackKey, Step, StepId, is_target_stack, with_value,
 };
-use formwork_deploy::approval::changes_state;
 use formwork_deploy::assess::AssessRequest;
 use formwork_deploy::assess::assessment::Intent;
 use formwork_deploy::assess::overwrite::stack_name;
 use formwork_deploy::assess::prepared::PreparedPlan;
 use formwork_deploy::effects::Clearance;
-use formwork_deploy::restore::{
-    ReportDoc, ReportEntry, RestoreOutcome, RestoredResource, close, note_removal,
-};
+use formwork_deploy::restore::{ReportDoc, close, note_removal};
 use formwork_deploy::start::NewOperation;
-use formwork_forma_model::Annotations;
+use formwork_forma_model::{Annotations, wire};
 use formwork_planner::{can_rename, matched_rows, name_hooks_again};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The earlier declaration of a resource.
-struct Declaration {
-    row: RowId,
-    stack: StackId,
-    resource: ResourceDesired,
-    /// The values that stay as the apply has set them, as clauses.
-    remainders: Vec<String>,
+/// The declaration that returns a resource.
+pub(super) struct Declaration {
+    pub(super) row: RowId,
+    pub(super) stack: StackId,
+    pub(super) resource: ResourceDesired,
+    adjustment: Adjustment,
+    /// The paths of the secrets that stay as the apply has set them.
+    pub(super) lost_secrets: Vec<Path>,
+    /// The paths that stay as somebody has set them since.
+    pub(super) changed_since: Vec<Path>,
 }
 
 impl Restorer {
@@ -59,16 +61,22 @@ impl Restorer {
         inputs: &RestoreInputs,
     ) -> Result<(), ControlError> {
         let project = &survey.plan.project;
-        let declarations = self.declarations(survey, inputs).await?;
+        let mut declarations = self.declarations(survey, inputs).await?;
         let refilled: BTreeSet<StackId> =
             declarations.iter().map(|declaration| declaration.stack.clone()).collect();
         let mut records = inputs.records.writes(&self.stacks, project, &refilled).await?;
         let prepared = if survey.has_work() {
-            Some(Box::pin(self.prepare(p, survey, &declarations)).await?)
+            Some(Box::pin(self.prepare(p, survey, inputs, &mut declarations)).await?)
         } else {
             None
         };
-        let report = report(survey, &declarations, prepared.as_ref().map(|(prepared, _)| &*prepared.plan));
+        let plan = prepared.as_ref().map(|(prepared, _)| &*prepared.plan);
+        let (entries, baseline) = intended_report(survey, inputs, &declarations, plan, &self.catalog);
+        let report = ReportDoc {
+            entries,
+            baseline: Some(baseline.seal(&self.key, &survey.apply)),
+            ..ReportDoc::default()
+        };
         let reinstates =
             survey.changes.values().any(|change| !change.is_staying() && change.reinstatement().is_some());
         // Giving a row its replaced object back needs an operation, even if no step has anything to do.
@@ -92,7 +100,7 @@ impl Restorer {
         self.pipeline.starter.start(assessed, operation).await.map(drop)
     }
 
-    /// Rebuilds the earlier declaration of each resource that is to be restored.
+    /// Declares each resource that is to be restored with its values from before the apply.
     async fn declarations(
         &self,
         survey: &Survey,
@@ -119,20 +127,25 @@ impl Restorer {
                 ..PlanOverrides::default()
             };
             resource.alias = self.alias(survey, change, row);
+            let values = EarlierValues::of(change, inputs.before.get(&row.id), &survey.plan, &self.catalog);
+            let adjustment = match (values, &row.current) {
+                (Some(values), _) => values.declare(&mut resource),
+                (None, Some(object)) => Adjustment::new(&resource, object.clone()),
+                (None, None) => continue,
+            };
             let lost_secrets = self.return_secrets(&mut resource, survey, change, inputs);
             if !lost_secrets.is_empty() {
                 reasons.extend(
                     lost_secret(row, Some(&change.now), &self.key).map(|reason| (row.id.clone(), reason)),
                 );
             }
-            let mut remainders: Vec<String> =
-                lost_secrets.iter().map(|path| format!("the secret `{path}` keeps its new value")).collect();
-            remainders.extend(self.return_defaults(&mut resource, survey, change));
             declarations.push(Declaration {
                 row: row.id.clone(),
                 stack: row.stack.clone(),
                 resource,
-                remainders,
+                adjustment,
+                lost_secrets,
+                changed_since: Vec::new(),
             });
         }
         refuse(reasons)?;
@@ -162,29 +175,6 @@ impl Restorer {
             .then(|| now.label.clone())
     }
 
-    /// Gives an earlier declaration the provider's defaults that the apply has overridden. Returns a clause for each that it
-    /// cannot get back.
-    fn return_defaults(
-        &self,
-        resource: &mut ResourceDesired,
-        survey: &Survey,
-        change: &ChangedResource,
-    ) -> Vec<String> {
-        let write = change.write.and_then(|step| survey.plan.step(step));
-        let earlier = change.then.as_ref().and_then(|then| then.current.as_ref());
-        let (Some(write), Some(earlier), Some(rules)) =
-            (write, earlier, self.catalog.get(&resource.type_name))
-        else {
-            return Vec::new();
-        };
-        let mut remainders = Vec::new();
-        for default in overridden(write, earlier, rules.schema()) {
-            default.declare(&mut resource.properties);
-            remainders.extend(default.remainder());
-        }
-        remainders
-    }
-
     /// Gives an earlier declaration its secrets. Returns the paths of those that it cannot get back.
     fn return_secrets(
         &self,
@@ -209,23 +199,28 @@ impl Restorer {
         // Keep present secrets as a rollback does. Each path that newly keeps its value is not restored.
         let kept_before = kept_paths(&resource.properties);
         let now = Some(change.now.clone()).filter(|now| now.current.is_some());
-        let undone = Undone { then: change.then.clone(), now, last_sent: None, obstacle: None };
+        let undone = Undone { then: change.then.clone(), now, versions: Vec::new(), obstacle: None };
         let present = PresentSecrets::of(&[undone], std::slice::from_ref(&change.now));
         present.keep(std::slice::from_mut(resource), &self.catalog, &self.key);
         let mut lost = kept_paths(&resource.properties);
         lost.retain(|path| !kept_before.contains(path));
-        let write = change.write.and_then(|step| survey.plan.step(step));
+        let Some(write) = change.write.and_then(|step| survey.plan.step(step)) else { return Vec::new() };
         // Put back the plaintexts that were collected before the apply. Any other changed secret is lost.
-        let mut found = Vec::new();
+        let before = inputs.before.get(&change.now.id);
         for (path, digest) in own {
-            if let Some(value) = inputs.secrets.get(&digest.hex()) {
-                found.push((path, value));
-            } else if write.is_some_and(|step| !is_unchanged(step.after.as_ref(), &path, digest, &self.key)) {
-                lost.push(path);
+            let drifted =
+                before.and_then(|before| drifted_secret(&before.echo, before.live.as_ref()?, &path));
+            let plaintext = |digest: Digest| {
+                Some(Expr::Leaf(ExprLeaf::Secret(inputs.secrets.get(&digest.hex())?.clone())))
+            };
+            let text = || {
+                wire::read_value(inputs.texts.get(&digest.hex())?.expose().clone(), &survey.plan.project).ok()
+            };
+            match drifted.and_then(plaintext).or_else(text).or_else(|| plaintext(digest)) {
+                Some(value) => resource.properties = with_value(&resource.properties, &path, Some(value)),
+                None if is_unchanged(write.after.as_ref(), &path, digest, &self.key) => {}
+                None => lost.push(path),
             }
-        }
-        if !found.is_empty() {
-            resource.properties = with_secrets(&resource.properties, &found);
         }
         lost
     }
@@ -235,7 +230,8 @@ impl Restorer {
         &'a self,
         p: &Clearance,
         survey: &'a Survey,
-        declarations: &[Declaration],
+        inputs: &RestoreInputs,
+        declarations: &mut [Declaration],
     ) -> Result<(PreparedPlan, CommandChecks<'a>), ControlError> {
         let mut input = FormaPlanInput::new(desired(survey, declarations));
         input.consultation = self.pipeline.consultant.consultation(p, None);
@@ -266,10 +262,14 @@ impl Restorer {
         survey.check_all_read(&input)?;
         let matched = matched_rows(&input.request(&self.planner));
         check_rows_matched(&input, declarations, &matched)?;
+        let mut adjustments = self.keep_later_changes(survey, inputs, declarations, &mut input);
+        Box::pin(self.planner.pin_references(p, &mut input, &mut adjustments, Pinning::All)).await;
         let mut planned = self.planner.plan_desired(p, input, Command::Restore(survey)).await?;
         let plan = &mut planned.output.plan;
         let view = planned.input.view.take().unwrap_or_default();
+        record_unadjusted(plan, &planned.input.desired, &adjustments);
         view.unmask(plan);
+        ignore_again(survey, plan);
         survey.check_harmless(plan, &self.catalog)?;
 
         // The guards and the engine get the whole rows.
@@ -280,6 +280,68 @@ impl Restorer {
         name_hooks_again(plan, &*self.catalog, &rows, &BTreeMap::new());
         planned.input.rows = rows;
         self.planner.prepare(p, planned, Vec::new()).await
+    }
+
+    /// Makes a loaded input keep the values that were changed outside since the apply. Returns all of its adjustments.
+    fn keep_later_changes(
+        &self,
+        survey: &Survey,
+        inputs: &RestoreInputs,
+        declarations: &mut [Declaration],
+        input: &mut FormaPlanInput,
+    ) -> Adjustments {
+        let resources = input.desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources);
+        let mut resources: BTreeMap<RowId, &mut ResourceDesired> =
+            resources.filter_map(|resource| Some((source_row(resource)?, resource))).collect();
+        let mut adjustments = Adjustments::new();
+        for Declaration { row, adjustment, changed_since, .. } in declarations {
+            if let Some(Observation::Present { properties, .. }) = input.observed.get(row)
+                && let (Some(change), Some(resource)) = (survey.changes.get(row), resources.remove(row))
+                && let Some(values) =
+                    EarlierValues::of(change, inputs.before.get(row), &survey.plan, &self.catalog)
+            {
+                *changed_since = values.keep_later_changes(resource, adjustment, properties);
+            }
+            adjustments.insert(row.clone(), adjustment.clone());
+        }
+        adjustments
+    }
+}
+
+/// Adds a step for each resource that ignored more paths before the apply. It follows the update, which has to write those paths.
+fn ignore_again(survey: &Survey, plan: &mut Plan) {
+    let mut last_steps = BTreeMap::new();
+    for step in plan.steps.iter().filter(|step| !step.deletes_object()) {
+        last_steps.extend(step.row.existing().map(|row| (row, step)));
+    }
+    let mut records = Vec::new();
+    for (row, last) in last_steps {
+        let Some(then) = survey.changes.get(row).and_then(ChangedResource::destination) else { continue };
+        let earlier = &then.declared_metadata().lifecycle().ignore_changes;
+        let mut lifecycle = last.metadata.lifecycle().clone();
+        if earlier.iter().all(|path| lifecycle.ignore_changes.contains(path)) {
+            continue;
+        }
+        lifecycle.ignore_changes.extend(earlier.iter().cloned());
+        records.push(Step {
+            action: Action::Record,
+            when: Condition::Always,
+            guard: Guard::None,
+            inputs: None,
+            before: None,
+            after: None,
+            patch: Patch::None,
+            after_steps: vec![last.id],
+            metadata: last.metadata.with_lifecycle(lifecycle),
+            cause: Cause::of(format!("`{}` ignores its earlier paths again", last.label), None),
+            hooks: None,
+            recorded: None,
+            ..last.clone()
+        });
+    }
+    for record in records {
+        let id = plan.steps.last().map_or(record.id, |last| StepId(last.id.0 + 1));
+        plan.steps.push(Step { id, ..record });
     }
 }
 
@@ -361,106 +423,4 @@ fn check_rows_matched(
         }
     }
     refuse(reasons)
-}
-
-/// The report for the case that every step of the restore's `plan` succeeds.
-fn report(survey: &Survey, declarations: &[Declaration], plan: Option<&Plan>) -> ReportDoc {
-    let declared: BTreeMap<&RowId, &Declaration> =
-        declarations.iter().map(|declaration| (&declaration.row, declaration)).collect();
-    // Group the steps by resource. A step that creates a new row is matched through its declaration.
-    let mut by_row: BTreeMap<&RowId, Vec<&Step>> = BTreeMap::new();
-    for step in plan.iter().flat_map(|plan| &plan.steps).filter(|step| changes_state(step)) {
-        let is_declared_by = |declaration: &&Declaration| {
-            (&declaration.stack, &declaration.resource.type_name, &declaration.resource.label)
-                == (&step.stack, &step.type_name, &step.label)
-        };
-        let row = step.row.existing().or_else(|| Some(&declarations.iter().find(is_declared_by)?.row));
-        if let Some(row) = row {
-            by_row.entry(row).or_default().push(step);
-        }
-    }
-    let mut entries = Vec::new();
-    for (id, change) in &survey.changes {
-        let steps = by_row.remove(id).unwrap_or_default();
-        let remainders = declared.get(id).map_or(&[][..], |declaration| &declaration.remainders);
-        let (outcome, mut reasons) = outcome_of(change, remainders);
-        reasons
-            .extend(change.losses.iter().chain(&change.runs).map(|effect| format!("not undone: {effect}")));
-        if outcome == RestoreOutcome::Restored && steps.iter().any(|step| step.action.has_effect()) {
-            reasons.extend(renewed_sources(survey, change));
-        }
-        let is_data_source = survey.plan.is_data_source(&change.now.type_name);
-        if is_data_source || steps.is_empty() && reasons.is_empty() {
-            continue;
-        }
-        let destination = change.destination();
-        let row = destination.as_ref().unwrap_or(&change.now);
-        let resource = RestoredResource {
-            stack: stack_name(&survey.plan, &row.stack).to_owned(),
-            type_name: row.type_name.to_string(),
-            label: row.label.to_string(),
-            outcome,
-            reason: (!reasons.is_empty()).then(|| reasons.join("; ")),
-        };
-        entries.push(ReportEntry { resource, steps: steps.iter().map(|step| step.id).collect() });
-    }
-    entries
-        .sort_by_cached_key(|ReportEntry { resource, .. }| (resource.stack.clone(), resource.label.clone()));
-    ReportDoc { skipped: None, entries }
-}
-
-/// A clause for each resource that another refers to, and whose object is created again.
-fn renewed_sources(survey: &Survey, user: &ChangedResource) -> Vec<String> {
-    let referred = user.then.iter().flat_map(|then| &then.references).filter_map(|id| survey.changes.get(id));
-    let renewed = referred.filter(|source| source.has_lost_object()).filter_map(ChangedResource::destination);
-    renewed
-        .map(|row| format!("any value that it takes from `{}` is that of the new object", row.label))
-        .collect()
-}
-
-/// The outcome of a resource whose steps succeed, with its reasons.
-fn outcome_of(change: &ChangedResource, remainders: &[String]) -> (RestoreOutcome, Vec<String>) {
-    let with = |outcome, reason: &str| (outcome, vec![reason.to_owned()]);
-    let policy = |row: &Row| row.current.as_ref().map(|object| object.deletion_policy).unwrap_or_default();
-    let is_better_guarded = change.reinstatement().is_none()
-        && (change.then.as_ref())
-            .is_some_and(|then| gains_safeguard(then, policy(&change.now), change.now.declared_metadata()));
-    match &change.intended {
-        RestoreAction::Stay(reason) if change.then.is_none() => with(RestoreOutcome::Kept, reason),
-        RestoreAction::Stay(reason) => with(RestoreOutcome::NotRestored, reason),
-        RestoreAction::Delete => (RestoreOutcome::Deleted, Vec::new()),
-        RestoreAction::Release if change.write.is_some() => with(
-            RestoreOutcome::NotRestored,
-            "its object existed before, so it leaves the state with the apply's changes",
-        ),
-        RestoreAction::Release => (RestoreOutcome::Released, Vec::new()),
-        RestoreAction::Return if !remainders.is_empty() => (RestoreOutcome::NotRestored, remainders.to_vec()),
-        RestoreAction::Return if change.stays_put => {
-            with(RestoreOutcome::NotRestored, "it has its earlier properties, but its move is not undone")
-        }
-        RestoreAction::Return if change.has_lost_object() => {
-            with(RestoreOutcome::Recreated, "the apply had deleted its object, with its data")
-        }
-        RestoreAction::Return if change.keeps_replacement.is_some() => {
-            let reason = change.keeps_replacement.as_deref().unwrap_or_default();
-            with(
-                RestoreOutcome::Kept,
-                &format!(
-                    "it has its earlier object again, but its replacement stays: {reason}. Apply the earlier forma to delete it"
-                ),
-            )
-        }
-        RestoreAction::Return if change.is_replaced() && policy(&change.now) != DeletionPolicy::Delete => {
-            let id = change.replacements.last().map_or("", |new| new.native_id.as_str());
-            let reason = format!(
-                "it has its earlier object again; its replacement `{id}` is retained, and leaves the state"
-            );
-            with(RestoreOutcome::Kept, &reason)
-        }
-        RestoreAction::Return if !change.losses.is_empty() => (RestoreOutcome::Recreated, Vec::new()),
-        RestoreAction::Return if is_better_guarded => {
-            with(RestoreOutcome::NotRestored, "it has its earlier properties, but its new safeguard stays")
-        }
-        RestoreAction::Return => (RestoreOutcome::Restored, Vec::new()),
-    }
 }

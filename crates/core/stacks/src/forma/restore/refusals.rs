@@ -5,7 +5,7 @@ use super::survey::Survey;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::restore::Reinstatement;
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, ErrorCode, RefTarget, Row, RowId, Stored, StoredLeaf, Subject,
+    Diagnostic, DiagnosticCode, ErrorCode, Path, RefTarget, Row, RowId, Stored, StoredLeaf, Subject,
 };
 use formwork_engine_core::names;
 
@@ -38,7 +38,10 @@ impl Survey {
     pub(super) fn narrow_after(&mut self, error: &ControlError) {
         let mut has_narrowed = false;
         for change in self.changes.values_mut().filter(|change| !change.is_staying()) {
-            if let Some(reason) = reason_against(change, error) {
+            if let Some((property, reason)) = refused_property(change, error) {
+                change.refused.insert(property, reason);
+                has_narrowed = true;
+            } else if let Some(reason) = reason_against(change, error) {
                 change.reduce_restore(&reason);
                 has_narrowed = true;
             }
@@ -80,6 +83,7 @@ impl Survey {
             change.is_staying()
                 || change.intended == RestoreAction::Release
                 || change.keeps_replacement.is_some()
+                || !change.refused.is_empty()
         };
         let mut users: Vec<RowId> =
             self.changes.values().filter(remains).map(|change| change.now.id.clone()).collect();
@@ -154,6 +158,19 @@ fn has_value_of(properties: &[Stored], row: &Row) -> bool {
         });
     }
     has_value
+}
+
+/// A further property whose return a plugin rejects, with its reason. The resource's other properties may still return.
+fn refused_property(change: &ChangedResource, error: &ControlError) -> Option<(Path, String)> {
+    let subject = Subject::Row(change.now.id.clone());
+    let rejection = error.diagnostics.iter().find(|diagnostic| {
+        diagnostic.precise_code == Some(ErrorCode::ChangeRejected)
+            && diagnostic.subject.as_deref() == Some(&subject)
+    })?;
+    // Its path is `resources.LABEL.properties.NAME`.
+    let property = Path::from_iter([rejection.path.segments().get(3)?.clone()]);
+    let is_further = change.intended == RestoreAction::Return && !change.refused.contains_key(&property);
+    is_further.then(|| (property, rejection.message.clone()))
 }
 
 /// The first reason that an error gives against restoring a resource, if it names that.

@@ -5,12 +5,13 @@ use crate::forma::state::from_rows::by_id;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::restore::LastSteps;
 use formwork_core_model::{
-    Action, Catalog as _, Digest, Expr, ExprLeaf, InstanceKey, Json, Path, Planned, PlannedLeaf, Row, RowId,
-    Secret, Step, StepId, Stored, digest_of,
+    Action, Catalog as _, Digest, Expr, ExprLeaf, InstanceKey, Json, Observation, Path, Planned, PlannedLeaf,
+    ProjectId, Row, RowId, Secret, Step, StepId, Stored, digest_of, omitted_secrets,
 };
 use formwork_deploy::assess::prepared::PreparedPlan;
 use formwork_deploy::effects::Clearance;
-use formwork_deploy::secrets::kept_secrecy::{own_digest, rewritten};
+use formwork_deploy::secrets::kept_secrecy::own_digest;
+use formwork_forma_model::wire;
 use formwork_planner::is_placeholder;
 use std::collections::{BTreeMap, HashMap};
 
@@ -19,6 +20,8 @@ use std::collections::{BTreeMap, HashMap};
 pub(super) struct EarlierSecrets {
     /// The plaintexts, by the hexadecimal form of their digests.
     pub(super) found: BTreeMap<String, Secret<Json>>,
+    /// The declarations of the strings that are built from references, by the same digests.
+    pub(super) texts: BTreeMap<String, Secret<Json>>,
     /// For each step, the paths of those without a plaintext.
     pub(super) lost: BTreeMap<StepId, Vec<Path>>,
 }
@@ -53,6 +56,24 @@ impl Restorer {
             let mut replaced = own_secrets(&resource.properties, &object.sent);
             let kept_texts = row.texts_kept_by(&step.metadata);
             replaced.retain(|(path, _)| !kept_texts.contains(path));
+            if let Some(Observation::Present { properties, .. }) = prepared.observed.get(&row.id) {
+                let drifted: Vec<Digest> = replaced
+                    .iter()
+                    .filter_map(|(path, _)| drifted_secret(&object.echo, properties, path))
+                    .collect();
+                secrets.add_all(self.read_secrets(p, &plan.project, row, drifted).await);
+            }
+            if row.declared_metadata().texts_slot().is_some() {
+                let with_texts = self.planner.with_texts(&plan.project, row, &resource.properties).await?;
+                for (path, digest) in &replaced {
+                    if let Some(text @ Expr::Leaf(ExprLeaf::Template(_) | ExprLeaf::Formula(..))) =
+                        with_texts.at(path)
+                    {
+                        secrets.texts.insert(digest.hex(), Secret::new(wire::write_value(&text)));
+                    }
+                }
+                replaced.retain(|(_, digest)| !secrets.texts.contains_key(&digest.hex()));
+            }
             // The request may still declare the same value.
             for (_, digest) in &replaced {
                 if let Some(value) = declared.get(&digest.hex()) {
@@ -65,19 +86,26 @@ impl Restorer {
             });
             // Look for the other changed secrets in the state, or read them from the provider.
             let wanted: Vec<Digest> = replaced.iter().map(|(_, digest)| *digest).collect();
-            if !wanted.is_empty() {
-                for (digest, value) in
-                    self.pipeline.observer.sent_secrets(p, &plan.project, row, wanted).await
-                {
-                    secrets.add(digest, value);
-                }
-            }
+            secrets.add_all(self.read_secrets(p, &plan.project, row, wanted).await);
             replaced.retain(|(_, digest)| !secrets.found.contains_key(&digest.hex()));
             let mut lost: Vec<Path> = replaced.into_iter().map(|(path, _)| path).collect();
             lost.extend(self.added_write_only(step, &object.sent));
             secrets.lost.insert(step.id, lost);
         }
         Ok(secrets)
+    }
+
+    async fn read_secrets(
+        &self,
+        p: &Clearance,
+        project: &ProjectId,
+        row: &Row,
+        wanted: Vec<Digest>,
+    ) -> Vec<(Digest, Secret<Json>)> {
+        if wanted.is_empty() {
+            return Vec::new();
+        }
+        self.pipeline.observer.sent_secrets(p, project, row, wanted).await
     }
 
     /// The write-only secrets that an update adds. No declaration from the past takes one away.
@@ -98,6 +126,12 @@ impl Restorer {
 }
 
 impl EarlierSecrets {
+    fn add_all(&mut self, found: Vec<(Digest, Secret<Json>)>) {
+        for (digest, value) in found {
+            self.add(digest, value);
+        }
+    }
+
     fn add(&mut self, digest: Digest, value: Secret<Json>) {
         self.found.insert(digest.hex(), value);
     }
@@ -132,10 +166,16 @@ pub(super) fn is_unchanged(after: Option<&Planned>, path: &Path, digest: Digest,
     }
 }
 
-/// A declaration with these secrets at their paths.
-pub(super) fn with_secrets(declared: &Expr, secrets: &[(Path, &Secret<Json>)]) -> Expr {
-    rewritten(declared, &Path::root(), &mut |path, _| {
-        let (_, value) = secrets.iter().find(|(own, _)| own == path)?;
-        Some(Expr::Leaf(ExprLeaf::Secret(Secret::clone(value))))
-    })
+/// The digest of the secret that a read has at a path, if it is not the one of the last write.
+pub(super) fn drifted_secret(echo: &Stored, live: &Stored, path: &Path) -> Option<Digest> {
+    read_digest(live, path).filter(|digest| Some(*digest) != read_digest(echo, path))
+}
+
+/// The digest by which a response shows the secret at a path, if it does.
+pub(super) fn read_digest(response: &Stored, path: &Path) -> Option<Digest> {
+    let digest_in = |properties: &Stored| match properties.at(path)? {
+        Stored::Leaf(leaf) => leaf.digest(),
+        _ => None,
+    };
+    digest_in(response).or_else(|| digest_in(&omitted_secrets(response)?))
 }

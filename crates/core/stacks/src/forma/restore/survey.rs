@@ -5,16 +5,18 @@ use super::change::{ChangedResource, RestoreAction};
 use super::obstacle::Obstacle;
 use super::{RestoreDeletes, Restorer, limits};
 use formwork_control_core::error::ControlError;
+use formwork_core_model::generator::draws_again;
 use formwork_core_model::restore::{LastSteps, Reinstatement};
 use formwork_core_model::{
-    Action, Catalog as _, Entry, IntentKind, JournalEntry, Lookup, OperationId, Outcome, Plan, Row, RowId,
-    RowRef, StackId, Step, StepId, TargetName,
+    Action, Catalog as _, Entry, IntentKind, JournalEntry, Label, Lookup, OperationId, Outcome, Plan, Row,
+    RowId, RowRef, StackId, Step, StepId, TargetName,
 };
 use formwork_deploy::approval::changes_state;
 use formwork_deploy::assess::overwrite::stack_name;
 use formwork_deploy::history::{EarlierRows, HistorySubject, read_entry};
 use formwork_deploy::interrupted::RollbackDelete;
 use formwork_deploy::restore::succeeded_steps;
+use formwork_deploy::secrets::users::with_users;
 use formwork_deploy::takeover::Takeover;
 use formwork_engine_core::needs_decision;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -30,6 +32,10 @@ pub struct Survey {
     pub(super) plan: Arc<Plan>,
     pub(super) deletes: RestoreDeletes,
     pub(super) changes: BTreeMap<RowId, ChangedResource>,
+    /// The resources that the apply was to change, and has not reached.
+    pub(super) untouched: BTreeMap<RowId, ChangedResource>,
+    /// The users of each generator that the apply has given a new value, with that generator's label.
+    pub(super) rotated: BTreeMap<RowId, Label>,
 }
 
 /// The journal's facts about the apply's steps.
@@ -75,8 +81,10 @@ impl Restorer {
                 rows.insert(row.id.clone(), row);
             }
         }
-        let changes = self.changes(&plan, &progress, earlier, rows);
-        let mut survey = Survey { apply: apply.clone(), plan, deletes, changes };
+        let [changes, untouched] = self.changes(&plan, &progress, earlier, rows);
+        let mut survey =
+            Survey { apply: apply.clone(), plan, deletes, changes, untouched, rotated: BTreeMap::new() };
+        self.finish_rotations(&mut survey).await?;
         // Each action so far was chosen for one resource alone. Now keep what others need.
         survey.leave_replaced_targets();
         if deletes == RestoreDeletes::Withheld {
@@ -87,14 +95,15 @@ impl Restorer {
         Ok(survey)
     }
 
-    /// Compares the rows from before the apply with the present ones, and returns those that a restore must handle.
+    /// Compares the rows from before the apply with the present ones, and returns those that a restore must handle,
+    /// and the others.
     fn changes(
         &self,
         plan: &Plan,
         progress: &ApplyProgress,
         earlier: EarlierRows,
         mut rows: HashMap<RowId, Row>,
-    ) -> BTreeMap<RowId, ChangedResource> {
+    ) -> [BTreeMap<RowId, ChangedResource>; 2] {
         let begun_groups = self.begun_groups(plan, progress, &rows);
         let mut then: HashMap<RowId, Row> =
             earlier.rows.into_iter().map(|row| (row.id.clone(), row)).collect();
@@ -114,12 +123,19 @@ impl Restorer {
             planned.values().filter(|row| row.has_new_object(progress)).map(|row| row.now.clone()).collect();
         // A create may have taken over an existing object, which the restore must not delete.
         let mut takeovers = Takeover::among(&Vec::from_iter(&created), &self.catalog);
-        for object in planned.values().filter_map(|row| row.then.as_ref()?.current.as_ref()) {
+        // If that was the object of an earlier resource, the restore writes it again.
+        let mut overwritten = BTreeSet::new();
+        for (id, row) in &planned {
+            let Some(object) = row.then.as_ref().and_then(|then| then.current.as_ref()) else { continue };
+            let count = takeovers.len();
             takeovers.retain(|_, takeover| !takeover.is_recorded_as(object));
+            if takeovers.len() < count {
+                overwritten.insert(id.clone());
+            }
         }
 
         let mut changes = BTreeMap::new();
-        let mut untouched = Vec::new();
+        let mut untouched = BTreeMap::new();
         for (id, row) in planned {
             let effective: Vec<&Step> =
                 row.steps.iter().copied().filter(|step| progress.effective.contains(&step.id)).collect();
@@ -130,7 +146,9 @@ impl Restorer {
             } else {
                 action_for(plan, &row, &effective, takeovers.get(&id))
             };
-            let is_touched = rewrites || !effective.is_empty() || row.is_recorded_otherwise();
+            let is_overwritten = overwritten.contains(&id);
+            let is_touched =
+                rewrites || is_overwritten || !effective.is_empty() || row.is_recorded_otherwise();
             let write = effective.iter().rev().find(|step| step.action.has_effect()).map(|step| step.id);
             let change = ChangedResource {
                 replacements: progress.replacements.get(&id).cloned().unwrap_or_default(),
@@ -145,19 +163,52 @@ impl Restorer {
                 intended,
                 stays_put: false,
                 rewrites,
+                is_overwritten,
+                refused: BTreeMap::new(),
             };
             if is_touched {
                 changes.insert(id, change);
             } else if change.intended == RestoreAction::Return {
-                untouched.push(change);
+                untouched.insert(id, change);
             }
         }
         // An object that is created again may get another id, and a secret another mark. Their users must follow.
         let is_followed = |change: &ChangedResource| change.has_lost_object() || change.has_lost_marks();
-        untouched
-            .retain(|change| change.now.references.iter().any(|id| changes.get(id).is_some_and(is_followed)));
-        changes.extend(untouched.into_iter().map(|change| (change.now.id.clone(), change)));
-        changes
+        let (following, untouched): (BTreeMap<_, _>, _) = untouched.into_iter().partition(|(_, change)| {
+            change.now.references.iter().any(|id| changes.get(id).is_some_and(is_followed))
+        });
+        changes.extend(following);
+        [changes, untouched]
+    }
+
+    /// Adds the other users of a generator whose new value has reached one, or will with the restore. Its earlier value is gone, so
+    /// they can agree only on the new one.
+    async fn finish_rotations(&self, survey: &mut Survey) -> Result<(), ControlError> {
+        let drawn: Vec<Row> = survey
+            .changes
+            .values()
+            .filter(|change| survey.has_drawn(change))
+            .map(|change| change.now.clone())
+            .collect();
+        for generator in drawn {
+            let mut users =
+                with_users(&*self.reader, &survey.plan.project, [generator.id.clone()].into()).await?;
+            users.remove(&generator.id);
+            if !users.keys().any(|id| survey.changes.contains_key(id)) {
+                continue;
+            }
+            for id in users.into_keys() {
+                survey.changes.extend(survey.untouched.remove_entry(&id));
+                if let Some(user) = survey.changes.get_mut(&id)
+                    && user.reinstatement().is_some()
+                    && user.is_holder(&self.catalog)
+                {
+                    user.intended = RestoreAction::Stay("its replacement stays".to_owned());
+                }
+                survey.rotated.insert(id, generator.label.clone());
+            }
+        }
+        Ok(())
     }
 
     /// The [restore groups](Self::restore_group) in which the apply has begun to update an object. An uncalled step
@@ -261,10 +312,13 @@ fn action_for(
     let policy = now.current.as_ref().map(|object| object.deletion_policy);
     let policy = policy.or(now.intent.as_ref().map(|intent| intent.deletion_policy)).unwrap_or_default();
     let obstacle = Obstacle::of(earlier, effective, policy);
-    // A resource that existed returns to its earlier declaration, unless that is impossible.
+    // A resource that existed returns, unless that is impossible.
     if earlier.is_some() {
         return if now.intent.as_ref().is_some_and(|intent| intent.kind == IntentKind::Create) {
             stay("the outcome of its create is unknown")
+        } else if matches!(obstacle, Some(Obstacle::Drawn)) && !has(|action| *action == Action::Replace) {
+            // Its schedule and its label can return.
+            RestoreAction::Return
         } else if let Some(obstacle) = obstacle {
             stay(obstacle.reason())
         } else if let Some(takeover) = takeover
@@ -349,6 +403,11 @@ impl ApplyProgress {
 }
 
 impl Survey {
+    /// Whether a resource is a generator that the apply has given a new value.
+    pub(super) fn has_drawn(&self, change: &ChangedResource) -> bool {
+        !change.has_failed && change.write.and_then(|step| self.plan.step(step)).is_some_and(draws_again)
+    }
+
     /// Whether any resource is still to be changed.
     pub(super) fn has_work(&self) -> bool {
         self.changes.values().any(|change| !change.is_staying())

@@ -1,7 +1,8 @@
-//! Plans a stack's resources as they were declared after an earlier operation.
+//! Plans a stack's resources as they were after an earlier operation.
 //!
 //! The declarations are rebuilt from rows, so a rollback also undoes patches, partial applies and destroys.
 
+mod defaults;
 mod former_labels;
 mod past;
 mod references;
@@ -17,14 +18,16 @@ use super::stacks::{NamedStack, StackDoc};
 use super::start::show_or_start;
 use super::state::address::{Address, find};
 use super::state::from_rows::by_id;
+use super::undo::{Adjustment, Adjustments, Pinning, record_unadjusted, source_row};
 use super::{FormaPlanner, Formae, Origin};
 use crate::forma::AppliedForma;
+use defaults::Overridden;
 use formwork_access::stacks::APPLY;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{
-    Action, Catalog as _, DeletionPolicy, Desired, Diagnostic, DiagnosticCode, ErrorCode, Matching, Mode,
-    OperationId, OperationKind, Ownership, Path, Plan, PlanOverrides, ProjectId, ResourceDesired, Row, RowId,
-    StackDesired, StackKey, stricter,
+    Action, Catalog as _, DeletionPolicy, Desired, Diagnostic, DiagnosticCode, ErrorCode, Label, Matching,
+    Mode, OperationId, OperationKind, Ownership, Path, Plan, PlanOverrides, ProjectId, ResourceDesired, Row,
+    RowId, StackDesired, StackKey, stricter,
 };
 use formwork_deploy::assess::AssessRequest;
 use formwork_deploy::assess::assessment::Intent;
@@ -118,7 +121,9 @@ impl Formae {
         let secrets = PresentSecrets::of(&undone, &now);
         let Selected { undone, excluded } = without_excluded(undone, &now, &taken_over, request)?;
         let stack_policy = stack.doc().map(|doc| doc.safeguards.policy()).unwrap_or_default();
-        let mut resources = self.earlier_declarations(project, &now, undone, stack_policy).await?;
+        let mut resources = self.earlier_declarations(project, &now, &undone, stack_policy).await?;
+        let overridden = self.overridden_defaults(&undone).await?;
+        let mut adjustments = adjust(&mut resources, &now, &undone, &overridden);
         warnings.extend(secrets.keep(&mut resources, &self.catalog, &self.key));
         let targets: Vec<_> = resources.iter().filter_map(|resource| resource.target.clone()).collect();
         self.stacks.reaped(project).await?.check_none_of(&targets)?;
@@ -147,7 +152,12 @@ impl Formae {
         input.sources.add_whole_stack(&stack.id, &now);
         self.planner.load(p, &mut input).await?;
         references::check_references(&input)?;
-        let planned = self.planner.plan_desired(p, input, Command::RollBack(request)).await?;
+        let pinned =
+            Box::pin(self.planner.pin_references(p, &mut input, &mut adjustments, Pinning::Outside)).await;
+        warnings.extend(pinned.iter().map(|(label, path)| reference_differs(label, path)));
+        let mut planned = self.planner.plan_desired(p, input, Command::RollBack(request)).await?;
+        record_unadjusted(&mut planned.output.plan, &planned.input.desired, &adjustments);
+        warnings.extend(overridden.iter().filter_map(|default| default.remainder(&planned.output.plan)));
         if !planned.output.plan.is_no_op() {
             warnings.push(source_differs(request));
         }
@@ -162,7 +172,7 @@ impl Formae {
         &self,
         project: &ProjectId,
         now: &[Row],
-        undone: Vec<Undone>,
+        undone: &[Undone],
         stack_policy: DeletionPolicy,
     ) -> Result<Vec<ResourceDesired>, ControlError> {
         let successors: BTreeMap<_, _> =
@@ -225,6 +235,30 @@ impl FormaPlanner {
             self.load(p, input).await?;
         }
     }
+}
+
+/// Gives the declarations the earlier values of the `overridden` defaults. Returns an adjustment for each declaration.
+fn adjust(
+    resources: &mut [ResourceDesired],
+    now: &[Row],
+    undone: &[Undone],
+    overridden: &[Overridden],
+) -> Adjustments {
+    let earlier = undone.iter().filter_map(|resource| resource.then.as_ref());
+    let rows: BTreeMap<&RowId, &Row> = now.iter().chain(earlier).map(|row| (&row.id, row)).collect();
+    let mut adjustments = Adjustments::new();
+    for resource in resources {
+        let Some(row) = source_row(resource) else { continue };
+        let Some(object) = rows.get(&row).and_then(|row| row.current.clone()) else { continue };
+        let mut adjustment = Adjustment::new(resource, object);
+        for default in overridden.iter().filter(|default| default.row == row) {
+            if let Ok(value) = &default.earlier {
+                adjustment.set(resource, &default.path, Some(value));
+            }
+        }
+        adjustments.insert(row, adjustment);
+    }
+    adjustments
 }
 
 /// The resources of a rollback, divided by `--exclude`.
@@ -321,4 +355,14 @@ fn source_differs(request: &RollBack) -> Diagnostic {
     Diagnostic::warning(DiagnosticCode::InvalidValue, Path::root(), message)
         .refined(ErrorCode::SourceDiffers)
         .hint(hint)
+}
+
+/// The warning that a property gets its earlier value, and not the present one of its reference.
+fn reference_differs(label: &Label, path: &Path) -> Diagnostic {
+    let message = format!(
+        "`{label}.{path}` has its earlier value after this rollback, although the value that it refers to has changed"
+    );
+    Diagnostic::warning(DiagnosticCode::InvalidValue, Path::of(["resources", label.as_str()]), message)
+        .refined(ErrorCode::SourceDiffers)
+        .hint("the next apply follows the reference again")
 }

@@ -21,8 +21,8 @@ pub(in crate::forma) struct Undone {
     pub(in crate::forma) then: Option<Row>,
     /// Its row now, if that is live and in the stack.
     pub(in crate::forma) now: Option<Row>,
-    /// Its sent properties as the last of those operations found them.
-    pub(in crate::forma) last_sent: Option<Stored>,
+    /// Its sent properties as each of those operations found them, newest first.
+    pub(in crate::forma) versions: Vec<(OperationId, Stored)>,
     /// Why it cannot be rolled back, as the end of a sentence.
     pub(in crate::forma) obstacle: Option<String>,
 }
@@ -38,8 +38,8 @@ impl Undone {
 #[derive(Default)]
 struct LaterChanges {
     rows: BTreeMap<RowId, Option<Row>>,
-    /// The sent properties of each row as the latest of them found it.
-    last_sent: BTreeMap<RowId, Stored>,
+    /// The sent properties of each row as each of them found it, newest first.
+    versions: BTreeMap<RowId, Vec<(OperationId, Stored)>>,
     adopted: BTreeSet<RowId>,
     forgotten: BTreeSet<RowId>,
     edited: BTreeSet<RowId>,
@@ -57,7 +57,7 @@ pub(super) async fn undone(
     to: &OperationId,
     instance_key: &InstanceKey,
 ) -> Result<Vec<Undone>, ControlError> {
-    let LaterChanges { rows, mut last_sent, adopted, forgotten, edited } =
+    let LaterChanges { rows, mut versions, adopted, forgotten, edited } =
         since(reader, project, stack, to).await?;
     let live: HashMap<&RowId, &Row> =
         now.iter().filter(|row| row.is_live()).map(|row| (&row.id, row)).collect();
@@ -98,7 +98,7 @@ pub(super) async fn undone(
         all.push(Undone {
             then: was_here.then(|| earlier.clone()),
             now: now.cloned(),
-            last_sent: last_sent.remove(id),
+            versions: versions.remove(id).unwrap_or_default(),
             obstacle,
         });
     }
@@ -115,7 +115,7 @@ pub(super) async fn undone(
         } else {
             None
         };
-        all.push(Undone { then: None, now: Some(row.clone()), last_sent: None, obstacle });
+        all.push(Undone { then: None, now: Some(row.clone()), versions: Vec::new(), obstacle });
     }
     Ok(all)
 }
@@ -173,7 +173,11 @@ async fn since(
             let earlier: EarlierRows = read_entry(body.ok_or_else(|| unrecorded(to))?)?;
             for row in &earlier.rows {
                 let Some(object) = &row.current else { continue };
-                since.last_sent.entry(row.id.clone()).or_insert_with(|| object.sent.clone());
+                since
+                    .versions
+                    .entry(row.id.clone())
+                    .or_default()
+                    .push((record.id.clone(), object.sent.clone()));
             }
             // The history is newest first, so older entries overwrite newer ones.
             since.rows.extend(earlier.rows.into_iter().map(|row| (row.id.clone(), Some(row))));

@@ -5,8 +5,8 @@ use super::past::Undone;
 use crate::forma::generators::keep_settings;
 use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::{
-    Catalog as _, Diagnostic, DiagnosticCode, Digest, Expr, ExprLeaf, InstanceKey, Json, Path,
-    ResourceDesired, Row, RowId, Segment, Stored, digest_of,
+    Catalog as _, Diagnostic, DiagnosticCode, Digest, ErrorCode, Expr, ExprLeaf, InstanceKey, Json, Path,
+    ResourceDesired, Row, RowId, Segment, Stored, StoredLeaf, digest_of,
 };
 use formwork_deploy::secrets::kept_secrecy::{
     StatedSecrets, is_secret_at, own_digest, rewritten, sent, with_secret_literals, with_secret_text,
@@ -42,7 +42,8 @@ impl PresentSecrets {
             let Some(then) = &resource.then else { continue };
             let Some(object) = &then.current else { continue };
             let present = resource.now.as_ref().and_then(sent);
-            let latest = present.or(resource.last_sent.as_ref()).unwrap_or(&object.sent).clone();
+            let latest =
+                present.or(resource.versions.first().map(|(_, sent)| sent)).unwrap_or(&object.sent).clone();
             let annotations = resource.now.as_ref().and_then(|row| row.declared_metadata().annotations());
             let [forms, _] = Annotations::changed_forms([annotations, None]);
             let versions = SentVersions {
@@ -116,7 +117,16 @@ impl PresentSecrets {
                 keep_present(&mut resource.properties, &later);
                 not_undone.extend(later.iter().map(|name| Path::of([name])));
             }
-            warnings.extend(not_undone.iter().map(|path| not_rolled_back(resource, path)));
+            for path in &not_undone {
+                // On a target, only a string that is built from references is stored as a bare digest.
+                let is_text = resource.target.is_some()
+                    && matches!(versions.earlier.at(path), Some(Stored::Leaf(StoredLeaf::Digest(_))));
+                warnings.push(if is_text {
+                    text_not_rolled_back(resource, path)
+                } else {
+                    not_rolled_back(resource, path)
+                });
+            }
         }
         warnings
     }
@@ -176,6 +186,17 @@ fn not_rolled_back(resource: &ResourceDesired, path: &Path) -> Diagnostic {
     let message = format!("The secret `{label}.{path}` is not rolled back: it keeps its present value");
     Diagnostic::warning(DiagnosticCode::SecretUnavailable, Path::of(["resources", label]), message)
         .hint("to return to its earlier value, apply the source of that operation with that secret")
+}
+
+/// Keeping a secret is intended, but keeping the text around it, such as the host in a URL, is not.
+fn text_not_rolled_back(resource: &ResourceDesired, path: &Path) -> Diagnostic {
+    let label = resource.label.as_str();
+    let message = format!(
+        "`{label}.{path}` is not rolled back: it contains a secret, so its earlier text is not stored"
+    );
+    Diagnostic::warning(DiagnosticCode::InvalidValue, Path::of(["resources", label]), message)
+        .refined(ErrorCode::CannotRollBack)
+        .hint("apply the source of that operation")
 }
 
 fn settings_not_rolled_back(generator: &ResourceDesired) -> Diagnostic {

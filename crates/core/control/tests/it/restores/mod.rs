@@ -1,5 +1,7 @@
 //! A failed apply is undone, or says what is left (INV-41).
 
+mod values;
+
 use crate::Paused;
 use crate::effects::{ttl, with};
 use crate::world::{Cloud, Sealed as _, World, forma, open_over, rule_engine};

@@ -1,0 +1,121 @@
+//! *Pins* the references of earlier declarations that lead to other values by now: they send the values that they had.
+
+use super::{Adjustments, key_in, referred_in, source_row};
+use crate::forma::FormaPlanner;
+use crate::forma::plan::FormaPlanInput;
+use crate::forma::state::from_rows::by_id;
+use formwork_core_model::{
+    Action, Expr, Json, Label, Path, Plan, Planned, RefTarget, ResourceDesired, StackId, Step, Stored, mask,
+    same, secret_paths_of,
+};
+use formwork_deploy::assess::overwrite::{ResourceKey, key_of};
+use formwork_deploy::effects::Clearance;
+use formwork_forma_model::stack_id;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The references that may be pinned. One to a secret never is, since the state has only its digest.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::forma) enum Pinning {
+    /// All but those to an object that is created again, and so may have another id.
+    All,
+    /// Those to data sources and to other stacks, if their values are known.
+    Outside,
+}
+
+impl FormaPlanner {
+    /// Pins the references of a loaded input, and returns their resources and paths. A trial plan shows their present values.
+    pub(in crate::forma) async fn pin_references(
+        &self,
+        p: &Clearance,
+        input: &mut FormaPlanInput,
+        adjustments: &mut Adjustments,
+        pinning: Pinning,
+    ) -> Vec<(Label, Path)> {
+        let resources = input.desired.stacks.iter().flat_map(|stack| &stack.resources);
+        if resources.into_iter().all(|resource| referred_in(&resource.properties).is_empty()) {
+            return Vec::new();
+        }
+        let declared = input.desired.clone();
+        let trial = self.consulted_plan(p, input).await;
+        input.desired = declared;
+        // The real plan reports the error.
+        trial.map(|trial| pin(&trial.plan, input, adjustments, pinning)).unwrap_or_default()
+    }
+}
+
+fn pin(
+    trial: &Plan,
+    input: &mut FormaPlanInput,
+    adjustments: &mut Adjustments,
+    pinning: Pinning,
+) -> Vec<(Label, Path)> {
+    let rows = by_id(&input.rows);
+    let declaring = trial.steps.iter().filter(|step| !step.deletes_object() && step.action != Action::Forget);
+    let steps: BTreeMap<ResourceKey, &Step> = declaring.map(|step| (key_of(step), step)).collect();
+    let creates = trial.steps.iter().filter(|step| matches!(step.action, Action::Create | Action::Replace));
+    let created: BTreeSet<ResourceKey> = creates.map(key_of).collect();
+    let mut pinned = Vec::new();
+    for stack in &mut input.desired.stacks {
+        let may_pin = |to: &RefTarget| {
+            referent(&stack.id, to).is_some_and(|key| match pinning {
+                Pinning::All => !created.contains(&key),
+                Pinning::Outside => key.0 != stack.id || trial.is_data_source(&key.1),
+            })
+        };
+        for resource in
+            stack.resources.iter_mut().filter(|resource| !trial.is_data_source(&resource.type_name))
+        {
+            let Some(adjustment) = source_row(resource).and_then(|row| adjustments.get_mut(&row)) else {
+                continue;
+            };
+            let Some(step) = steps.get(&key_in(&stack.id, resource)) else { continue };
+            let object = step.row.existing().and_then(|id| rows.get(id)?.current.as_ref());
+            // A step without properties has found them as they were last sent.
+            let planned =
+                step.after.as_ref().map(Planned::masked).or(object.map(|object| object.sent.masked()));
+            for (path, referred) in references_of(resource) {
+                let Some(earlier) = adjustment.earlier.sent.at(&path) else { continue };
+                let Some(present) = planned.as_ref().and_then(|planned| path.get(planned)) else { continue };
+                let is_known = step
+                    .after
+                    .as_ref()
+                    .and_then(|after| after.at(&path))
+                    .is_none_or(|value| value.is_known());
+                let is_free = match pinning {
+                    Pinning::All => referred.iter().all(may_pin),
+                    Pinning::Outside => is_known && referred.iter().any(may_pin),
+                };
+                if is_free
+                    && has_changed(&earlier, present)
+                    && adjustment.set(resource, &path, Some(&earlier))
+                {
+                    pinned.push((resource.label.clone(), path));
+                }
+            }
+        }
+    }
+    pinned
+}
+
+/// Whether a value that is not secret, and was not, differs from the earlier one or is not known yet.
+fn has_changed(earlier: &Stored, present: &Json) -> bool {
+    secret_paths_of(earlier).is_empty() && *present != mask() && !same(&earlier.comparable(), present)
+}
+
+/// The paths of a declaration's expressions, each with the resources that it refers to.
+fn references_of(resource: &ResourceDesired) -> Vec<(Path, Vec<RefTarget>)> {
+    let mut found = Vec::new();
+    resource.properties.for_each_leaf(&mut |path, leaf| {
+        let referred = referred_in(&Expr::Leaf(leaf.clone()));
+        if !referred.is_empty() {
+            found.push((path.clone(), referred));
+        }
+    });
+    found
+}
+
+fn referent(within: &StackId, to: &RefTarget) -> Option<ResourceKey> {
+    let RefTarget::Resource { stack, type_name: Some(type_name), label } = to else { return None };
+    let stack = stack.as_ref().map_or_else(|| within.clone(), |key| stack_id(&key.project, &key.name));
+    Some((stack, type_name.clone(), label.clone()))
+}
