@@ -4,7 +4,7 @@
 
 use crate::TaskError;
 use crate::campaign_options::CampaignOptions;
-use formwork_edits::{Backend, Campaign, Report, RestoreCounts, Servers};
+use formwork_edits::{Backend, Campaign, Report, RestoreCounts, Servers, Undos};
 use formwork_rig::{Cluster, Moto, TestPostgres};
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
@@ -20,7 +20,7 @@ struct Options<'a> {
     sequences: u64,
     backends: Vec<Backend>,
     plugin_dir: Option<&'a str>,
-    only_restores: Option<usize>,
+    only_undos: Option<Undos>,
     common: CampaignOptions<'a>,
 }
 
@@ -57,11 +57,12 @@ impl<'a> Options<'a> {
         let mut sequences = 200;
         let mut backends = Vec::new();
         let mut plugin_dir = None;
-        let mut only_restores = None;
+        let mut only_undos: Option<Undos> = None;
         let common = CampaignOptions::parse(arguments, &LAWS, |flag, value| {
             match flag {
                 "--sequences" => sequences = value.parse().ok()?,
-                "--restores" => only_restores = Some(value.parse().ok()?),
+                "--restores" => only_undos.get_or_insert_default().restores = value.parse().ok()?,
+                "--rollbacks" => only_undos.get_or_insert_default().rollbacks = value.parse().ok()?,
                 "--plugin-dir" => plugin_dir = Some(value),
                 "--backend" => {
                     backends.push(Backend::ALL.into_iter().find(|backend| backend.name() == value)?);
@@ -73,7 +74,7 @@ impl<'a> Options<'a> {
         if backends.is_empty() {
             backends = Backend::ALL.to_vec();
         }
-        Some(Self { sequences, backends, plugin_dir, only_restores, common })
+        Some(Self { sequences, backends, plugin_dir, only_undos, common })
     }
 
     /// Divides the sequences evenly among the back ends, and returns the seeds of each that gets any.
@@ -99,7 +100,7 @@ impl<'a> Options<'a> {
             servers,
             plugins,
             without_law: self.common.without,
-            only_restores: self.only_restores,
+            only_undos: self.only_undos,
             jobs: self.common.jobs,
         };
         let failures = self.failures(campaign, seeds)?;

@@ -4,9 +4,10 @@ use crate::backend::Variables;
 use crate::play::{Report, play};
 use crate::project::{Program, Project};
 use crate::refresh::with_random_refresh;
-use crate::sequence::{generate, generate_restores};
-use crate::{Backend, Error, Servers};
+use crate::sequence::generate;
+use crate::{Backend, Error, Servers, Undos, undo};
 use formwork_rig::Terraform;
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -22,8 +23,8 @@ pub struct Campaign<'a> {
     pub plugins: &'a Path,
     /// The law that is switched off, if the binary was built with `FORMWORK_TEST_LAW_SWITCHES`.
     pub without_law: Option<&'a str>,
-    /// The number of failing applies that take the place of a sequence's rounds and episodes.
-    pub only_restores: Option<usize>,
+    /// The restores and rollbacks that take the place of a sequence's rounds and episodes.
+    pub only_undos: Option<Undos>,
     /// How many sequences run at once.
     pub jobs: usize,
 }
@@ -37,18 +38,23 @@ impl Campaign<'_> {
         if backend == Backend::Aws {
             install_provider(program, "aws")?;
         }
+        if let Some(undos) = self.only_undos {
+            install_provider(program, "local")?;
+            let plugins = Vec::from_iter(BTreeSet::from([plugin, "local", "tflocal"]));
+            return in_parallel(seeds, self.jobs, program, &plugins, &|project, seed| {
+                let report = Report::new(backend, seed, Some(undos));
+                Ok(each(undo::play(report, undos, project, &*self.servers.site()?)?))
+            });
+        }
         // An older release lacks the flag.
         let has_refresh =
             Project::new(program)?.run("plan --help", &Variables::new(), None)?.printed("--refresh");
         in_parallel(seeds, self.jobs, program, &[plugin], &|project, seed| {
-            let mut steps = match self.only_restores {
-                Some(count) => generate_restores(backend, seed, count),
-                None => generate(backend, seed),
-            };
+            let mut steps = generate(backend, seed);
             if has_refresh {
                 steps = with_random_refresh(steps, seed);
             }
-            let report = Report::new(backend, seed, self.only_restores);
+            let report = Report::new(backend, seed, None);
             Ok(each(play(report, &steps, project, &*self.servers.site()?)?))
         })
     }

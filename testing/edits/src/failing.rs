@@ -65,14 +65,12 @@ pub(crate) enum Recovery {
 }
 
 impl Writer {
-    /// Adds so many failing applies, or else one or two. They leave the dice of the rest of the sequence as they are.
-    pub(crate) fn failing_applies(&mut self, seed: u64, count: Option<usize>) {
+    /// Adds one or two failing applies. They leave the dice of the rest of the sequence as they are.
+    pub(crate) fn failing_applies(&mut self, seed: u64) {
         let own = Dice::new(seed ^ SALT ^ ((self.editor.backend as u64) << 60));
         let usual = std::mem::replace(&mut self.editor.dice, own);
-        for _ in 0..count.unwrap_or(1) {
-            self.failing_apply();
-        }
-        if count.is_none() && self.editor.dice.one_in(3) {
+        self.failing_apply();
+        if self.editor.dice.one_in(3) {
             self.failing_apply();
         }
         self.editor.dice = usual;
@@ -128,6 +126,15 @@ impl Writer {
             let command = if self.editor.dice.one_in(2) { Command::Apply } else { Command::ApplyOrRestore };
             self.run(command);
         }
+    }
+
+    /// Makes the edits of a failing apply without a safeguard. Returns the index of the flawed resource, and whether an unmanaged object
+    /// must have its name.
+    pub(crate) fn failing_edits(&mut self) -> (usize, bool) {
+        self.edits_to_undo();
+        let Some((flaw, flawed)) = self.add_flaw() else { unreachable!("each back end can reject a create") };
+        self.order_around(flawed);
+        (flawed, matches!(flaw, Flaw::TakenName(_)))
     }
 
     /// Gives an item a secret value, applies that, and returns the item's index.

@@ -29,6 +29,7 @@ mod refresh;
 mod restore_judge;
 mod restore_report;
 mod sequence;
+mod undo;
 pub mod versus;
 pub mod versus_helm;
 
@@ -37,6 +38,7 @@ pub use campaign::Campaign;
 pub use dice::Dice;
 pub use model::Backend;
 pub use play::{Report, RestoreCounts};
+pub use undo::Undos;
 
 /// A failure of the test itself, such as a server that does not answer. A fault of the product is in a [`Report`].
 pub type Error = Box<dyn std::error::Error + Send + Sync>;

@@ -230,6 +230,8 @@ pub(crate) struct Resource {
     pub(crate) depends_on: Vec<Name>,
     /// Whether a loose object has a property with which its write fails during the apply.
     pub(crate) is_rejected: bool,
+    /// Whether it declares a property that otherwise has its provider's default. On AWS an item has one, and elsewhere a loose object.
+    pub(crate) overrides_default: bool,
 }
 
 impl Resource {
@@ -248,7 +250,13 @@ impl Resource {
             retyped: false,
             depends_on: Vec::new(),
             is_rejected: false,
+            overrides_default: false,
         }
+    }
+
+    /// Whether its value only marks the place of a reference.
+    pub(crate) fn has_reference(&self) -> bool {
+        self.value.starts_with('<')
     }
 
     pub(crate) fn address(&self) -> Address {

@@ -9,13 +9,13 @@ use crate::project::{Interruption, Project, Ran};
 use crate::restore_judge::Restoration;
 use crate::restore_report::{planned_labels, reports, warned_labels};
 use crate::sequence::{Manner, Run, Step};
-use crate::{Error, forma};
+use crate::{Error, Undos, forma};
 use std::collections::BTreeMap;
 use std::ops::AddAssign;
 use std::{fmt, fs};
 
 /// The end of a restore's id, after the id of its apply.
-const RESTORE_SUFFIX: &str = "_restore";
+pub(crate) const RESTORE_SUFFIX: &str = "_restore";
 
 /// The result of one sequence. It displays as the whole story, up to the first command with a fault.
 #[derive(Debug)]
@@ -34,8 +34,8 @@ pub struct Report {
     pub kills: usize,
     /// Its applies that failed under `--on-failure restore`.
     pub restores: RestoreCounts,
-    only_restores: Option<usize>,
-    story: Vec<String>,
+    only_undos: Option<Undos>,
+    pub(crate) story: Vec<String>,
 }
 
 /// The numbers of failing applies. A kill counts only if the restore that a later command finished was judged.
@@ -49,6 +49,10 @@ pub struct RestoreCounts {
     pub killed_in_restore: usize,
     /// Those whose report names something that is not restored.
     pub incomplete: usize,
+    /// The rollbacks that were judged beside them.
+    pub rollbacks: usize,
+    /// Those of them after which a value differs, as their warnings say.
+    pub incomplete_rollbacks: usize,
 }
 
 impl AddAssign for RestoreCounts {
@@ -57,23 +61,26 @@ impl AddAssign for RestoreCounts {
         self.killed_in_apply += other.killed_in_apply;
         self.killed_in_restore += other.killed_in_restore;
         self.incomplete += other.incomplete;
+        self.rollbacks += other.rollbacks;
+        self.incomplete_rollbacks += other.incomplete_rollbacks;
     }
 }
 
 impl fmt::Display for RestoreCounts {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { all, killed_in_apply, killed_in_restore, incomplete } = self;
+        let Self { all, killed_in_apply, killed_in_restore, incomplete, rollbacks, incomplete_rollbacks } =
+            self;
         write!(
             formatter,
             "{all} restores ({killed_in_apply} killed in the apply, {killed_in_restore} killed in the restore, \
-             {incomplete} reported as incomplete)"
+             {incomplete} reported as incomplete), {rollbacks} rollbacks ({incomplete_rollbacks} incomplete)"
         )
     }
 }
 
 impl Report {
     /// The report of a sequence that has yet to be played.
-    pub(crate) fn new(backend: Backend, seed: u64, only_restores: Option<usize>) -> Self {
+    pub(crate) fn new(backend: Backend, seed: u64, only_undos: Option<Undos>) -> Self {
         Self {
             backend,
             seed,
@@ -82,14 +89,17 @@ impl Report {
             refusals: 0,
             kills: 0,
             restores: RestoreCounts::default(),
-            only_restores,
+            only_undos,
             story: Vec::new(),
         }
     }
 
     /// The command that plays this sequence again.
     pub fn reproduction(&self) -> String {
-        let restores = self.only_restores.map(|count| format!(" --restores {count}")).unwrap_or_default();
+        let restores = self
+            .only_undos
+            .map(|undos| format!(" --restores {} --rollbacks {}", undos.restores, undos.rollbacks))
+            .unwrap_or_default();
         format!(
             "cargo xtask sweep edits --backend {} --seed {} --sequences 1{restores}",
             self.backend.name(),
@@ -114,16 +124,7 @@ pub(crate) fn play(
     project: &Project<'_>,
     site: &dyn Site,
 ) -> Result<Report, Error> {
-    project.reset()?;
-    let mut player = Player {
-        project,
-        site,
-        report,
-        listing: Listing::new(),
-        formae: BTreeMap::new(),
-        marked: 0,
-        has_nothing_to_undo: false,
-    };
+    let mut player = Player::new(report, project, site)?;
     for step in steps {
         player.step(step).map_err(|error| format!("{}\nThe test itself failed: {error}", player.report))?;
         if !player.report.faults.is_empty() {
@@ -134,18 +135,18 @@ pub(crate) fn play(
 }
 
 /// A line of a stack's history.
-struct Operation {
-    id: String,
+pub(crate) struct Operation {
+    pub(crate) id: String,
     /// Whether it has not ended.
-    is_open: bool,
+    pub(crate) is_open: bool,
 }
 
-struct Player<'a> {
-    project: &'a Project<'a>,
-    site: &'a dyn Site,
-    report: Report,
+pub(crate) struct Player<'a> {
+    pub(crate) project: &'a Project<'a>,
+    pub(crate) site: &'a dyn Site,
+    pub(crate) report: Report,
     /// The back end's objects before the next command.
-    listing: Listing,
+    pub(crate) listing: Listing,
     /// The text of each environment's forma.
     formae: BTreeMap<Environment, String>,
     /// How many markers were given out.
@@ -154,8 +155,22 @@ struct Player<'a> {
     has_nothing_to_undo: bool,
 }
 
-impl Player<'_> {
-    fn step(&mut self, step: &Step) -> Result<(), Error> {
+impl<'a> Player<'a> {
+    /// Starts with an empty state.
+    pub(crate) fn new(report: Report, project: &'a Project<'a>, site: &'a dyn Site) -> Result<Self, Error> {
+        project.reset()?;
+        Ok(Self {
+            project,
+            site,
+            report,
+            listing: Listing::new(),
+            formae: BTreeMap::new(),
+            marked: 0,
+            has_nothing_to_undo: false,
+        })
+    }
+
+    pub(crate) fn step(&mut self, step: &Step) -> Result<(), Error> {
         match step {
             Step::Edit(described) => self.report.story.push(format!("edit: {described}")),
             Step::ByHand(address, value) => {
@@ -317,7 +332,7 @@ impl Player<'_> {
         self.command(run, interruption)
     }
 
-    fn expect_exit_code(&mut self, ran: &Ran, code: i32) {
+    pub(crate) fn expect_exit_code(&mut self, ran: &Ran, code: i32) {
         if ran.exit_code != Some(code) {
             self.report
                 .faults
@@ -344,7 +359,7 @@ impl Player<'_> {
     }
 
     /// Writes a forma, and adds the lines that differ to the story.
-    fn declare(&mut self, environment: Environment, forma: &str) -> Result<(), Error> {
+    pub(crate) fn declare(&mut self, environment: Environment, forma: &str) -> Result<(), Error> {
         let old = self.formae.insert(environment, forma.to_owned()).unwrap_or_default();
         self.report.story.extend(differing_parts(&old, forma, "\nlocal "));
         Ok(fs::write(self.project.file(environment.file()), forma)?)
@@ -395,7 +410,7 @@ impl Player<'_> {
     }
 
     /// The operations of a stack, newest first.
-    fn operations(&self, stack: &str) -> Result<Vec<Operation>, Error> {
+    pub(crate) fn operations(&self, stack: &str) -> Result<Vec<Operation>, Error> {
         let history = self.project.run(&format!("history --stack {stack}"), &Variables::new(), None)?;
         let operation = |line: &String| {
             let id = line.split_whitespace().next().filter(|word| word.starts_with("op_"))?;
@@ -415,7 +430,7 @@ impl Player<'_> {
         Ok(variables)
     }
 
-    fn list(&self) -> Result<Listing, Error> {
+    pub(crate) fn list(&self) -> Result<Listing, Error> {
         let mut listing = Listing::new();
         for place in Place::BOTH {
             let found = self.site.list(place)?.into_iter();
@@ -425,7 +440,7 @@ impl Player<'_> {
     }
 
     /// Gives each new object a marker. The next listing shows whether that worked.
-    fn mark(&mut self, addresses: impl IntoIterator<Item = Address>) -> Result<(), Error> {
+    pub(crate) fn mark(&mut self, addresses: impl IntoIterator<Item = Address>) -> Result<(), Error> {
         for address in addresses {
             if let Some(found) =
                 self.listing.get_mut(&address.to_string()).filter(|object| object.marker.is_none())

@@ -66,7 +66,9 @@ impl Restoration<'_> {
         };
         let mut faults = Vec::new();
         for label in planned {
-            if !left.iter().any(|claim| is_same(&claim.label, label)) {
+            // A new safeguard stays, and the previous forma lifts it.
+            let is_guarded = !self.objects_of(label).is_disjoint(&self.guarded());
+            if !is_guarded && !left.iter().any(|claim| is_same(&claim.label, label)) {
                 faults.push(format!(
                     "the previous forma changes `{label}`, which the report does not name as left"
                 ));
@@ -195,10 +197,10 @@ impl Restoration<'_> {
 }
 
 /// The fault of a report whose first line does not sum up its others.
-fn false_verdict(report: &RestoreReport) -> Option<String> {
+pub(crate) fn false_verdict(report: &RestoreReport) -> Option<String> {
     let verdict = &report.verdict;
     let is_true = match report.claims.iter().filter(|claim| !claim.fate.is_complete()).count() {
-        0 => verdict == "everything is restored",
+        0 => verdict.starts_with("everything is restored"),
         count => verdict.starts_with(&format!("{count} ")) && verdict.ends_with("not restored"),
     };
     (!is_true).then(|| format!("the report's lines do not agree with \"{verdict}\""))

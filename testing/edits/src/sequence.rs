@@ -106,19 +106,9 @@ pub(crate) fn generate(backend: Backend, seed: u64) -> Vec<Step> {
             episode.write(&mut writer);
         }
     }
-    writer.failing_applies(seed, None);
+    writer.failing_applies(seed);
     writer.run(Command::Plan);
     writer.run_perhaps_killed(Command::Destroy);
-    writer.steps
-}
-
-/// A sequence with nothing but failing applies between its first apply and its destroy.
-pub(crate) fn generate_restores(backend: Backend, seed: u64, count: usize) -> Vec<Step> {
-    let mut writer = Writer { editor: Editor::new(backend, seed), steps: Vec::new() };
-    writer.run(Command::Apply);
-    writer.failing_applies(seed, Some(count));
-    writer.run(Command::Plan);
-    writer.run(Command::Destroy);
     writer.steps
 }
 

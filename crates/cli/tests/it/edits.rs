@@ -3,24 +3,22 @@
 
 use formwork_edits::versus::{self, Comparison};
 use formwork_edits::versus_helm::{self, Clusters, Failure};
-use formwork_edits::{Campaign, Report, Servers};
+use formwork_edits::{Campaign, Report, Servers, Undos};
 use formwork_rig::{Cluster, Part, Terraform, TestPostgres, or_skip};
 use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Mutex;
 
 fn assert_passes(servers: Servers<'_>, seeds: &[u64]) {
+    assert_passes_with(servers, seeds, None);
+}
+
+fn assert_passes_with(servers: Servers<'_>, seeds: &[u64], only_undos: Option<Undos>) {
     let plugins = tempfile::tempdir().expect("a directory");
     let reports = Mutex::new(Vec::new());
     let formwork = Path::new(env!("CARGO_BIN_EXE_formwork"));
-    let campaign = Campaign {
-        formwork,
-        servers,
-        plugins: plugins.path(),
-        without_law: None,
-        only_restores: None,
-        jobs: 2,
-    };
+    let campaign =
+        Campaign { formwork, servers, plugins: plugins.path(), without_law: None, only_undos, jobs: 2 };
     let keep = |report: Report| {
         reports.lock().expect("no job panics").push(report);
         ControlFlow::Continue(())
@@ -37,6 +35,13 @@ fn assert_passes(servers: Servers<'_>, seeds: &[u64]) {
 fn everyday_edits_of_files_lose_nothing() {
     // Seeds 51 and 75 found a killed create whose name a known object also had.
     assert_passes(Servers::Local, &[1, 51, 75]);
+}
+
+#[test]
+fn restores_and_rollbacks_of_files_name_exactly_their_differences() {
+    if or_skip(Terraform::locate()).is_some() {
+        assert_passes_with(Servers::Local, &[1], Some(Undos { restores: 5, rollbacks: 3 }));
+    }
 }
 
 #[test]

@@ -15,6 +15,8 @@ use formwork_rig::Moto;
 const ACCOUNTS: [&str; 2] = [DEFAULT_ACCOUNT, "222222222222"];
 /// The text before a marker's number.
 const MARKER: &str = "marker-";
+/// A storage class that is not the default.
+const COLD_CLASS: &str = "STANDARD_IA";
 
 pub(super) struct Aws {
     share: Share,
@@ -57,6 +59,7 @@ impl Aws {
                 }
             }
             let value = if agrees { content } else { "the content and the metadata differ" };
+            let value = if response.contains(COLD_CLASS) { COLD_CLASS } else { value };
             objects.push((key.to_owned(), found(value, marker_in(&grants))));
         }
         Ok(objects)
@@ -107,9 +110,14 @@ impl Site for Aws {
                 };
                 // The provider never reads the content back, so only the metadata can show a change by hand.
                 let metadata = format!(r#"contentType = "text/plain"; metadata {{ ["value"] = "{value}" }}"#);
+                let class = if resource.overrides_default {
+                    format!(r#"; storageClass = "{COLD_CLASS}""#)
+                } else {
+                    String::new()
+                };
                 (
                     if resource.retyped { "oldObjects.BucketObject" } else { "objects.Object" },
-                    format!(r#"bucket = {bucket}; key = "{}"; {content}; {metadata}"#, name.own()),
+                    format!(r#"bucket = {bucket}; key = "{}"; {content}; {metadata}{class}"#, name.own()),
                 )
             }
             Name::Loose(_) => {

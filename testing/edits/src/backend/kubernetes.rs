@@ -89,6 +89,9 @@ impl Kubernetes<'_> {
             Some("Box") => (inside(&object["apiVersion"]), text(&spec["value"])),
             Some("CustomResourceDefinition") => (short(&spec["group"]), String::new()),
             Some("Deployment") if spec["replicas"] != 0 => (short(&metadata["name"]), "unready".to_owned()),
+            Some("Deployment") if spec["revisionHistoryLimit"] != 10 => {
+                (short(&metadata["name"]), "short history".to_owned())
+            }
             Some("Deployment") => (short(&metadata["name"]), spec["minReadySeconds"].to_string()),
             _ => (short(&metadata["name"]), String::new()),
         };
@@ -181,6 +184,8 @@ impl Site for Kubernetes<'_> {
                 // The cluster has no nodes, so a pod never becomes ready. A short timeout would limit its delete too.
                 let rollout = if resource.is_rejected {
                     "replicas = 1; minReadySeconds = 0; progressDeadlineSeconds = 1".to_owned()
+                } else if resource.overrides_default {
+                    format!("replicas = 0; minReadySeconds = {value}; revisionHistoryLimit = 3")
                 } else {
                     format!("replicas = 0; minReadySeconds = {value}")
                 };

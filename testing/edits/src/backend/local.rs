@@ -54,6 +54,9 @@ impl Site for Local {
             (_, Some(container)) => {
                 ("fs.File", format!(r#"path = "{name}"; directory = {container}.res.path; {content}"#))
             }
+            (_, None) if resource.overrides_default => {
+                ("fs.File", format!(r#"path = "{name}"; {content}; mode = "0666""#))
+            }
             (_, None) => ("fs.File", format!(r#"path = "{name}"; {content}"#)),
         }
     }

@@ -91,6 +91,11 @@ pub(crate) trait Site {
     /// Puts a marker into an object, where Formwork neither manages nor reverts it.
     fn mark(&self, address: Address, marker: u32) -> Result<(), Error>;
 
+    /// Makes a value one that an item can take from a reference.
+    fn admit(&self, _value: u32) -> Result<(), Error> {
+        Ok(())
+    }
+
     /// Creates a loose object that no forma declares.
     fn occupy(&self, address: Address) -> Result<(), Error>;
 

@@ -1,6 +1,7 @@
 //! PostgreSQL: containers are databases and schemas, items are tables, and loose objects are roles.
 //!
 //! A value is a comment. A table's marker is a row, a container's is noted under its oid, and a role's is a setting in one database.
+//! A comment takes no reference, so such a value is a table's owner or a role's password.
 
 use super::{Share, Site, Variables, found};
 use crate::Error;
@@ -81,14 +82,18 @@ impl Site for Postgres<'_> {
                 ("server.Database", format!(r#"name = "{name}""#))
             }
             Name::Container(_) => ("db.Schema", format!(r#"database = "{SHARED}"; name = "{name}""#)),
+            Name::Loose(_) if resource.has_reference() => {
+                ("server.Role", format!(r#"name = "{name}"; password = "{value}""#))
+            }
             Name::Loose(_) => {
                 let until =
                     if resource.respelled { "2099-01-01T01:00:00+01:00" } else { "2099-01-01T00:00:00Z" };
                 let flaw =
                     if resource.is_rejected { r#"; settings { ["work_mem"] = "plenty" }"# } else { "" };
+                let limit = if resource.overrides_default { "; connectionLimit = 7" } else { "" };
                 (
                     "server.Role",
-                    format!(r#"name = "{name}"; comment = "{value}"; validUntil = "{until}"{flaw}"#),
+                    format!(r#"name = "{name}"; comment = "{value}"; validUntil = "{until}"{flaw}{limit}"#),
                 )
             }
             Name::Item { container, .. } => {
@@ -102,7 +107,8 @@ impl Site for Postgres<'_> {
                 let integer = if resource.respelled { "int" } else { "integer" };
                 let place = format!(r#"database = {database}; schema = {schema}; name = "{name}""#);
                 let columns = format!(r#"columns {{ new {{ name = "marker"; type = "{integer}" }} }}"#);
-                ("db.Table", format!(r#"{place}; comment = "{value}"; {columns}"#))
+                let property = if resource.has_reference() { "owner" } else { "comment" };
+                ("db.Table", format!(r#"{place}; {property} = "{value}"; {columns}"#))
             }
         }
     }
@@ -121,9 +127,10 @@ impl Site for Postgres<'_> {
         let prefix = &self.share.prefix;
         let admin = &self.admin;
         let roles = format!(
-            "SELECT rolname, shobj_description(oid, 'pg_authid'), (SELECT split_part(setconfig[1], '=', 2) \
+            "SELECT rolname, concat(shobj_description(oid, 'pg_authid'), rolpassword, ' limit ' || nullif(rolconnlimit, -1)), \
+             (SELECT split_part(setconfig[1], '=', 2) \
              FROM pg_db_role_setting WHERE setrole = r.oid AND setdatabase <> 0) \
-             FROM pg_roles AS r WHERE rolname LIKE '{prefix}%'"
+             FROM pg_authid AS r WHERE rolname LIKE '{prefix}%'"
         );
         let mut objects = Vec::new();
         for [name, value, marker] in rows::<3>(&mut shared, &roles)? {
@@ -164,6 +171,14 @@ impl Site for Postgres<'_> {
         })
     }
 
+    fn admit(&self, value: u32) -> Result<(), Error> {
+        // Another sequence may have created the role, or be about to.
+        let create = format!(
+            r#"DO $$ BEGIN CREATE ROLE "{value}"; EXCEPTION WHEN duplicate_object OR unique_violation THEN END $$"#
+        );
+        Ok(self.connect(Place::Home, SHARED)?.batch_execute(&create)?)
+    }
+
     fn occupy(&self, address: Address) -> Result<(), Error> {
         self.execute(address, |kind, name| format!("CREATE {kind} {name}"))
     }
@@ -182,7 +197,8 @@ fn is_database(container: u32) -> bool {
 
 fn tables(client: &mut Client, schema: &str, container: &str) -> Result<Vec<(String, Found)>, Error> {
     let all = format!(
-        r#"SELECT relname, obj_description(oid, 'pg_class') FROM pg_class WHERE relnamespace = '"{schema}"'::regnamespace"#
+        r#"SELECT relname, coalesce(obj_description(oid, 'pg_class'), relowner::regrole::text)
+           FROM pg_class WHERE relnamespace = '"{schema}"'::regnamespace"#
     );
     let mut tables = Vec::new();
     for [name, value] in rows::<2>(client, &all)? {
