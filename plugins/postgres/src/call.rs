@@ -202,9 +202,9 @@ impl Call {
             let changed = async {
                 kind.wait_for_earlier_statements(&session, id).await?;
                 let found = read_as_declared(kind, &session, id, &[change.desired, prior]).await?;
-                // A grant on all objects of a schema may be invisible to a read. If it is only written again, it is
-                // assumed to be as before.
-                let is_assumed = change.is_repeat && kind.may_leave_no_trace();
+                // A grant may be invisible to a read, or have been revoked with an overlapping one. If it is only
+                // written again, it is assumed to be as before.
+                let is_assumed = change.is_repeat && kind.update_creates();
                 let Some(mut current) = found.or_else(|| is_assumed.then(|| prior.clone())) else {
                     return Err(Failure::gone(&format!("`{}`", id.native())));
                 };

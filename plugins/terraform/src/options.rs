@@ -91,6 +91,14 @@ impl Limits {
     }
 }
 
+/// The limits that an operator can set as the `settings` of the plugin that runs modules.
+#[derive(Clone, Copy, Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct ModuleLimits {
+    /// How long a module's read or plan may take.
+    pub(crate) call_timeout_seconds: Option<NonZeroU32>,
+}
+
 /// As many calls as the host makes at most, unless the provider could not open their connections.
 fn default_parallelism() -> NonZeroU16 {
     let open_files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);

@@ -252,6 +252,7 @@ impl Declaration {
             outputs: IndexMap::new(),
             metadata: None,
             gained: GainedSafeguard::default(),
+            deleted_first: Vec::new(),
         };
         Desired { project: Self::project(), stacks: vec![stack], source_map: Arc::new(SourceMap::default()) }
     }

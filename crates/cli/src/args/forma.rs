@@ -101,6 +101,9 @@ pub(crate) struct FormaApply {
     /// Replace this resource even if nothing changed (repeatable; also STACK/LABEL, STACK/TYPE/LABEL or CALL/ADDRESS)
     #[arg(long, value_name = "LABEL", conflicts_with = "plan")]
     pub(crate) replace: Vec<String>,
+    /// Delete this removed resource before creating or updating any, if its object is in the way (repeatable)
+    #[arg(long, value_name = "LABEL", conflicts_with_all = ["plan", "only"])]
+    pub(crate) delete_first: Vec<String>,
     /// Apply only this resource and what it depends on (repeatable)
     #[arg(long, value_name = "LABEL", conflicts_with = "plan")]
     pub(crate) only: Vec<String>,

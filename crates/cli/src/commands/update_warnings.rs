@@ -13,7 +13,7 @@ use formwork_core_model::{DiagnosticCode, Severity};
 use serde_json::{Map, Value};
 
 /// For a return to a revision, warns of the secrets and properties that keep their current values. Otherwise warns of the
-/// defaults that replace earlier values. The update itself reports any error.
+/// defaults that replace earlier values, and of each `sub` that keeps its text. The update itself reports any error.
 pub(super) async fn print(
     session: &Session,
     arguments: &UpdateFormation,
@@ -22,8 +22,8 @@ pub(super) async fn print(
 ) {
     let codes: &[DiagnosticCode] = if arguments.revision.is_some() {
         &[DiagnosticCode::SecretUnavailable, DiagnosticCode::MissingProperty]
-    } else if may_reset_parameter(session, arguments, template, &update["parameters"]).await {
-        &[DiagnosticCode::MissingParameter, DiagnosticCode::InvalidValue]
+    } else if let Some(codes) = parameter_codes(session, arguments, template, &update["parameters"]).await {
+        codes
     } else {
         return;
     };
@@ -44,25 +44,40 @@ pub(super) async fn print(
     error::print_details(&planned.warnings, Severity::Warning, template);
 }
 
-/// Whether a parameter gets a default that is not its present value. Most updates have none, and so are not planned twice.
-async fn may_reset_parameter(
+/// The codes of the warnings that omitted parameters may cause: one gets a default that is not its present value, or makes a
+/// `sub` keep its text. Most updates have none, and so are not planned twice.
+async fn parameter_codes(
     session: &Session,
     arguments: &UpdateFormation,
     template: Option<&SourceText>,
     passed: &Value,
-) -> bool {
-    let defaulted = |mut declared: Map<String, Value>| {
-        declared.retain(|name, parameter| passed.get(name).is_none() && parameter.get("default").is_some());
+) -> Option<&'static [DiagnosticCode]> {
+    let omitted = |mut declared: Map<String, Value>, text: &str| {
+        declared.retain(|name, parameter| {
+            let keeps_text =
+                parameter["use_previous_value"] == true && text.contains(&format!("${{{name}}}"));
+            passed.get(name).is_none() && (keeps_text || parameter.get("default").is_some())
+        });
         declared
     };
-    let sent = template.map(declared_parameters).map(defaulted);
+    let sent = template.map(|template| omitted(declared_parameters(template), &template.text));
     if sent.as_ref().is_some_and(Map::is_empty) {
-        return false;
+        return None;
     }
     let answer = session.client().request(HttpMethod::Get, &path(&arguments.formation), &[], None).await;
-    let Some(formation) = answer.ok().and_then(|answer| answer.body) else { return false };
-    let stored = || defaulted(formation["template"]["parameters"].as_object().cloned().unwrap_or_default());
-    sent.unwrap_or_else(stored)
-        .iter()
-        .any(|(name, parameter)| parameter["default"] != formation["resolved_parameters"][name])
+    let formation = answer.ok()?.body?;
+    let parameters = sent.unwrap_or_else(|| {
+        let stored = &formation["template"];
+        omitted(stored["parameters"].as_object().cloned().unwrap_or_default(), &stored.to_string())
+    });
+    let resets = parameters.iter().any(|(name, parameter)| {
+        parameter.get("default").is_some_and(|default| *default != formation["resolved_parameters"][name])
+    });
+    if resets {
+        Some(&[DiagnosticCode::MissingParameter, DiagnosticCode::InvalidValue])
+    } else if parameters.values().any(|parameter| parameter.get("default").is_none()) {
+        Some(&[DiagnosticCode::MissingParameter])
+    } else {
+        None
+    }
 }

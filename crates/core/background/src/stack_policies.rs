@@ -353,6 +353,7 @@ fn as_declared(project: &ProjectId, stack: &StackRecord, resources: Vec<Resource
         outputs: indexmap::IndexMap::new(),
         metadata: None,
         gained: GainedSafeguard::default(),
+        deleted_first: Vec::new(),
     };
     Desired { project: project.clone(), stacks: vec![stack], source_map: Arc::default() }
 }

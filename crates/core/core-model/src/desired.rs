@@ -44,6 +44,8 @@ pub struct StackDesired {
     pub metadata: Option<Expr>,
     /// The stricter deletion policy that the stack gains with this plan.
     pub gained: GainedSafeguard,
+    /// The removed rows whose objects the user wants deleted before any is created.
+    pub deleted_first: Vec<RowId>,
 }
 
 impl StackDesired {
@@ -60,6 +62,7 @@ impl StackDesired {
             outputs: IndexMap::new(),
             metadata: None,
             gained: GainedSafeguard::default(),
+            deleted_first: Vec::new(),
         }
     }
 }

@@ -15,6 +15,7 @@
 //! - A *patch* is a step's list of property changes.
 //! - A *slot* is a named place for one secret of an operation or a row.
 
+mod address;
 mod co_owned;
 mod desired;
 mod diagnostic;
@@ -40,12 +41,14 @@ mod resource_kind;
 pub mod restore;
 mod row;
 mod safeguards;
+mod setting_role;
 mod step_inputs;
 mod subject;
 pub mod target;
 mod type_rules;
 mod unknown_type;
 
+pub use address::{TargetAddress, usual_spelling};
 pub use co_owned::CoOwned;
 pub use desired::{Dependency, Desired, PlanOverrides, ResourceDesired, StackDesired};
 pub use diagnostic::{Diagnostic, Diagnostics};
@@ -55,7 +58,8 @@ pub use expr::{Expr, ExprLeaf, Part};
 pub use formula::Formula;
 pub use handover::Handover;
 pub use hints::{
-    ContentHint, ContentNames, CoverageHint, HostCase, HostSetting, HostSettingKind, HostUse, PluginHints,
+    ConflictHint, ContentHint, ContentNames, CoverageHint, HostCase, HostSetting, HostSettingKind, HostUse,
+    PluginHints,
 };
 pub use hooks::{Hook, HookQuery, StepHooks};
 pub use inputs::{BoundRef, InputLeaf, InputPart, Inputs};
@@ -63,7 +67,7 @@ pub use journal::{Attempt, Entry, IntentKind, JOURNAL_VERSION, JournalEntry, Out
 pub use lifecycle::Lifecycle;
 pub use metadata::{Metadata, RowMetadata};
 pub use moves::MoveSource;
-pub use omitted_secrets::{omits_secret, omitted_secrets, secret_digest_at, secret_paths_of};
+pub use omitted_secrets::{is_digest, omits_secret, omitted_secrets, secret_digest_at, secret_paths_of};
 pub use pinned_type::PinnedType;
 pub use plan::{
     Action, BaseRow, Cause, CauseKind, CauseLink, Condition, Guard, PLAN_FORMAT, Patch, PatchOp, Plan,
@@ -73,6 +77,7 @@ pub use recorded::{RecordedValues, with_value};
 pub use resource_kind::ResourceKind;
 pub use row::{Certainty, Lookup, Object, OpenIntent, Row, TargetRev, UniqueValue};
 pub use safeguards::{GainedSafeguard, stricter};
+pub use setting_role::SettingRole;
 pub use subject::Subject;
 pub use type_rules::{Catalog, CheckContext, TypeRules};
 pub use unknown_type::UnknownType;

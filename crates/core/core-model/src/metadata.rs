@@ -15,6 +15,7 @@ use serde_json::json;
 const TEXTS: &str = "SecretTexts";
 const DEPENDS_ON: &str = "$depends_on";
 const IGNORE_CHANGES: &str = "$ignore_changes";
+const DISTINCT: &str = "$distinct";
 const FIRST_TARGET: &str = "$first_target";
 const PROVISIONAL: &str = "$provisional";
 
@@ -57,6 +58,11 @@ impl Metadata {
     /// The value that a template's author wrote, or that the forma front end keeps about a declaration.
     pub fn annotations(&self) -> Option<&Json> {
         self.annotations.as_ref()
+    }
+
+    /// Whether the source says that the resource shares its object with no other, whatever their ids and names suggest.
+    pub fn is_distinct(&self) -> bool {
+        self.annotations.as_ref().is_some_and(|annotations| annotations[DISTINCT] == true)
     }
 
     /// The `dependsOn` and `ignoreChanges` of the declaration.

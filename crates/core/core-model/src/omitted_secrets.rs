@@ -1,6 +1,6 @@
 //! The secrets in a provider's response: those that are digests, and those that [`OMITTED_SECRETS`] stands in for.
 
-use crate::{Digest, InstanceKey, OMITTED_SECRETS, Path, Segment, Stored, canonical_bytes};
+use crate::{Digest, InstanceKey, Json, OMITTED_SECRETS, Path, Segment, Stored, canonical_bytes};
 
 /// The digests that stand in for the secrets which a response leaves out, in the shape of its properties.
 pub fn omitted_secrets(response: &Stored) -> Option<Stored> {
@@ -60,6 +60,11 @@ fn secret_part<'t>(mut tree: &'t Stored, path: &Path) -> Option<&'t Stored> {
     let mut has_secret = false;
     tree.for_each_leaf(&mut |_, leaf| has_secret |= leaf.digest().is_some());
     has_secret.then_some(tree)
+}
+
+/// Whether a [comparable](crate::Stored::comparable) value stands for a secret.
+pub fn is_digest(value: &Json) -> bool {
+    value.get("\0digest").is_some()
 }
 
 #[cfg(test)]

@@ -11,6 +11,8 @@ pub const PLUGIN_NAMESPACE: &str = "namespace";
 pub const CONFIG: &str = "config";
 /// The property that can switch discovery off.
 pub const DISCOVERABLE: &str = "discoverable";
+/// The property with the name that the source gives to the place behind the target.
+pub const PLACE: &str = "place";
 /// The property that says when an unreachable target is reaped.
 pub const REAPING: &str = "reaping";
 
@@ -47,6 +49,11 @@ impl<'a, L: Clone> TargetView<'a, L> {
     /// Whether resources are discovered there, as they are by default.
     pub fn is_discoverable(&self) -> bool {
         self.plain(DISCOVERABLE) != Some(&Json::Bool(false))
+    }
+
+    /// The name that the source gives to its place. Without a scope, that decides whether two targets are one place.
+    pub fn place(&self) -> Option<&'a str> {
+        self.plain(PLACE)?.as_str()
     }
 
     /// Its rule for reaping, if it declares one.

@@ -49,7 +49,7 @@ impl<'a> Takeover<'a> {
     }
 
     /// Recognises a takeover from the plugin's response to the create; `None` if the create made a new object.
-    fn of(row: &'a Row, catalog: &TypeCatalog) -> Option<Self> {
+    pub fn of(row: &'a Row, catalog: &TypeCatalog) -> Option<Self> {
         let object = row.current.as_ref()?;
         let existed = object.echo.at(&Path::of([EXISTED]))?.comparable();
         if existed == false {
@@ -98,13 +98,20 @@ impl<'a> Takeover<'a> {
         let kind = whole.type_name.as_str().to_lowercase();
         let names =
             ["id", "name", "arn"].map(|name| whole.echo.at(&Path::of([name])).and_then(Stored::into_plain));
-        let is_referred = !self.is_certain && self.row.references.contains(&parent.id);
+        let is_dependent = self.row.references.contains(&parent.id);
+        let is_referred = !self.is_certain && is_dependent;
+        let is_called_after = |word: &str| {
+            kind.ends_with(word)
+                && (is_dependent || are_related(&self.object.type_name, &whole.type_name, word))
+        };
         self.paths.iter().any(|path| {
             let property = path.to_string();
             let value = sent_at(self.object, path);
             let Some(text) = value.as_str() else { return false };
             let mut names = names.iter().flatten().filter_map(Json::as_str);
-            if property.split('_').any(|word| kind.ends_with(word)) && names.clone().any(|name| name == text)
+            if property.split('_').any(is_called_after)
+                && names.clone().any(|name| name == text)
+                && !self.is_apart_from(whole, path)
             {
                 return true;
             }
@@ -112,6 +119,15 @@ impl<'a> Takeover<'a> {
                 && property != "name"
                 && (refers_to(self.object, path, parent)
                     || names.any(|name| text.starts_with(&format!("{name}/"))))
+        })
+    }
+
+    /// Whether the rest of the object's name puts it elsewhere than the one that it names at `naming`, such as in another database.
+    fn is_apart_from(&self, whole: &Object, naming: &Path) -> bool {
+        let mut rest = self.paths.iter().filter(|path| *path != naming && **path != Path::of(["name"]));
+        rest.any(|path| {
+            let [own, other] = [self.object, whole].map(|object| sent_at(object, path));
+            own.is_string() && other.is_string() && own != other
         })
     }
 
@@ -137,6 +153,12 @@ impl<'a> Takeover<'a> {
             && namespace_of(type_name) == namespace_of(&self.object.type_name)
             && own == ObjectName::values_at(&self.paths, |path| value(path).map(with_plain_path))
     }
+}
+
+/// Whether two types have one service, or one's service is called `word`. The `group` of an IAM policy is no security group.
+fn are_related(part: &TypeName, whole: &TypeName, word: &str) -> bool {
+    let [part, whole] = [part, whole].map(|name| name.as_str().split("::").nth(1).unwrap_or_default());
+    part == whole || [part, whole].iter().any(|service| service.eq_ignore_ascii_case(word))
 }
 
 /// The value that was last sent at a path, or null.

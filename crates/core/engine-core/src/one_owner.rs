@@ -39,8 +39,10 @@ pub struct OtherOwner {
     pub native_id: NativeId,
     /// Its name in messages, such as `` `db` in stack `prod` ``.
     pub name: String,
-    /// Whether its target is known to lead to the same place.
+    /// Whether it is known to have the whole object.
     pub is_certain: bool,
+    /// Whether its target is known to lead to the same place.
+    pub is_one_place: bool,
 }
 
 impl OtherOwner {
@@ -56,13 +58,23 @@ impl OtherOwner {
             );
             return (message, hint);
         }
+        let (reason, remedy) = if self.is_one_place {
+            (
+                "may manage different parts of it".to_owned(),
+                "set `formwork { distinct = true }` on the one that stays",
+            )
+        } else {
+            (
+                format!("the target `{}` may lead to the same place as the other one", target.name),
+                "give the two targets different values of `place`, or set `formwork { distinct = true }` on the one that stays",
+            )
+        };
         let message = format!(
-            "Cannot tell whether `{label}` and {} are one object: they have the same id, and the target `{}` may \
-             lead to the same place as the other one",
-            self.name, target.name
+            "Cannot tell whether `{label}` and {} are one object: they have the same id, and {reason}",
+            self.name
         );
         let hint = format!(
-            "if they are one, run `formwork state rm {label}@{}`; otherwise see `formwork explain {}`",
+            "if they are one, run `formwork state rm {label}@{}`; otherwise {remedy} (see `formwork explain {}`)",
             target.name,
             ErrorCode::SharedObject
         );

@@ -139,6 +139,7 @@ fn case(count: usize) -> Case {
         outputs: indexmap::IndexMap::new(),
         metadata: None,
         gained: GainedSafeguard::default(),
+        deleted_first: Vec::new(),
     };
     let rows: Vec<Row> = (0..count).map(row).collect();
     let observations = rows.iter().filter_map(|row| {

@@ -6,6 +6,9 @@
 use formwork_core_model::{Json, LookupRule, Object, Path, Stored, StoredLeaf, TypeRules, canonical};
 use formwork_rules::{ends_id, is_in_id, is_place_key, without_id_suffix};
 
+/// The member of an identity with the account of the target.
+const ACCOUNT: &str = "account_id";
+
 /// The properties that name an object, with their values.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ObjectName {
@@ -29,7 +32,7 @@ impl ObjectName {
             (_, Some(id)) => {
                 (spelling(id, &strings(&object.sent)).or_else(|| joined(id, &object.sent))?, false)
             }
-            (_, None) => (of_identity(object)?, true),
+            (_, None) => of_identity(object)?,
         };
         paths.sort_unstable();
         paths.dedup();
@@ -70,22 +73,33 @@ fn identifying(rules: &dyn TypeRules, object: &Object) -> Option<Vec<Path>> {
     Some(paths.chain(parts_of(id, &strings(&object.sent))).collect())
 }
 
-/// The properties that make up a provider's identity, if the provider chose no part of it.
-fn of_identity(object: &Object) -> Option<Vec<Path>> {
+/// The properties that make up a provider's identity, if the provider chose no part of it, and whether they have
+/// all of its parts.
+fn of_identity(object: &Object) -> Option<(Vec<Path>, bool)> {
     let identity: serde_json::Map<String, Json> = serde_json::from_str(object.native_id.as_str()).ok()?;
     let sent = strings(&object.sent);
     let mut paths = Vec::new();
+    let mut parents = Vec::new();
+    let mut is_whole = true;
     for (key, value) in &identity {
         let path = Path::of([key.as_str()]);
         if object.sent.at(&path).is_some_and(|sent| sent.comparable() == *value) {
             paths.push(path);
-        } else if !is_place_key(key) && object.echo.at(&path).is_some() {
-            // The other members, such as an account, come from the target.
+        } else if is_place_key(key) || key == ACCOUNT && object.echo.at(&path).is_none() {
+            // It comes from the target.
+        } else if object.echo.at(&path).is_some() {
             paths.extend(spelling(value.as_str()?, &sent)?);
+        } else {
+            // A type may declare its parent by one id, of which the identity has the parts.
+            let part = value.as_str().unwrap_or_default();
+            let holders = sent.iter().filter(|(_, text)| *text != part && is_in_id(part, text));
+            parents.extend(holders.map(|(key, _)| Path::of([*key])));
+            is_whole = false;
         }
     }
     let names_more_than_a_place = paths.iter().any(|path| !is_place_key(&path.to_string()));
-    names_more_than_a_place.then_some(paths)
+    paths.extend(parents);
+    names_more_than_a_place.then_some((paths, is_whole))
 }
 
 /// The properties that occur in a text such as a URL, if it ends with one of them.
@@ -224,6 +238,13 @@ mod tests {
         assert_eq!(of(json!({ "url": "https://sqs/1/site" })).as_deref(), Some("bucket"));
         assert_eq!(of(json!({ "bucket": "site", "id": "rule-17" })), None);
         assert_eq!(of(json!({ "account_id": "1", "region": "eu" })), None);
+    }
+
+    #[test]
+    fn a_name_includes_the_id_of_the_parent_that_its_identity_spells_out() {
+        let sent = json!({ "name": "office", "server_id": "/groups/dev/servers/db", "start": "10.0.0.1" });
+        let identity = json!({ "name": "office", "resource_group_name": "dev", "server_name": "db" });
+        assert_eq!(name(&[], &identity.to_string(), &sent, &Json::Null).as_deref(), Some("name server_id"));
     }
 
     fn identity_outputs(identity: &Json) -> Json {

@@ -27,6 +27,9 @@ pub struct Annotations {
     /// The objects that a rotation may replace, if the declaration says so.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub holds_only_secret: Option<crate::SecretHolders>,
+    /// See [`Metadata::is_distinct`].
+    #[serde(rename = "$distinct", skip_serializing_if = "std::ops::Not::not")]
+    pub is_distinct: bool,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) values: Vec<(Vec<Step>, Form)>,
 }
@@ -88,10 +91,11 @@ impl Annotations {
         self.values.extend(own.values);
         let group = own.group.or(self.group);
         let replace_order = own.replace_order.or(self.replace_order);
+        let is_distinct = own.is_distinct || self.is_distinct;
         patch.handling.order = replace_order;
         let holds_only_secret = own.holds_only_secret.or(self.holds_only_secret);
-        patch.metadata =
-            Self { group, replace_order, holds_only_secret, values: self.values }.into_metadata();
+        patch.metadata = Self { group, replace_order, holds_only_secret, is_distinct, values: self.values }
+            .into_metadata();
     }
 
     /// Removes the text of each string with references that a declaration, rebuilt from a row, has made secret since.

@@ -72,6 +72,7 @@ pub fn desired(forma: &Forma, request: &DesireRequest<'_>) -> Desired {
         outputs: IndexMap::new(),
         metadata: None,
         gained: GainedSafeguard::default(),
+        deleted_first: Vec::new(),
     };
     let mut stacks: Vec<StackDesired> = stacks.into_iter().map(stack).collect();
     if !forma.targets.is_empty() {
@@ -95,6 +96,7 @@ fn targets(forma: &Forma, request: &DesireRequest<'_>) -> StackDesired {
         outputs: IndexMap::new(),
         metadata: None,
         gained: GainedSafeguard::default(),
+        deleted_first: Vec::new(),
     }
 }
 
@@ -110,6 +112,9 @@ fn target_desired(target: &Target, catalog: &dyn Catalog) -> ResourceDesired {
     }
     if let Some(reaping) = &target.reaping {
         properties.insert("reaping".into(), Expr::Plain(reaping.clone()));
+    }
+    if let Some(place) = &target.place {
+        properties.insert("place".into(), Expr::Plain(place.as_str().into()));
     }
     let type_name = TARGET_TYPE.into();
     let (properties, annotations) = with_secrets_marked(Expr::object(properties), &type_name, catalog);
@@ -137,6 +142,7 @@ fn resource_desired(resource: &Resource, catalog: &dyn Catalog) -> ResourceDesir
         group: resource.group.clone(),
         replace_order: resource.replace_order,
         holds_only_secret: resource.holds_only_secret.clone(),
+        is_distinct: resource.is_distinct,
         ..annotations
     };
     let mut desired = ResourceDesired {

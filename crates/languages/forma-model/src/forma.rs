@@ -68,6 +68,9 @@ pub struct Selection {
     pub exclude: Vec<String>,
     /// These are replaced even if nothing changed.
     pub replace: Vec<String>,
+    /// These are no longer declared, and their objects are deleted before any other is written.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub delete_first: Vec<String>,
     /// The objects of these may be overwritten: they have drifted, or are adopted by their label and differ.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub force: Vec<String>,
@@ -295,6 +298,8 @@ pub struct Target {
     pub discoverable: bool,
     /// The rule for removing its resources from the state when it is unreachable.
     pub reaping: Option<Json>,
+    /// The name that the source gives to the place behind it.
+    pub place: Option<String>,
     /// Its path in the source map.
     pub path: Path,
 }
@@ -329,6 +334,8 @@ pub struct Resource {
     pub replace_order: Option<ReplaceOrder>,
     /// The objects that a rotation may replace, if the declaration says so.
     pub holds_only_secret: Option<crate::SecretHolders>,
+    /// Whether the source says that no other resource has its object.
+    pub is_distinct: bool,
     /// Its own `protect` and `retain`.
     pub safeguards: Safeguards,
     /// The existing object that it imports.

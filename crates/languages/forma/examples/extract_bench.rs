@@ -95,6 +95,7 @@ fn resource(number: usize) -> FoundResource {
         alias: None,
         replace_order: None,
         holds_only_secret: None,
+        is_distinct: false,
         lifecycle: formwork_core_model::Lifecycle::default(),
         deletion_policy: formwork_core_model::DeletionPolicy::Delete,
         properties: Observed::object(properties),
@@ -121,6 +122,7 @@ fn main() {
         config: Observed::Plain(json!({ "Type": "CLOUD" })),
         discoverable: true,
         reaping: None,
+        place: None,
     };
     for split in [Split::None, Split::Stack, Split::Type] {
         let began = Instant::now();

@@ -94,6 +94,7 @@ pub fn lower(request: &LowerRequest<'_>) -> Result<Desired, Diagnostics> {
         outputs,
         metadata,
         gained: GainedSafeguard::default(),
+        deleted_first: Vec::new(),
     };
     Ok(Desired {
         project: request.key.project.clone(),

@@ -243,6 +243,7 @@ pub(crate) fn resource(
         group: None,
         alias: None,
         replace_order: None,
+        is_distinct: false,
         holds_only_secret: None,
         lifecycle: formwork_core_model::Lifecycle::default(),
         deletion_policy: DeletionPolicy::default(),

@@ -195,6 +195,10 @@ impl Kind for Grant {
     }
 
     /// If the outcome of a create is unknown, the object is looked up by these properties.
+    fn update_creates(&self) -> bool {
+        true
+    }
+
     fn capabilities(&self) -> TypeCapabilities {
         with_lookup_by(&["database", "objectType", "object", "role"])
     }

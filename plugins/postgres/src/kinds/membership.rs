@@ -1,10 +1,11 @@
 //! The roles that a role is a member of.
 
 use crate::borrow;
+use crate::call::Call;
 use crate::failure::Failure;
 use crate::session::Session;
 use crate::sql::{Name, list};
-use formwork_plugin::OperationErrorCode;
+use formwork_plugin::{OperationErrorCode, Review, ReviewRequest};
 
 /// The condition under which the row `m` of `pg_auth_members` is a membership. Since PostgreSQL 16 the creator of a
 /// role gets a row that only lets it administer the role.
@@ -37,6 +38,38 @@ async fn of(session: &Session, member: &Name) -> Result<Vec<Membership>, Failure
         Ok(Membership { group, grantor: row.try_get(1)?, granted_by: row.try_get(2)? })
     };
     rows.iter().map(membership).collect()
+}
+
+/// Warns of each membership with `ADMIN OPTION` that an update no longer lists. No declaration can grant that option again.
+pub(super) async fn review(call: &Call, member: &str, request: &ReviewRequest) -> Result<Review, Failure> {
+    let mut review = Review::default();
+    let Some(desired) = &request.desired_properties else { return Ok(review) };
+    let wanted = desired.expose()["memberOf"].as_array();
+    let present = request.prior_properties["memberOf"].as_array().into_iter().flatten();
+    let unlisted: Vec<_> =
+        present.filter(|group| wanted.is_none_or(|wanted| !wanted.contains(group))).collect();
+    if unlisted.is_empty() {
+        return Ok(review);
+    }
+
+    let session = call.begin_read(call.pool.target.database.as_str()).await?;
+    let sql = format!(
+        "SELECT DISTINCT pg_get_userbyid(m.roleid)::text FROM pg_auth_members AS m \
+         JOIN pg_roles AS r ON r.oid = m.member WHERE r.rolname = $1 AND m.admin_option AND {} ORDER BY 1",
+        counts(&session)
+    );
+    let administered: Vec<String> = session.column(&sql, &[&member]).await?;
+    session.roll_back().await?;
+    // An omitted `memberOf` revokes only if it was declared before, which the request does not show.
+    let verb = if wanted.is_some() && request.unknown_paths.is_empty() { "revokes" } else { "may revoke" };
+    for group in administered {
+        if unlisted.iter().any(|name| name.as_str() == Some(group.as_str())) {
+            review = review.warn(format!(
+                "{verb} the membership in `{group}`, whose `ADMIN OPTION` no restore or rollback brings back"
+            ));
+        }
+    }
+    Ok(review)
 }
 
 /// Makes a role a member of exactly these roles, whoever granted the others.

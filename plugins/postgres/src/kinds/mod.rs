@@ -43,6 +43,11 @@ pub(crate) trait Kind: Send + Sync {
     /// The properties that never change, as far as they can be read.
     fn immutable_properties(&self) -> &'static [&'static str];
 
+    /// Whether an update also works if a read finds no object.
+    fn update_creates(&self) -> bool {
+        self.may_leave_no_trace()
+    }
+
     /// How the engine may treat the type.
     fn capabilities(&self) -> TypeCapabilities;
 

@@ -4,6 +4,7 @@ use super::Kind;
 use super::common::set_comment;
 use super::membership;
 use super::settings::{self, Settings};
+use crate::call::Call;
 use crate::failure::Failure;
 use crate::id::Id;
 use crate::properties::{Change, read};
@@ -13,6 +14,7 @@ use crate::target::take_password;
 use async_trait::async_trait;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use formwork_model::{ImmutableRule, Json, LookupRule, Path, Secret, TypeCapabilities};
+use formwork_plugin::{Review, ReviewRequest};
 use postgres_protocol::password::scram_sha_256;
 use serde::Deserialize;
 
@@ -175,6 +177,10 @@ impl Kind for Role {
 
     fn check(&self, desired: &Json) -> Result<(), Failure> {
         DeclaredRole::read(desired).map(drop)
+    }
+
+    async fn review_update(&self, call: &Call, id: &Id, request: &ReviewRequest) -> Result<Review, Failure> {
+        membership::review(call, id.part(0), request).await
     }
 
     async fn create(&self, session: &Session, change: &Change<'_>) -> Result<Id, Failure> {

@@ -149,7 +149,7 @@ impl Bridge {
         let Some(operation) = job.operation.clone() else { return };
         let origin = Origin::new(operation, &request.target_config);
         let parents = &self.0.jobs.new_parents;
-        if existed == Some(false) || parents.has_parent_of(&origin, &object.state) {
+        if existed == Some(false) || parents.has_parent_of(&origin, provider_type, &object.state) {
             parents.add(origin, provider_type, &object.state);
         } else if existed == Some(true) {
             object.notes.taken_over_in.clone_from(&job.step);
@@ -320,7 +320,8 @@ pub(super) async fn claim_leftover(
 
 /// An object's properties as the host gets them: without secrets, and with the output that reports a takeover.
 fn reported_properties(session: &ProviderSession, object: &Object) -> Json {
-    with_takeover(omitted::redacted(&session.kind.schema.block, &object.state, &object.notes.hidden), object)
+    let properties = omitted::redacted(&session.kind.schema.block, &object.state, &object.notes.hidden);
+    with_takeover(session.with_address(properties), object)
 }
 
 /// The outcome of a successful change, with the provider's warnings as its message.

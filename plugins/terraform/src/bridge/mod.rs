@@ -147,6 +147,7 @@ impl Bridge {
             kind,
             process,
             directory,
+            address: self.address_in_variables(),
             limit,
             secrets: target.secrets.clone(),
             warnings: Vec::new(),

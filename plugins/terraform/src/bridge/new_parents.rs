@@ -24,6 +24,8 @@ pub(super) struct Origin {
 
 struct NewObject {
     origin: Origin,
+    /// Its type up to the last word, such as `aws_s3`.
+    service: String,
     /// The last word of its type, such as `bucket`.
     kind: String,
     id: String,
@@ -40,22 +42,29 @@ impl Origin {
 impl NewParents {
     /// Remembers an object that is known to be new.
     pub(super) fn add(&self, origin: Origin, provider_type: &str, state: &Value) {
-        let (Some(kind), Some(id)) = (provider_type.rsplit('_').next(), state.get("id").as_str()) else {
+        let (Some((service, kind)), Some(id)) = (provider_type.rsplit_once('_'), state.get("id").as_str())
+        else {
             return;
         };
         let mut objects = lock(&self.0);
         if objects.len() == CAPACITY {
             objects.pop_front();
         }
-        objects.push_back(NewObject { origin, kind: kind.to_owned(), id: id.to_owned() });
+        objects.push_back(NewObject {
+            origin,
+            service: service.to_owned(),
+            kind: kind.to_owned(),
+            id: id.to_owned(),
+        });
     }
 
     /// Whether an object is a part of a new one: its id includes that one's, which it has in an attribute that is called after
-    /// that one's type.
-    pub(super) fn has_parent_of(&self, origin: &Origin, state: &Value) -> bool {
+    /// that one's type. They must be of one service, since the `group` of an IAM policy is no log group.
+    pub(super) fn has_parent_of(&self, origin: &Origin, provider_type: &str, state: &Value) -> bool {
         let own_id = state.get("id").as_str().unwrap_or_default();
         let is_parent = |parent: &NewObject| {
             parent.origin == *origin
+                && provider_type.starts_with(&parent.service)
                 && formwork_rules::is_in_id(&parent.id, own_id)
                 && state.members().any(|(name, value)| {
                     value.as_str() == Some(&parent.id) && name.split('_').any(|word| word == parent.kind)
@@ -79,8 +88,9 @@ mod tests {
         };
         let parents = NewParents::default();
         parents.add(origin("op_1"), "aws_s3_bucket", &object("bucket"));
-        assert!(parents.has_parent_of(&origin("op_1"), &object("bucket")));
-        assert!(!parents.has_parent_of(&origin("op_1"), &object("name")));
-        assert!(!parents.has_parent_of(&origin("op_2"), &object("bucket")));
+        assert!(parents.has_parent_of(&origin("op_1"), "aws_s3_object", &object("bucket")));
+        assert!(!parents.has_parent_of(&origin("op_1"), "aws_lightsail_access", &object("bucket")));
+        assert!(!parents.has_parent_of(&origin("op_1"), "aws_s3_object", &object("name")));
+        assert!(!parents.has_parent_of(&origin("op_2"), "aws_s3_object", &object("bucket")));
     }
 }

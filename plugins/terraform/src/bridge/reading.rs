@@ -51,7 +51,7 @@ impl Bridge {
             }
             properties
         };
-        Ok(Some((with_takeover(properties, &fresh), session.private(&fresh))))
+        Ok(Some((with_takeover(session.with_address(properties), &fresh), session.private(&fresh))))
     }
 
     /// Whether an object is a file whose relative path starts in another directory than that of the target.

@@ -8,6 +8,7 @@ use super::Bridge;
 use crate::failure::Failure;
 use crate::naming::TypeKind;
 use crate::value::Value;
+use formwork_core_model::TargetAddress;
 use formwork_model::module_call::is_state_only;
 use formwork_model::{Json, Secret};
 use formwork_plugin::{DataRequest, Scope};
@@ -90,6 +91,25 @@ impl Bridge {
                 if scope.is_empty() { Scope::new(format!("{provider}:{value}")) } else { scope.part(&value) };
         }
         Ok(scope)
+    }
+
+    /// Whether the provider can say which account or cluster a target leads to.
+    pub(super) fn has_scopes(&self) -> bool {
+        RECIPES.iter().any(|recipe| recipe.provider == self.settings().provider_name())
+    }
+
+    /// The address in the provider's own variables. It is empty for a provider whose targets have scopes.
+    pub(super) fn address_in_variables(&self) -> TargetAddress {
+        let settings = self.settings();
+        if self.has_scopes() {
+            return TargetAddress::default();
+        }
+        let prefixes = settings.environment.iter().filter_map(|pattern| pattern.strip_suffix('*'));
+        let prefixes: Vec<&str> = prefixes.filter(|prefix| !prefix.is_empty()).collect();
+        TargetAddress::of_variables(self.0.options.environment.iter().filter_map(|(name, value)| {
+            let name = name.to_str()?;
+            Some((prefixes.iter().find_map(|prefix| name.strip_prefix(prefix))?, value.to_str()?))
+        }))
     }
 
     /// Reads a value; `None` if this version of the provider, or the target, does not have it.

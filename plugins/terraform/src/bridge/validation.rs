@@ -39,8 +39,16 @@ impl Bridge {
         let declared = CheckedDeclaration::new(&kind, properties, &unknown, secret_paths)?;
         let installed = Arc::clone(&self.0.installed);
         let process = self.unconfigured().await?;
-        let mut session =
-            ProviderSession { installed, kind, process, directory, limit, secrets, warnings: Vec::new() };
+        let mut session = ProviderSession {
+            installed,
+            kind,
+            process,
+            directory,
+            address: self.address_in_variables(),
+            limit,
+            secrets,
+            warnings: Vec::new(),
+        };
         // As in a plan, an unknown value inside a dynamic one is first taken for a string.
         if !unknown.is_empty()
             && session.kind.value_type.has_dynamic()

@@ -23,6 +23,8 @@ use std::time::Duration;
 
 /// The version of Terraform whose behaviour the bridge has. Providers turn features on by it.
 const TERRAFORM_VERSION: &str = "1.11.5";
+/// The least time that a provider gets to configure itself. That of Azure allows itself as much to register services.
+const CONFIGURE_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 /// The most variables that a warning names.
 const MAX_NAMED: usize = 8;
 
@@ -93,7 +95,8 @@ impl Target {
                     }
                     format!(
                         "the provider `{}` rejects the target's configuration: {}. It gets only some environment variables; \
-                         to pass another, run `formwork provider add {} --env NAME`",
+                         to pass another, run `formwork provider add {} --env NAME`. It cannot prompt for a password or a \
+                         code, so log in first",
                         launch.name,
                         reason.trim_end_matches('.'),
                         installed.settings.address
@@ -158,8 +161,9 @@ impl Target {
             config: Some(self.encoded.clone()),
             capabilities: CAPABILITIES,
         };
-        let configured =
-            process.call::<_, DiagnosticsResponse>(Method::Configure, request, Some(limit)).await;
+        let configured = process
+            .call::<_, DiagnosticsResponse>(Method::Configure, request, Some(limit.max(CONFIGURE_TIMEOUT)))
+            .await;
         let configured = configured.map_err(|error| answers.broken(&error))?;
         answers.check(&configured.diagnostics)
     }

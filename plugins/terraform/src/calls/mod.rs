@@ -19,6 +19,7 @@ use crate::value::properties::{Rendered, View, render};
 use crate::wire::Method;
 use crate::wire::messages::{ClientCapabilities, Encoded, Identity};
 use answers::ResponseReader;
+use formwork_core_model::TargetAddress;
 use formwork_model::{Json, NativeId, Path};
 use formwork_plugin::Private;
 use prost::Message;
@@ -34,6 +35,8 @@ pub(crate) struct ProviderSession {
     pub(crate) process: Arc<Process>,
     /// The directory at which the provider's relative paths start.
     pub(crate) directory: PathBuf,
+    /// The address in the provider's variables.
+    pub(crate) address: TargetAddress,
     /// How long each call other than an apply may take.
     pub(crate) limit: Duration,
     pub(crate) secrets: Secrets,
@@ -42,6 +45,14 @@ pub(crate) struct ProviderSession {
 }
 
 impl ProviderSession {
+    /// Adds the address to an object's properties. Each command may have other variables, so its target does not show it.
+    pub(crate) fn with_address(&self, mut properties: Json) -> Json {
+        if !self.address.is_empty() {
+            properties[TargetAddress::OUTPUT] = serde_json::json!(self.address);
+        }
+        properties
+    }
+
     /// A reader for responses, which redacts this session's secrets and adds to its warnings.
     fn answers(&mut self) -> ResponseReader<'_> {
         ResponseReader {

@@ -5,6 +5,7 @@
 use super::proxy::Lifetime;
 use super::runner::{HostEnvironment, Runner};
 use super::{ABOUT, TYPE};
+use crate::options::ModuleLimits;
 use formwork_forma_model::extract::{ConfigDescriptor, ResourceDescriptor};
 use formwork_model::Json;
 use formwork_model::module_call::NAMESPACE;
@@ -40,7 +41,7 @@ pub fn files() -> Vec<(String, String)> {
 
 /// The announcement of the plugin's process, and the optional calls that it answers.
 pub fn announcement() -> (Announcement, Description) {
-    let plugin = Runner::new(HostEnvironment::default(), None, Lifetime::default());
+    let plugin = Runner::new(HostEnvironment::default(), None, Lifetime::default(), ModuleLimits::default());
     (Announcement::of(&plugin, ABOUT.name, ABOUT.version), Description::of(&plugin))
 }
 

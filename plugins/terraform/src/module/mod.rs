@@ -67,7 +67,14 @@ pub fn serve() -> ExitCode {
         return ExitCode::FAILURE;
     };
     let program = std::env::var_os("FORMWORK_TERRAFORM");
-    let plugin = runner::Runner::new(surroundings, program, proxy::Lifetime::default());
+    let limits = match formwork_plugin::settings() {
+        Ok(limits) => limits.unwrap_or_default(),
+        Err(error) => {
+            eprintln!("ERROR {error}");
+            return ExitCode::FAILURE;
+        }
+    };
+    let plugin = runner::Runner::new(surroundings, program, proxy::Lifetime::default(), limits);
     formwork_plugin::run_with(ABOUT, ServeOptions::default().with_finish_within(LONGEST_RUN), plugin)
 }
 

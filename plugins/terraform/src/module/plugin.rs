@@ -149,7 +149,7 @@ impl ResourcePlugin for Runner {
             list: false,
             retry: RetryRule::Never,
             lookup: LookupRule::Token,
-            timeout_millis: host_timeout_millis(LONGEST_CALL),
+            timeout_millis: host_timeout_millis(self.0.call_timeout.max(LONGEST_CALL)),
             ..TypeCapabilities::of_plugin()
         };
         vec![PluginType { name: TYPE.into(), capabilities }]

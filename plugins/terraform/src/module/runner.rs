@@ -19,6 +19,7 @@ use super::workspace::{PLAN, Workspace};
 use crate::bridge::private_files;
 use crate::directory::Directory;
 use crate::failure::Failure;
+use crate::options::{ModuleLimits, duration};
 use crate::provider::pool::lock;
 use crate::state_file::ProviderConfig;
 use formwork_model::module_call::{ON_DESTROY, READS, RESOURCES};
@@ -34,7 +35,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 use tokio::sync::Semaphore;
 
-/// How long a read or a plan may take.
+/// How long a read or a plan may take by default.
 pub(super) const LONGEST_CALL: Duration = Duration::from_secs(600);
 /// The bounds of how many reads and plans run at once; between them it is one for each processor. A run also waits for its
 /// service, and takes about 100 MB, or a gigabyte with large providers of its own.
@@ -65,6 +66,8 @@ pub(super) struct HostEnvironment {
 pub(super) struct Runner(pub(super) Arc<Shared>);
 
 pub(super) struct Shared {
+    /// How long a read or a plan may take.
+    pub(super) call_timeout: Duration,
     pub(super) modules: PathBuf,
     pub(super) directory: PathBuf,
     pub(super) providers: Providers,
@@ -138,9 +141,11 @@ impl Runner {
         surroundings: HostEnvironment,
         chosen_program: Option<OsString>,
         lifetime: Lifetime,
+        limits: ModuleLimits,
     ) -> Self {
         let processors = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
         Self(Arc::new(Shared {
+            call_timeout: limits.call_timeout_seconds.map_or(LONGEST_CALL, duration).min(super::LONGEST_RUN),
             modules: surroundings.modules,
             directory: surroundings.directory.unwrap_or_else(|| "/".into()),
             providers: Providers::new(surroundings.providers),
@@ -343,11 +348,11 @@ impl Runner {
             }
             program.run(workspace, direct, &mut on_document, std::future::pending()).await
         };
-        let report: Report = tokio::time::timeout(LONGEST_CALL, Box::pin(run)).await.map_err(|_| {
+        let report: Report = tokio::time::timeout(self.0.call_timeout, Box::pin(run)).await.map_err(|_| {
             Failure::Broken(format!(
-                "the module's `{}` took more than {} seconds",
+                "the module's `{}` took more than {} seconds; raise `callTimeoutSeconds` of the plugin `terraform-modules`",
                 arguments[0],
-                LONGEST_CALL.as_secs()
+                self.0.call_timeout.as_secs()
             ))
         })?;
         report.into_result(root)

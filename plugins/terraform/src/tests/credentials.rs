@@ -84,6 +84,7 @@ async fn a_rejected_configuration_says_how_to_pass_a_variable_and_names_none() {
     assert_eq!(
         rig.ask(THING, None, &json!({}), &[]).await.expect_err("no login").to_string(),
         "the provider `fake` rejects the target's configuration: No login. It gets only some environment variables; \
-         to pass another, run `formwork provider add example.test/test/fake --env NAME`"
+         to pass another, run `formwork provider add example.test/test/fake --env NAME`. It cannot prompt for a password \
+         or a code, so log in first"
     );
 }

@@ -126,7 +126,13 @@ impl World {
     fn owners_found(&self, query: &OwnerQuery) -> Input {
         let others = self.ledger().into_iter().filter(|row| row.id != query.row).filter_map(|row| {
             let native_id = row.current.map(|object| object.native_id).filter(|id| *id == query.native_id)?;
-            Some(OtherOwner { row: row.id, native_id, name: format!("`{}`", row.label), is_certain: true })
+            Some(OtherOwner {
+                row: row.id,
+                native_id,
+                name: format!("`{}`", row.label),
+                is_certain: true,
+                is_one_place: true,
+            })
         });
         Input::OwnersFound { step: query.step, kind: query.kind, found: Ok(others.collect()) }
     }

@@ -9,8 +9,12 @@ use formwork_api::{FormaCommand, KnownRefusal};
 use formwork_forma::Selection;
 
 /// The members of a selection that no released server knows, each with its flag.
-const NEW_MEMBERS: [(&str, &str); 3] =
-    [("Exclude", "--exclude"), ("Force", "--force=LABEL"), ("UpdateAdopted", "--update-adopted")];
+const NEW_MEMBERS: [(&str, &str); 4] = [
+    ("DeleteFirst", "--delete-first"),
+    ("Exclude", "--exclude"),
+    ("Force", "--force=LABEL"),
+    ("UpdateAdopted", "--update-adopted"),
+];
 
 /// The path of the warning with which the server accepts a plan's drift without a plain `--force`.
 pub(super) const FORCED: &str = "Force";
@@ -24,6 +28,7 @@ pub(super) fn of(arguments: &FormaApply) -> Selection {
         only: arguments.only.clone(),
         exclude: arguments.exclude.clone(),
         replace: arguments.replace.clone(),
+        delete_first: arguments.delete_first.clone(),
         force: arguments.forced().to_vec(),
         update_adopted: arguments.update_adopted,
         readdress: arguments.readdress.clone(),

@@ -80,6 +80,7 @@ pub(super) async fn apply(
         ("--exclude", !arguments.exclude.is_empty()),
         ("--update-adopted", arguments.update_adopted),
         ("--replace", !arguments.replace.is_empty()),
+        ("--delete-first", !arguments.delete_first.is_empty()),
         ("--readdress", !arguments.readdress.is_empty()),
         ("--on-dependents cascade", arguments.on_dependents() == OnDependents::Cascade),
     ])?;

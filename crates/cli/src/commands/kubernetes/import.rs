@@ -144,6 +144,7 @@ fn target(stack: &str, minor: u32, context: Option<&str>) -> FoundTarget {
         ),
         discoverable: true,
         reaping: None,
+        place: None,
     }
 }
 

@@ -4,6 +4,7 @@ mod already_exists;
 mod bar;
 mod screen;
 mod unknown_outcome;
+mod waiting_deletes;
 
 use crate::args;
 use crate::ui::style::Styles;
@@ -51,6 +52,7 @@ pub(crate) struct Progress {
     /// The creates whose outcome stayed unknown, by the names that `--adopt` and `--discard` take.
     unknown: Vec<String>,
     existing: already_exists::ExistingObjects,
+    waiting: waiting_deletes::WaitingDeletes,
     /// Where the resources are declared, by type and label; read at the first failure.
     places: Option<HashMap<(String, String), String>>,
     /// The resources that are only removed from the state, for the steps that fail or are skipped; read with `places`.
@@ -121,6 +123,7 @@ impl Progress {
             failures: Vec::new(),
             unknown: Vec::new(),
             existing: already_exists::ExistingObjects::default(),
+            waiting: waiting_deletes::WaitingDeletes::default(),
             places: None,
             forgets: HashSet::new(),
             ticker,
@@ -156,6 +159,7 @@ impl Progress {
     /// Sets the steps whose source locations are shown with their failures.
     pub(crate) fn locate(&mut self, steps: Vec<PlannedStep>) {
         self.existing.note_plan(&steps);
+        self.waiting.note_plan(&steps);
         // To forget a resource is to remove it only from the state. Labels are unique only within a stack, so one label
         // may have both steps. It then counts as a delete, since calling a delete a forget would be the worse mistake.
         let named = |action: &str| -> HashSet<_> {
@@ -256,6 +260,7 @@ impl Progress {
             }
             (EventStatus::Skipped, _) => {
                 self.counts.skipped += 1;
+                self.waiting.note(event);
                 let why = event.note.as_deref().or(event.error.as_ref().map(|error| error.message.as_str()));
                 let why = clean(why.unwrap_or("a step before it failed"));
                 // The action's name, "rollback-skipped", already has the word.
@@ -275,6 +280,7 @@ impl Progress {
                 self.print_marked("✗", self.style.error, &format!("{subject}{took}  {why}"));
                 self.failures.push(subject.to_owned());
                 self.existing.note_failure(event);
+                self.waiting.note(event);
                 self.unknown.extend(event.error.as_ref().and_then(unknown_outcome::name));
             }
         }
@@ -355,7 +361,11 @@ impl Progress {
             self.say(&Line::plain(clean(&format!("  {}: {}", error.code, error.message))));
         }
         // A create with an unknown outcome must be settled first, so its advice replaces any other.
-        let advice = if self.unknown.is_empty() { self.existing.advice() } else { Vec::new() };
+        let advice = if self.unknown.is_empty() {
+            [self.waiting.advice(), self.existing.advice()].concat()
+        } else {
+            Vec::new()
+        };
         for line in advice {
             self.say(&Line::plain(clean(&line)));
         }

@@ -187,3 +187,14 @@ fn a_default_beside_use_previous_value_is_a_warning() {
         assert!(ran.ok().stderr.contains("`use_previous_value` has no effect"));
     }
 }
+
+#[test]
+fn an_update_warns_of_a_sub_that_keeps_its_whole_text() {
+    let home = deployed_with_url("use_previous_value: true");
+    let memory = "{ type: memory, properties: { name: m, description: { sub: 'at ${Url}' } } }";
+    home.write(
+        "a.yaml",
+        format!("parameters:\n  Url: {{ use_previous_value: true }}\nresources:\n  M: {memory}\n"),
+    );
+    assert!(update(&home, "--template-file a.yaml").ok().stderr.contains("lacks a parameter"));
+}

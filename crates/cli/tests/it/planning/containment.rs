@@ -15,13 +15,13 @@ fn table(database: &str, schema: &str, safeguard: &str) -> String {
     )
 }
 
-struct Project {
+pub(super) struct Project {
     home: Home,
-    server: TestPostgres,
+    pub(super) server: TestPostgres,
 }
 
 impl Project {
-    fn new() -> Option<Self> {
+    pub(super) fn new() -> Option<Self> {
         let server = TestPostgres::start().inspect_err(|reason| eprintln!("skipped: {reason}")).ok()?;
         let home = Home::new();
         install(&home, "postgres");
@@ -29,7 +29,7 @@ impl Project {
         Some(Self { home, server })
     }
 
-    fn apply(&self, stack: &str, resources: &[&str], more: &[&str]) -> Ran {
+    pub(super) fn apply(&self, stack: &str, resources: &[&str], more: &[&str]) -> Ran {
         let forma = format!(
             "amends \"@formae/forma.pkl\"\nimport \"@formae/formae.pkl\"\nimport \"@postgres/database.pkl\"\n\
              import \"@postgres/postgres.pkl\"\nimport \"@postgres/server.pkl\"\nforma {{\n\

@@ -5,6 +5,7 @@ mod co_owned;
 mod containment;
 mod documents;
 mod imports_on_new_targets;
+mod in_the_way;
 mod lifecycle;
 mod moves;
 mod overwriting;

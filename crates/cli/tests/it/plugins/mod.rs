@@ -12,6 +12,8 @@ mod matrix;
 pub(crate) mod processes;
 pub(crate) mod real;
 mod talkative;
+#[cfg(target_os = "linux")]
+mod terminal;
 mod tried;
 mod unruly;
 mod versioned;

@@ -108,11 +108,12 @@ forma {
     life.apply("2 to replace");
     assert_eq!((words(), life.read("key.txt")), (3, Some(password)));
 
-    // The provider's create overwrites the file, which the delete must then leave alone.
-    life.edit(r#"label = "notes""#, r#"label = "renamed""#);
+    // The provider's create overwrites the file, which the delete must then leave alone. A mistaken alias prevents a move.
+    life.edit(r#"label = "notes""#, r#"label = "renamed"; alias = "misspelt""#);
     let said = life.apply("1 to delete");
     assert!(said.contains("forgotten, because `renamed` has the same object"), "{said}");
     assert_eq!(life.read("notes.txt").as_deref(), Some("notes"));
+    life.edit(r#"; alias = "misspelt""#, "");
 
     // So must the cleanup of a replacement. The `id` is a hash of the content: it stays, changes, and stays again.
     life.edit(

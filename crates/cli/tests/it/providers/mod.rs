@@ -19,4 +19,6 @@ mod provider_validation;
 #[cfg(feature = "terraform")]
 mod provider_versions;
 #[cfg(feature = "terraform")]
+mod real_servers;
+#[cfg(feature = "terraform")]
 mod terraform_import;

@@ -5,7 +5,9 @@
 //! no provider. The engine passes a plugin the `config` of each object's target.
 
 use async_trait::async_trait;
-use formwork_core_model::target::{CONFIG, DISCOVERABLE, PLUGIN_NAMESPACE, REAPING, TargetView, config_path};
+use formwork_core_model::target::{
+    CONFIG, DISCOVERABLE, PLACE, PLUGIN_NAMESPACE, REAPING, TargetView, config_path,
+};
 use formwork_core_model::{
     CheckContext, Diagnostic, DiagnosticCode, Expr, ExprLeaf, ImmutableRule, Json, Kind, LookupRule, Part,
     Path, PropertySchema, REAPED, Ref, RetryRule, Schema, Secret, Segment, TARGET_TYPE, TypeCapabilities,
@@ -30,11 +32,13 @@ impl TargetRules {
         let namespace = "The namespace of the types that may name it: the first part of their names.";
         let config = "What the plugin is told of it: endpoint and credentials, as the plugin wants them.";
         let discoverable = "Whether resources are discovered there; they are, if nothing is said.";
+        let place = "A name for the server or account behind it. Without a scope, it tells targets apart.";
         let reaping = "When its resources are given up if it can't be reached.";
         let properties = [
             (PLUGIN_NAMESPACE, PropertySchema::new(Kind::String, namespace).required().create_only()),
             (CONFIG, PropertySchema::new(Kind::Object, config).required()),
             (DISCOVERABLE, PropertySchema::new(Kind::Boolean, discoverable)),
+            (PLACE, PropertySchema::new(Kind::String, place)),
             (REAPING, PropertySchema::new(Kind::Object, reaping)),
             (
                 REAPED,

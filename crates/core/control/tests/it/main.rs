@@ -15,6 +15,7 @@ mod field_hints;
 mod generators;
 mod guarded_places;
 mod hints;
+mod inferences;
 mod interrupted_renames;
 mod later_secrets;
 mod lifecycle;

@@ -8,18 +8,18 @@ use crate::world::{World, open_over};
 use async_trait::async_trait;
 use formwork_control::{
     ApplyForma, Control, ControlError, Decisions, DestroyForma, DestroySelector, HostAccess, OutsideTypes,
-    PluginTypes, Principal, Refresh, RequestOptions, Role,
+    PluginTypes, Principal, Refresh, RequestOptions, RestoreStatus, Role,
 };
 use formwork_core_model::{
-    Catalog, Json, Kind, NativeId, OperationId, Path, ProjectId, PropertySchema, Schema, TypeAbilities,
-    TypeCapabilities, TypeName, TypeRules, WireCode,
+    Catalog, Json, Kind, NativeId, OperationId, Path, ProjectId, PropertySchema, Schema, Secret,
+    TypeAbilities, TypeCapabilities, TypeName, TypeRules, WireCode,
 };
 use formwork_iam::{Layer, Policy, PolicyDocument, Subject};
 use formwork_model::module_call::{ACTION, DECIDED, MODULE_TYPE, NAMESPACE, RESOURCES, UNSAVED};
 use formwork_plugin::{
     AttributeRole, CallContext, CreateRequest, DeleteRequest, IdentifyRequest, IdentifyingAttribute,
-    ObjectIdentity, Operation, Opinion, PlanChangeRequest, PluginError, ProgressResult, PropertyChange,
-    ReadRequest, ReadResult, ResourcePlugin, UpdateRequest,
+    ObjectIdentity, Operation, OperationErrorCode, Opinion, PlanChangeRequest, PluginError, ProgressResult,
+    PropertyChange, ReadRequest, ReadResult, ResourcePlugin, UpdateRequest,
 };
 use formwork_store::{MemOptions, MemStore};
 use serde_json::json;
@@ -116,6 +116,9 @@ impl ResourcePlugin for Runner {
         context: &CallContext,
         request: CreateRequest,
     ) -> Result<ProgressResult, PluginError> {
+        if request.properties.expose()["name"] == "rejected" {
+            return Ok(ProgressResult::failure(Operation::Create, OperationErrorCode::InvalidRequest, "no"));
+        }
         let id = NativeId::new(context.label.as_ref().unwrap().as_str());
         Ok(self.apply(Operation::Create, id, request.properties.expose(), request.target_config.expose()))
     }
@@ -148,11 +151,17 @@ impl ResourcePlugin for Runner {
         let prior = request.prior_properties.clone().unwrap_or_default();
         let action = match &prior[RESOURCES][BUCKET]["name"] {
             Json::Null => "create",
+            old if old != name && name.as_str().is_some_and(|name| name.starts_with("mutable")) => "update",
             old if old != name => "replace",
             _ => return Ok(Opinion::default()),
         };
         let change = |key: &str, after: Json| PropertyChange::new(bucket.key(key), None, Some(after));
-        Ok(Opinion::default().change(change(ACTION, action.into())).change(change("name", name.clone())))
+        let of_name = if name == "mutable-computed" {
+            PropertyChange::unknown(bucket.key("name"), None)
+        } else {
+            change("name", name.clone())
+        };
+        Ok(Opinion::default().change(change(ACTION, action.into())).change(of_name))
     }
 }
 
@@ -480,5 +489,53 @@ async fn an_unchanged_call_is_run_only_if_it_may_depend_on_the_outside() {
         let planned = server.control.formae().plan(&server.admin, &request).await.unwrap();
         assert_eq!(planned.refresh.unwrap().unread == 0, is_run, "{call:?}");
         assert_eq!(server.runner.calls().runs.is_empty(), !is_run, "{call:?}");
+    }
+}
+
+/// Changes the bucket by hand, and fails an apply after it has given the call this name. Returns the bucket's name after the
+/// restore, and the reason in the report.
+async fn restore_after_hotfix(name: &str) -> (Json, String) {
+    let server = Server::allowing(MODULE_TYPE, &[]).await;
+    let control = &server.control;
+    // A restore looks its caller up again.
+    let token = Secret::new("sk_admin".to_owned());
+    control.tokens().admin_token(&token, "here").await.unwrap();
+    let admin = control.authentication().authenticate(&token).await.unwrap();
+    let admin = Principal { default_project: Some(server.project.clone()), ..admin };
+    server.apply(&admin, ("a", "mutable"), &[]).await.unwrap();
+    let id = NativeId::from("a");
+    server.runner.calls().properties.get_mut(&id).unwrap()[RESOURCES][BUCKET]["name"] =
+        "mutable-hotfix".into();
+
+    let mut forma = server.forma(("a", name));
+    forma["Schemas"][SINGLE] = forma["Schemas"][MODULE_TYPE].clone();
+    forma["Resources"].as_array_mut().unwrap().push(json!({
+        "Label": "bad", "Type": SINGLE, "Stack": "a", "Target": "here", "Properties": { "name": "rejected" },
+        "DependsOn": [{ "$res": true, "$label": "a", "$type": MODULE_TYPE, "$stack": "a" }],
+    }));
+    let options = RequestOptions { restores: true, force: true, ..RequestOptions::default() };
+    let applied =
+        control.formae().apply(&admin, ApplyForma { options, ..server.request_of(forma) }).await.unwrap();
+    tokio::time::sleep(std::time::Duration::from_secs(30)).await;
+
+    let report = control.instance().restore_report(&applied.operation.unwrap()).await.unwrap().unwrap();
+    let live = server.runner.calls().properties[&id][RESOURCES][BUCKET]["name"].clone();
+    assert_eq!(report.status, RestoreStatus::Incomplete, "the bucket has {live}: {report:?}");
+    (live, report.resources[0].reason.clone().unwrap())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restore_leaves_a_hotfix_that_the_inputs_have_absorbed() {
+    let (live, reason) = restore_after_hotfix("mutable-hotfix").await;
+    assert_eq!(live, "mutable-hotfix");
+    assert!(reason.contains("its return would overwrite") && reason.contains(BUCKET), "{reason}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restore_names_the_drift_that_its_apply_has_overwritten() {
+    for name in ["mutable-known", "mutable-computed"] {
+        let (live, reason) = restore_after_hotfix(name).await;
+        assert_eq!(live, "mutable");
+        assert!(reason.contains("it differs in") && reason.contains(BUCKET), "{reason}");
     }
 }

@@ -24,6 +24,13 @@ fn declaring(stack: &str, (target, host): (&str, &str), resources: &[(&str, &str
 const HERE: (&str, &str) = ("here", "one");
 const OLD: &[(&str, &str, &str)] = &[("old", "x", "1")];
 
+/// The object of [`OLD`] under a new label, and a second resource. The mistaken alias keeps the plan from moving it.
+fn relabelled_unnoticed() -> Json {
+    let mut declared = declaring("a", HERE, &[("new", "x", "1"), ("bad", "y", "1")]);
+    declared["Resources"][0]["Alias"] = json!("misspelt");
+    declared
+}
+
 /// A cloud in which the first letter of a host names its place.
 fn with_scopes() -> Cloud {
     let scope = |config: &Json| Ok(Scope::new(&config["Host"].as_str().unwrap()[..1]));
@@ -69,7 +76,7 @@ async fn a_rollback_keeps_an_object_that_an_older_resource_has() {
         "bad",
         How::Refuse(OperationErrorCode::InvalidRequest, "no".into()),
     );
-    let request = world.request(declaring("a", HERE, &[("new", "x", "1"), ("bad", "y", "1")]));
+    let request = world.request(relabelled_unnoticed());
     let (status, told) = world.run_and_tell(ApplyForma { on_failure: OnFailure::RollBack, ..request }).await;
     assert_eq!(status, OperationStatus::Failed);
     assert!(told.contains("forgotten, because `old` has the same object"), "{told}");
@@ -84,7 +91,7 @@ async fn the_plan_after_a_failed_apply_says_that_the_old_resource_is_only_forgot
         "bad",
         How::Refuse(OperationErrorCode::InvalidRequest, "no".into()),
     );
-    let edited = declaring("a", HERE, &[("new", "x", "1"), ("bad", "y", "1")]);
+    let edited = relabelled_unnoticed();
     assert_eq!(world.run_and_tell(world.request(edited.clone())).await.0, OperationStatus::Failed);
 
     let planned = world.control.formae().plan(&world.admin, &world.request(edited.clone())).await.unwrap();

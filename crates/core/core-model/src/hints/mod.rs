@@ -7,10 +7,12 @@
 //!
 //! A *namespace* is the prefix of one plugin's types, such as `POSTGRES`. A *target* is a provider configuration.
 
+mod conflict;
 mod content;
 mod coverage;
 mod host;
 
+pub use conflict::ConflictHint;
 pub use content::{ContentHint, ContentNames};
 pub use coverage::CoverageHint;
 pub use host::{HostCase, HostSetting, HostSettingKind, HostUse};
@@ -23,6 +25,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct PluginHints {
     contents: BTreeMap<TypeName, Vec<ContentHint>>,
     content_names: Vec<ContentNames>,
+    conflicts: Vec<ConflictHint>,
     coverage: BTreeMap<TypeName, Vec<CoverageHint>>,
     /// By namespace, in upper case.
     host_settings: BTreeMap<String, Vec<HostSetting>>,
@@ -52,6 +55,16 @@ impl PluginHints {
     /// Records that objects of a type apply to all objects of another type, as a grant on all tables does.
     pub fn add_coverage(&mut self, type_name: TypeName, coverage: CoverageHint) {
         self.coverage.entry(type_name).or_default().push(coverage);
+    }
+
+    /// Records that the objects of some types can be in one another's way.
+    pub fn add_conflict(&mut self, conflict: ConflictHint) {
+        self.conflicts.push(conflict);
+    }
+
+    /// The [conflict hint](Self::add_conflict) that has a type.
+    pub fn conflict(&self, type_name: &TypeName) -> Option<&ConflictHint> {
+        self.conflicts.iter().find(|hint| hint.types.contains(type_name))
     }
 
     /// Adds a setting of a namespace's targets that names a part of the server's machine.

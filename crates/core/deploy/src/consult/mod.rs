@@ -14,7 +14,7 @@ use crate::effects::Clearance;
 use crate::refresh::{DeferredReads, NextStep};
 use crate::stages::Consultant;
 use formwork_control_core::error::ControlError;
-use formwork_core_model::{Diagnostics, RowId};
+use formwork_core_model::{Desired, Diagnostics, RowId, is_target_stack};
 use formwork_engine::{AskRequest, FreshPrivate};
 use formwork_planner::{Opinions, PlanOutput, PlanRequest, Round, plan_with};
 use std::collections::BTreeSet;
@@ -81,12 +81,24 @@ impl Consultant {
             let answers =
                 self.handler_limits.enter(&clearance.owner)?.read_batch(self.engine.ask(asked)).await;
             consultation.opinions.answers.extend(answers);
+            withhold_stand_in_outputs(&mut consultation.opinions, request.desired);
             // Remember the reads of data sources that targets refer to, so that an approved plan can reuse them.
             for question in &questions {
                 let Some(opinion) = consultation.opinions.answers.get(&question.key) else { continue };
                 let read = TargetRead::of(request.desired, question, opinion, &consultation.fresh);
                 consultation.target_reads.extend(read);
             }
+        }
+    }
+}
+
+/// Drops the outputs that groups have planned with stand-ins, if a caller who may only plan could lead them into another
+/// stack. They may contain real secrets, and any resource can pass them on.
+fn withhold_stand_in_outputs(opinions: &mut Opinions, desired: &Desired) {
+    let stacks = desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id));
+    if opinions.restricted && stacks.count() > 1 {
+        for opinion in opinions.answers.values_mut() {
+            opinion.stand_in_outputs = None;
         }
     }
 }

@@ -3,7 +3,9 @@
 use crate::secrets::clear_credentials;
 use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::group::RESOURCES;
-use formwork_core_model::{ContentHint, Json, OMITTED_SECRETS, Object, Path, PluginHints, Stored, mask};
+use formwork_core_model::{
+    ContentHint, Json, OMITTED_SECRETS, Object, Path, PluginHints, Stored, TargetAddress, mask,
+};
 
 /// The provider's response for an object, with its secrets masked. So are the sizes and checksums of secret content,
 /// since they let anyone test a guess.
@@ -13,6 +15,7 @@ pub fn shown_attributes(object: &Object, catalog: &TypeCatalog) -> Json {
     let mut attributes = object.echo.masked();
     if let Some(members) = attributes.as_object_mut() {
         members.shift_remove(OMITTED_SECRETS);
+        members.shift_remove(TargetAddress::OUTPUT);
         if formwork_core_model::group::may_borrow_target(&object.type_name) {
             // These keys of a module's call are marks for the planner.
             members.retain(|name, _| !name.starts_with('$'));

@@ -20,7 +20,9 @@ use crate::locate::places::Places;
 use crate::locate::scopes::{Location, ScopeSource, Scopes};
 use crate::stages::Assessor;
 use formwork_control_core::error::ControlError;
-use formwork_core_model::{Catalog as _, Diagnostics, ProjectId, Row, RowId, StackId, TargetName};
+use formwork_core_model::{
+    Catalog as _, DeletionPolicy, Diagnostics, ProjectId, Row, RowId, StackId, TargetName,
+};
 use formwork_rules::Law;
 use inventory::{Deletion, ObjectState};
 use std::collections::{BTreeMap, BTreeSet};
@@ -99,6 +101,21 @@ impl Assessor {
             facts.inside.extend(parents::inside(&site, &facts.answered, &*self.catalog));
             facts.diagnostics.extend(judge::retained_referrers(prepared, &site, &facts.answered));
             for loss in judge::losses(plan, &site, &facts.inside) {
+                let resident = loss.resident;
+                let objects = [
+                    (resident.location(project), resident.echo),
+                    (loss.deletion.location(project), Some(&loss.deletion.object.echo)),
+                ];
+                let is_one_target =
+                    resident.stack == objects[1].0.stack && resident.target == objects[1].0.target;
+                let trusts_source =
+                    resident.policy == DeletionPolicy::Delete && reach.includes(resident.stack);
+                if plan.abilities(&loss.deletion.object.type_name).plans
+                    && !is_one_target
+                    && scopes.are_addressed_apart(objects, trusts_source).await?
+                {
+                    continue;
+                }
                 // The recorded scopes may not show whether two targets lead to one place. Only then are plugins asked.
                 let same_scope = match loss.same_scope {
                     SameScope::Unknown => {

@@ -95,6 +95,8 @@ pub(super) async fn check(
         };
         if namesake.kind == NamesakeKind::Inherited {
             assessment.warn([inherits(step, &owner)]);
+        } else if namesake.kind == NamesakeKind::Sibling {
+            assessment.warn([shares_name(step, &owner)]);
         } else if namesake.is_certain {
             found.push(overwrites(step, namesake, &owner).hint(remedy(namesake, stack, are_formae)));
         } else {
@@ -138,7 +140,17 @@ fn may_overwrite(step: &Step, owner: &str) -> Diagnostic {
     Diagnostic::warning(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message)
         .refined(ErrorCode::SharedObject)
         .at_step(step)
-        .hint("the targets do not show whether they are; if in doubt, give the object another name")
+        .hint("the targets do not show whether they are; say so with `place` on both, or give the object another name")
+}
+
+/// The warning for a create that may only write another part of the object of `owner`.
+fn shares_name(step: &Step, owner: &str) -> Diagnostic {
+    let label = step.label.as_str();
+    let message = format!("`{label}` has the name of the object of {owner}, and may overwrite it");
+    Diagnostic::warning(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message)
+        .refined(ErrorCode::SharedObject)
+        .at_step(step)
+        .hint("give the object another name. If they do not overlap, set `formwork { distinct = true }` on either")
 }
 
 /// The warning for a new object that has the name of the retained object of `owner`.
@@ -170,5 +182,9 @@ fn remedy(namesake: &Namesake, stack: &str, are_formae: [bool; 2]) -> String {
         [_, true] => format!("first run `formwork state rm {}`", shell_word(&address)),
         [_, false] => "first remove it from its template with `deletion_policy: retain`".to_owned(),
     };
-    format!("give the object another name. To move it to this resource, {handover}")
+    let option = if are_formae[1] { "formwork { distinct = true }" } else { "metadata: { $distinct: true }" };
+    format!(
+        "give the object another name. To move it to this resource, {handover}. If they are two objects, set `{option}` \
+         on `{address}`, which must not be protected or retained"
+    )
 }

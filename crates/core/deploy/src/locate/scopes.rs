@@ -11,7 +11,7 @@ use formwork_control_core::error::ControlError;
 use formwork_core_model::target::TargetView;
 use formwork_core_model::{
     Action, Failure, InputLeaf, Json, NativeId, Plan, ProjectId, Row, RowId, SecretSlots, StackId, Step,
-    StepId, Stored, StoredLeaf, TargetName, TypeName, is_target_stack, target_stack,
+    StepId, Stored, StoredLeaf, TargetAddress, TargetName, TypeName, is_target_stack, target_stack,
 };
 use formwork_engine::{Endpoint, Engine, ScopeRecord};
 use formwork_plugin::Scope;
@@ -181,6 +181,33 @@ impl<'a> Scopes<'a> {
         let config = |target: Option<Row>| Some(TargetView::of(&target?.current?.sent).comparable_config());
         let configs = config(self.target(one).await?).zip(config(self.target(other).await?));
         Ok(configs.is_some_and(|(one, other)| !formwork_engine::addresses_differ(&one, &other, plans)))
+    }
+
+    /// Whether two objects, each with the provider's last response, were written at different addresses, and no scope
+    /// says otherwise. With `trusts_source`, different values of `place` count too.
+    pub(crate) async fn are_addressed_apart(
+        &mut self,
+        objects: [(Location<'_>, Option<&Stored>); 2],
+        trusts_source: bool,
+    ) -> Result<bool, ControlError> {
+        let mut addresses = Vec::new();
+        let mut places = BTreeSet::new();
+        for (location, echo) in objects {
+            let Some(target) = self.target(location).await? else { return Ok(false) };
+            if !self.scopes(location.project, &target).await?.is_empty() {
+                return Ok(false);
+            }
+            let variables = TargetAddress::reported_in(&echo.map(Stored::comparable).unwrap_or_default());
+            addresses.push(TargetAddress::of_config(&target.as_target().comparable_config()).or(variables));
+            places.insert(target.as_target().place().map(str::to_owned));
+        }
+        let are_named = !places.contains(&None);
+        let is_one_target = objects[0].0.target == objects[1].0.target;
+        Ok(match places.len() {
+            1 if are_named && !is_one_target => false,
+            2 if are_named && trusts_source => true,
+            _ => addresses[0].is_apart_from(&addresses[1]),
+        })
     }
 
     /// The recorded scope of a target and, if plugins are asked, its current one. They differ once the server

@@ -248,7 +248,9 @@ impl RelocationCheck<'_> {
         let seen = self.read(endpoint, rows).await;
         let (why, doubtful) = match &sameness {
             ScopeMatch::Same => ("a read failed", listed(rows, &seen, is_failed)),
-            ScopeMatch::Unknown(why) => (why.as_str(), listed(rows, &seen, |seen| !is_gone(seen))),
+            ScopeMatch::Unknown(why) => {
+                (why.as_str(), self.doubtful(self.endpoints.stored(stack, old.as_str()), rows, &seen).await)
+            }
         };
         if doubtful.is_empty() {
             return Ok(matches!(sameness, ScopeMatch::Same).then_some(seen));
@@ -256,7 +258,8 @@ impl RelocationCheck<'_> {
         let message =
             format!("Cannot tell whether the resources of target `{old}` are also on target `{new}`: {why}");
         let hint = format!(
-            "make both targets reachable; if only the address changed, keep the label `{old}` and pass `--readdress {old}`"
+            "make both targets reachable; if only the address changed, keep the label `{old}` and pass `--readdress {old}`. \
+             If their plugin reports no scope, say with `place` on both whether they are one place"
         );
         Err(self.error(
             self.endpoints.declaration(stack, new.as_str()).map(|(_, declared)| declared),
@@ -320,14 +323,15 @@ impl RelocationCheck<'_> {
         let Some((endpoint, sameness)) = self.compare(old, &target, &rows).await? else { return Ok(None) };
         let seen = self.read_to_check(endpoint, &rows).await;
         let ScopeMatch::Unknown(why) = sameness else { return Ok(Some(seen)) };
-        let doubtful = listed(&rows, &seen, |seen| !is_gone(seen));
+        let doubtful = self.doubtful(Some(old), &rows, &seen).await;
         if doubtful.is_empty() {
             return Ok(None);
         }
         let message =
             format!("Cannot tell whether the new address of target `{name}` leads to its resources: {why}");
         let hint = format!(
-            "make both addresses reachable, or pass `--readdress {name}` if the resources are at the new one"
+            "make both addresses reachable, or pass `--readdress {name}` if the resources are at the new one. If those \
+             are other objects, apply with a `place` on the target, and then change both"
         );
         Err(self.error(Some(declared), message, doubtful, hint))
     }
@@ -398,23 +402,58 @@ impl RelocationCheck<'_> {
         Ok(sameness.map(|sameness| (endpoint, sameness)))
     }
 
-    /// Compares two targets whose plugin reports no scope; `None` if they have different addresses.
+    /// Compares two targets whose plugin reports no scope; `None` if they are different places.
     fn compare_configs(&self, old: &Row, new: &NewEndpoint, rows: &[&Row]) -> Option<ScopeMatch> {
         let (NewEndpoint::Stored(new) | NewEndpoint::Declared(new)) = new else { return None };
         let before = old.as_target().comparable_config();
         let after = new.row.as_target().comparable_config();
         let rules = |row: &&Row| self.observer.catalog.get(&row.type_name);
         let plans = rows.iter().filter_map(rules).any(|rules| rules.abilities().plans);
+        let is_other_target = old.label != new.row.label;
+        let old_place = if is_other_target { self.place_of(old) } else { old.as_target().place() };
         // Without reads, a move could not be verified.
         if old.is_reaped() || !rows.iter().any(|row| self.observer.locator.can_be_read(row)) {
             None
+        } else if let Some((one, other)) = old_place.zip(self.place_of(&new.row))
+            && (is_other_target || one != other)
+        {
+            (one == other).then_some(ScopeMatch::Same)
         } else if same(&before, &after) {
             Some(ScopeMatch::Same)
         } else {
-            let why =
-                "the configurations differ only in settings or spelling, and their plugin reports no scope";
-            (!addresses_differ(&before, &after, plans)).then(|| ScopeMatch::Unknown(why.to_owned()))
+            let why = "their plugin reports no scope, and two configurations can lead to one place";
+            // A provider's create may overwrite, so a read has to show that another address is another place.
+            (plans || !addresses_differ(&before, &after, false)).then(|| ScopeMatch::Unknown(why.to_owned()))
         }
+    }
+
+    /// The `place` of a target, as it is declared or else stored.
+    fn place_of<'r>(&'r self, target: &'r Row) -> Option<&'r str> {
+        match self.endpoints.declaration(&target.stack, target.label.as_str()) {
+            Some((_, declared)) => declared.as_target().place(),
+            None => target.as_target().place(),
+        }
+    }
+
+    /// Lists the rows whose objects may be at both the old target and the new one, where they were `seen`. Some providers
+    /// answer the read of a missing object with an empty one, so a declared text that only the old target shows counts.
+    async fn doubtful(&self, old: Option<&Row>, rows: &[&Row], seen: &Observations) -> Vec<String> {
+        let blank: Vec<Row> =
+            rows.iter().filter(|row| lacks_text(row, seen) == Some(true)).map(|row| (*row).clone()).collect();
+        let mut at_old = Observations::new();
+        if let Some(old) = old
+            && !blank.is_empty()
+        {
+            let request =
+                self.observer.locator.observing(self.principal, self.project, blank, &[], Share::Whole);
+            let endpoint = Endpoint::from(old.clone());
+            at_old =
+                progress::during(Phase::Checking, self.observer.engine.observe_at(request, &endpoint, None))
+                    .await;
+        }
+        let rows: Vec<&Row> =
+            rows.iter().copied().filter(|row| lacks_text(row, &at_old) != Some(false)).collect();
+        listed(&rows, seen, |seen| !is_gone(seen))
     }
 
     /// The endpoint of a target, if it is known. Fails if it is only declared and the caller may not connect to it.
@@ -458,6 +497,14 @@ impl RelocationCheck<'_> {
         found.push(error.refined(ErrorCode::MoveNotVerified));
         ControlError::invalid_template(&found)
     }
+}
+
+/// Whether a read shows an empty text where a row declares one; `None` unless it has found an object.
+fn lacks_text(row: &Row, seen: &Observations) -> Option<bool> {
+    let Observation::Present { properties, .. } = seen.get(&row.id)? else { return None };
+    let live = properties.comparable();
+    let declared = row.current.as_ref()?.sent.comparable();
+    Some(declared.as_object()?.iter().any(|(key, value)| value.is_string() && value != "" && live[key] == ""))
 }
 
 fn is_gone(seen: &Observation) -> bool {

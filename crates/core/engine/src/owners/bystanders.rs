@@ -19,11 +19,14 @@ use futures_util::future::{BoxFuture, join_all};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 /// The most objects of a type and target that are watched although the operation does not write them.
 const MAX_KEPT: usize = 100;
 /// How many objects are read at once.
 const PARALLEL: usize = 16;
+/// The pauses before an object that seems damaged is read again. A service may answer from a stale replica.
+const CONFIRM_AFTER: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(4)];
 /// The most resources that the failure names.
 const MAX_NAMED: usize = 5;
 
@@ -61,6 +64,11 @@ impl Baseline {
         Self { generation: row.generation, native_id, has_deposed: !row.deposed.is_empty(), drifted }
     }
 
+    /// Whether a read shows the object without new drift.
+    fn is_intact(&self, read: &DriftRead) -> bool {
+        matches!(read, Ok(Some(drifted)) if drifted.iter().all(|path| self.drifted.contains(path)))
+    }
+
     /// Whether a row still has the object, and has not written it since.
     fn holds_for(&self, row: &Row) -> bool {
         let native_id = row.current.as_ref().map(|object| &object.native_id);
@@ -91,6 +99,7 @@ impl Bystanders {
         for entry in entries {
             if let Entry::Settled { row, outcome: Outcome::Present { object, .. }, .. } = &entry.entry
                 && self.search.plan.types.get(&object.type_name).is_some_and(may_overlap)
+                && !is_identified(object)
             {
                 self.queue().unread.entry(object.type_name.clone()).or_default().insert(row.clone());
             }
@@ -166,7 +175,17 @@ impl Bystanders {
                 Err(error) => return Some(unchecked("the other objects", &error.to_string())),
             }
         }
-        let results = self.read_all(&rows).await;
+        let mut results = self.read_all(&rows).await;
+        for pause in CONFIRM_AFTER {
+            let suspects =
+                rows.into_iter().zip(&results).filter(|(row, read)| !before[&row.id].is_intact(read));
+            rows = suspects.map(|(row, _)| row).collect();
+            if rows.is_empty() {
+                return None;
+            }
+            tokio::time::sleep(pause).await;
+            results = self.read_all(&rows).await;
+        }
         let mut damaged = Vec::new();
         let mut unread = None;
         for (row, read) in rows.iter().zip(results) {
@@ -231,7 +250,11 @@ fn nearest_kept(operation: &Operation, deleted: &Object) -> Vec<RowId> {
     let mut kept = Vec::new();
     for row in operation.rows().filter(|row| !going.contains(&row.id)) {
         let is_near = |object: &&Object| {
-            object.type_name == deleted.type_name && object.target.name == deleted.target.name
+            object.type_name == deleted.type_name
+                && object.target.name == deleted.target.name
+                && (!is_identified(object)
+                    || !is_identified(deleted)
+                    || object.native_id == deleted.native_id)
         };
         if let Some(object) = row.current.as_ref().filter(is_near)
             && plan.stacks.iter().any(|stack| stack.id == row.stack)
@@ -287,6 +310,11 @@ fn of_other_types(operation: &Operation, deleted: &Object) -> Vec<RowId> {
     others.sort_unstable();
     suspects.extend(others.into_iter().take(MAX_KEPT).map(|(_, id)| id.clone()));
     suspects
+}
+
+/// Whether an object's native id is its provider's identity, which tells it from all others of its type.
+fn is_identified(object: &Object) -> bool {
+    super::evidence::has_identity(object) && object.native_id.as_str().starts_with('{')
 }
 
 /// The number of top-level members that two objects have in common, as a measure of their similarity.

@@ -3,7 +3,8 @@
 //! A provider that *plans*, such as a Terraform provider, computes changes itself, and its ids need not be unique.
 
 use super::addresses_differ;
-use formwork_core_model::{Json, Object, PinnedType, canonical_bytes, same, sha256_hex};
+use super::parts::{Share, Views, share};
+use formwork_core_model::{Json, Object, PinnedType, TargetAddress, canonical_bytes, same, sha256_hex};
 use formwork_planner::with_plain_path;
 use formwork_plugin::EXISTED;
 use formwork_rules::{is_in_id, is_place_key, without_id_suffix};
@@ -39,11 +40,25 @@ pub(super) fn compare_records(
     let left = one.echo.comparable();
     let right = other.echo.comparable();
     if are_alike(pinned, &left, &right) {
-        return Likeness::Alike;
+        let is_whole = !pinned.abilities.plans
+            || has_identity(one)
+            || share(&Views::new(one, left), &Views::new(other, right)) == Share::Whole;
+        return if is_whole { Likeness::Alike } else { Likeness::Unknown };
     }
     let has_other_id = one.native_id != other.native_id && provider_id(one) != provider_id(other);
-    let is_elsewhere = !share_place && pinned.abilities.plans && addresses_differ(&left, &right, true);
+    let is_elsewhere = !share_place && pinned.abilities.plans && names_other_place(&left, &right);
     if has_other_id || is_elsewhere { Likeness::Different } else { Likeness::Unknown }
+}
+
+/// Whether two objects name different places themselves.
+fn names_other_place(one: &Json, other: &Json) -> bool {
+    let keys = one.as_object().into_iter().flatten().filter(|(key, _)| is_place_key(key));
+    addresses_differ(&keys.map(|(key, value)| (key.clone(), value.clone())).collect(), other, false)
+}
+
+/// Whether the native id of an object whose provider plans is an identity, which no other object can have.
+pub(super) fn has_identity(object: &Object) -> bool {
+    without_id_suffix(object.native_id.as_str()).is_none()
 }
 
 /// The provider's own id of an object whose provider plans. It may be empty or constant.
@@ -81,8 +96,10 @@ pub(super) fn mark(pinned: &PinnedType, properties: &Json) -> Option<String> {
             .property(key)
             .is_some_and(|property| !(property.hint.required || property.hint.required_on_create))
     };
-    let counts =
-        |key: &str| key != EXISTED && (!has_id || key == "id" || is_place_key(key) || !is_optional(key));
+    let counts = |key: &str| {
+        ![EXISTED, TargetAddress::OUTPUT].contains(&key)
+            && (!has_id || key == "id" || is_place_key(key) || !is_optional(key))
+    };
     let members = properties.as_object()?.iter().filter(|(key, _)| counts(key));
     let spelled = |key: &str, value: Json| if has_id && key != "id" { with_plain_path(value) } else { value };
     let set: serde_json::Map<_, _> = members
@@ -92,7 +109,7 @@ pub(super) fn mark(pinned: &PinnedType, properties: &Json) -> Option<String> {
 }
 
 /// A value without its null, false, zero and empty parts, between which the older provider SDK switches freely.
-fn without_zeros(value: &Json) -> Option<Json> {
+pub(super) fn without_zeros(value: &Json) -> Option<Json> {
     match value {
         Json::Null | Json::Bool(false) => None,
         Json::String(text) if text.is_empty() => None,

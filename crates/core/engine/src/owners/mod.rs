@@ -5,24 +5,28 @@
 //! connects only to the targets that its caller may reach (`reach.rs`).
 //!
 //! Where a provider plans, an equal name (`names.rs`) is evidence too: across its types, and before a create
-//! (`namesakes.rs`).
+//! (`namesakes.rs`). An equal id alone is not, since two resources may manage parts of one object (`parts.rs`). The source
+//! can settle a doubt (`overrides.rs`).
 
 mod bystanders;
 mod evidence;
 mod index;
 mod names;
 mod namesakes;
+mod overrides;
+mod parts;
 mod places;
 mod reach;
+mod retyped;
 
 use crate::Hooks;
 use crate::reads::observe::Observer;
 use crate::targets::ConfigCache;
 pub(crate) use bystanders::Bystanders;
-use evidence::{Likeness, are_alike, compare_records, is_specific, mark, provider_id};
+use evidence::{Likeness, are_alike, compare_records, has_identity, is_specific, mark, provider_id};
 use formwork_core_model::{
-    ActorId, Failure, Json, NativeId, Object, Observation, Path, PinnedType, Plan, Row, RowId, StepId,
-    TypeName, Undo, WireCode, same,
+    ActorId, ErrorCode, Failure, Json, NativeId, Object, Observation, OperationKind, Path, PinnedType, Plan,
+    ResourceKind, Row, RowId, StepId, TypeName, Undo, WireCode, same,
 };
 use formwork_engine_core::{OtherOwner, namespace_of, object_for_step};
 use formwork_plugin::{CallContext, EXISTED};
@@ -33,6 +37,7 @@ use index::{Index, Key};
 use names::NameIndex;
 use namesakes::PlannedChanges;
 pub use namesakes::{DeclaredTargets, Namesake, NamesakeKind, may_take_over};
+use parts::{Share, Views, share};
 pub use places::addresses_differ;
 use places::{KnownTargets, PlaceRelation};
 pub use reach::Reach;
@@ -64,6 +69,7 @@ pub struct OwnerSearch {
     /// Locked while a plugin is asked for the names of the index.
     naming: tokio::sync::Mutex<()>,
     changes: OnceLock<PlannedChanges>,
+    overrides: OnceLock<overrides::Overrides>,
     /// Set once the indexes have the rows of all stacks of the project, to whether any had an object of those namespaces.
     had_objects: OnceCell<bool>,
     targets: tokio::sync::Mutex<KnownTargets>,
@@ -130,6 +136,7 @@ impl OwnerSearch {
             names: Mutex::default(),
             naming: tokio::sync::Mutex::default(),
             changes: OnceLock::new(),
+            overrides: OnceLock::new(),
             had_objects: OnceCell::new(),
             targets: tokio::sync::Mutex::default(),
             configs: ConfigCache::default(),
@@ -225,6 +232,9 @@ impl OwnerSearch {
         if self.indexed.contains(&object.type_name) && !self.plan.is_group(&object.type_name) {
             owners.extend(Box::pin(self.owners_of_other_types(deleted)).await?);
         }
+        if owners.is_empty() {
+            owners.extend(Box::pin(self.retyped_owner(deleted)).await?);
+        }
         if owners.is_empty()
             && let Some(successor) = doubtful_successor(deleted)
         {
@@ -300,24 +310,33 @@ impl OwnerSearch {
             .unwrap_or_else(|| self.plan.project.clone());
         let is_foreign = project != self.plan.project;
         let is_open = !is_foreign && self.reaches(other.row).await?;
-        // An equal id in the same place is proof, unless it may be a constant. Otherwise the properties are compared.
-        let is_certain = match self.relation(own, other, is_open, &project).await? {
-            PlaceRelation::Apart => return Ok(None),
-            PlaceRelation::Same if has_same_id && !has_constant_id(deleted, other.object) => true,
-            PlaceRelation::Same if !deleted.pinned.capabilities.read => return Ok(None),
+        let relation = self.relation(deleted, other, is_open, &project).await?;
+        let is_one_place = relation == PlaceRelation::Same;
+        let has_one_identity = is_one_place && has_same_id && !has_constant_id(deleted, other.object);
+        let may_be_part =
+            deleted.pinned.kind() == ResourceKind::ProviderPlanned && own.row.id != other.row.id;
+        let likeness = match relation {
+            PlaceRelation::Apart => Likeness::Different,
+            _ if has_one_identity && !(may_be_part && is_open) => Likeness::Alike,
             // Another project's objects are not read, and a doubt about them must not block this one.
-            _ if is_foreign => return Ok(None),
-            relation => match (self.likeness(deleted, other, is_open, relation).await?, relation) {
-                (Likeness::Different, _) => return Ok(None),
-                (Likeness::Alike, PlaceRelation::Same) => true,
-                // An identity includes the part of the place, if its object has one.
-                (Likeness::Alike, PlaceRelation::Overlapping) => {
-                    plans && !has_synthetic_id(own) && has_same_id
-                }
-                _ => false,
-            },
+            _ if is_foreign => Likeness::Different,
+            _ if own.row.id != other.row.id
+                && self.is_declared_distinct(self.is_distinct(own.row), other).await? =>
+            {
+                Likeness::Different
+            }
+            PlaceRelation::Same if !has_one_identity && !deleted.pinned.capabilities.read => {
+                Likeness::Different
+            }
+            _ => self.likeness(deleted, other, is_open, relation, has_one_identity).await?,
         };
-        Ok(Some(self.other_owner(own, other, record.as_ref(), is_certain)))
+        // An identity includes the part of the place, if its object has one.
+        let is_there = is_one_place
+            || relation == PlaceRelation::Overlapping && plans && !has_synthetic_id(own) && has_same_id;
+        let is_certain = likeness == Likeness::Alike && is_there;
+        let owner =
+            || OtherOwner { is_one_place, ..self.other_owner(own, other, record.as_ref(), is_certain) };
+        Ok((likeness != Likeness::Different).then(owner))
     }
 
     /// The row of `other` as an owner of the object of `own`. `record` is that of its stack.
@@ -343,7 +362,13 @@ impl OwnerSearch {
             Some(stack) if other.row.stack != own.row.stack => format!("`{label}` in stack `{stack}`"),
             _ => format!("`{label}`"),
         };
-        OtherOwner { row: other.row.id.clone(), native_id: other.object.native_id.clone(), name, is_certain }
+        OtherOwner {
+            row: other.row.id.clone(),
+            native_id: other.object.native_id.clone(),
+            name,
+            is_certain,
+            is_one_place: is_certain,
+        }
     }
 
     /// Compares two objects. `is_open` says whether the search may connect to the other one's target.
@@ -353,46 +378,94 @@ impl OwnerSearch {
         other: RowObject<'_>,
         is_open: bool,
         relation: PlaceRelation,
+        has_one_identity: bool,
     ) -> Result<Likeness, SearchError> {
-        let own = deleted.held;
-        let is_alike = if !deleted.pinned.capabilities.read {
-            !has_constant_id(deleted, other.object)
-        } else if is_open {
-            self.look_alike(deleted, other, other).await?
+        let ObjectToDelete { held: own, pinned, .. } = *deleted;
+        if !pinned.capabilities.read {
+            return Ok(if has_constant_id(deleted, other.object) {
+                Likeness::Different
+            } else {
+                Likeness::Alike
+            });
+        }
+        let at = if is_open {
+            other
         } else if self.have_one_configuration(own, other).await? {
-            self.look_alike(deleted, other, own).await?
+            own
         } else {
-            return Ok(compare_records(
-                deleted.pinned,
-                own.object,
-                other.object,
-                relation == PlaceRelation::Same,
-            ));
+            return Ok(compare_records(pinned, own.object, other.object, relation == PlaceRelation::Same));
         };
-        Ok(if is_alike { Likeness::Alike } else { Likeness::Different })
-    }
-
-    /// Whether reads of two objects fail to tell them apart. One that is gone is not the other. `other` is read at the
-    /// target of `at`.
-    async fn look_alike(
-        &self,
-        deleted: &ObjectToDelete<'_>,
-        other: RowObject<'_>,
-        at: RowObject<'_>,
-    ) -> Result<bool, SearchError> {
-        let pinned = deleted.pinned;
-        let own_echo = &deleted.held.object.echo;
-        let other_echo = &other.object.echo;
         match (self.live(deleted).await?, self.read(pinned, other, at).await?) {
-            (Ok(Some(own)), Ok(Some(other))) => Ok(are_alike(pinned, &own, &other)),
-            (Ok(None), _) | (_, Ok(None)) => Ok(false),
-            _ if are_alike(pinned, &own_echo.comparable(), &other_echo.comparable()) => Ok(true),
+            (Ok(Some(left)), Ok(Some(right))) if has_one_identity || are_alike(pinned, &left, &right) => {
+                let share = share(&Views::new(own.object, left), &Views::new(other.object, right));
+                Ok(self.likeness_by_share(deleted, other, share).await?)
+            }
+            _ if has_one_identity => Ok(Likeness::Alike),
+            (Ok(Some(left)), Ok(Some(right)))
+                if pinned.kind() == ResourceKind::ProviderPlanned
+                    && is_specific(&provider_id(own.object), &left)
+                    && left["id"] == right["id"] =>
+            {
+                let overlaps = parts::have_common_member(
+                    &Views::new(own.object, left),
+                    &Views::new(other.object, right),
+                );
+                Ok(if overlaps && !self.changes().creates(own.row) {
+                    Likeness::Unknown
+                } else {
+                    Likeness::Different
+                })
+            }
+            // One that is gone is not the other.
+            (Ok(_), Ok(_)) | (Ok(None), _) | (_, Ok(None)) => Ok(Likeness::Different),
+            _ if compare_records(pinned, own.object, other.object, true) == Likeness::Alike => {
+                Ok(Likeness::Alike)
+            }
             (Ok(_), Err(reason)) if !self.may_name(other.row) => {
                 tracing::warn!(row = %other.row.id, reason, "cannot read an object that may be the deleted one");
                 Err(SearchError::Unread(format!("{OUTSIDER} could not be read")))
             }
             (Err(reason), _) | (_, Err(reason)) => Err(SearchError::Unread(reason)),
         }
+    }
+
+    /// Whether a resource that reads like the deleted one has all of its object.
+    async fn likeness_by_share(
+        &self,
+        deleted: &ObjectToDelete<'_>,
+        other: RowObject<'_>,
+        share: Share,
+    ) -> Result<Likeness, StoreError> {
+        let own = deleted.held;
+        Ok(match share {
+            Share::Whole => Likeness::Alike,
+            _ if deleted.pinned.kind() != ResourceKind::ProviderPlanned => Likeness::Alike,
+            _ if self.is_named_by_plugin(own.object).await => Likeness::Alike,
+            Share::OtherText | Share::Unknown if has_identity(own.object) => Likeness::Alike,
+            _ if has_identity(own.object)
+                || own.row.id == other.row.id
+                || !self.may_overrule(other).await? =>
+            {
+                Likeness::Unknown
+            }
+            Share::OtherMembers => Likeness::Different,
+            Share::OtherText if own.row.stack == other.row.stack && !self.may_succeed(own, other) => {
+                Likeness::Different
+            }
+            Share::OtherText | Share::Unknown => Likeness::Unknown,
+        })
+    }
+
+    /// Whether a resource may have taken the place of a removed one, so that the two were never declared together.
+    fn may_succeed(&self, removed: RowObject<'_>, other: RowObject<'_>) -> bool {
+        let was_refused = removed
+            .row
+            .failure
+            .as_ref()
+            .is_some_and(|failure| failure.code == ErrorCode::SharedObject.as_str());
+        self.plan.kind != OperationKind::Delete
+            && self.is_planned(other.row)
+            && (was_refused || removed.row.label == other.row.label || self.changes().creates(other.row))
     }
 
     /// The current properties of the object being deleted, as [`Self::read`] returns them. It is read only once.

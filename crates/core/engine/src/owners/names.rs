@@ -13,7 +13,7 @@ use formwork_core_model::{
 };
 use formwork_engine_core::namespace_of;
 use formwork_planner::{ObjectName, with_plain_path};
-use formwork_plugin::{ObjectIdentity, ResourceProperties};
+use formwork_plugin::{AttributeRole, ObjectIdentity, ResourceProperties};
 use formwork_store_core::StoreError;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, MutexGuard, PoisonError};
@@ -179,6 +179,14 @@ impl OwnerSearch {
             && identities.iter().all(|identity| identity.has_generated_name && identity.attributes.is_empty())
     }
 
+    /// Whether a plugin knows an object by a declared name, such as its path. Its type then manages whole objects.
+    pub(super) async fn is_named_by_plugin(&self, object: &Object) -> bool {
+        let subject =
+            NamedObject { type_name: object.type_name.clone(), properties: described(object), target: None };
+        let identities = self.identities(&[&subject]).await;
+        matches!(&identities[..], [only] if only.attributes.iter().any(|attribute| attribute.role == AttributeRole::OwnName))
+    }
+
     /// Asks the plugin of some objects for their identities. A failure counts as none.
     async fn identities(&self, subjects: &[&NamedObject]) -> Vec<ObjectIdentity> {
         let plugin = subjects.iter().find_map(|subject| self.observer.registry.plugin(&subject.type_name));
@@ -269,10 +277,10 @@ pub(super) fn is_named_alike(pinned: &PinnedType, declared: &Json, object: &Obje
     })
 }
 
-/// Whether a value of an outline is of a kind that names nothing: a document, a block, a secret or a switch.
+/// Whether a value of an outline is of a kind that names nothing: prose, a document, a block, a secret or a switch.
 fn is_content(value: &Json) -> bool {
     match value {
-        Json::String(text) => text.contains(['{', '\n']),
+        Json::String(text) => text.contains(['{', '\n', ' ']),
         Json::Object(_) | Json::Bool(_) => true,
         Json::Null | Json::Number(_) | Json::Array(_) => false,
     }

@@ -8,18 +8,18 @@
 //! A *safeguard* is a deletion policy that retains or protects an object. A *claim* is a planned create, with the name
 //! that it will take.
 
-use super::evidence::Likeness;
+use super::evidence::{Likeness, has_identity};
 use super::names::{
     Name, NameExtent, NamedObject, described, is_named_alike, overlaid, planned_outline, stored_outline,
 };
-use super::places::ComparedObject;
+use super::places::{ComparedObject, PlaceRelation};
 use super::{OUTSIDER, ObjectToDelete, OwnerSearch, RowObject};
 use crate::Endpoint;
 use crate::calls::answer::CallNotMade;
 use crate::run::driver::StartMode;
 use formwork_core_model::{
     Action, Condition, DeletionPolicy, ErrorCode, Failure, Json, Label, Object, Observation, Plan, Planned,
-    ResourceKind, Row, RowId, StackId, Step, StepId, TargetName, WireCode, same,
+    ResourceKind, Row, RowId, StackId, Step, StepId, TargetName, TypeName, WireCode, same,
 };
 use formwork_engine_core::{Answer, Call, CallKind, OtherOwner, may_be_shared, namespace_of};
 use formwork_rules::is_place_key;
@@ -56,6 +56,16 @@ pub enum NamesakeKind {
     Retained,
     /// The same, but the create has a safeguard too. It only changes the object, as an update would.
     Inherited,
+    /// It keeps its object, and is in the stack of the create. Only an id suggests the name, so the two may be parts of
+    /// one object. If they are not, the source has the content of both.
+    Sibling,
+}
+
+impl NamesakeKind {
+    /// Whether the create is refused if both are in one place.
+    fn is_conflict(self) -> bool {
+        !matches!(self, Self::Inherited | Self::Sibling)
+    }
 }
 
 /// The targets that a plan creates or changes, as it declares them.
@@ -81,6 +91,9 @@ pub(super) struct PlannedChanges {
     /// The updates, and the replacements that the run may find unnecessary.
     updates: BTreeMap<RowId, StepId>,
     new_targets: BTreeSet<TargetName>,
+    /// The resources that get new objects.
+    created: BTreeSet<(StackId, Label)>,
+    created_types: BTreeSet<TypeName>,
 }
 
 impl PlannedChanges {
@@ -89,6 +102,10 @@ impl PlannedChanges {
         let mut changes = Self::default();
         for step in &plan.steps {
             let creates = matches!(step.action, Action::Create | Action::Replace);
+            if creates || matches!(step.action, Action::Adopt { .. }) {
+                changes.created_types.insert(step.type_name.clone());
+                changes.created.insert((step.stack.clone(), step.label.clone()));
+            }
             if step.creates_target() {
                 changes.new_targets.insert(step.label.as_str().into());
             }
@@ -114,6 +131,15 @@ impl PlannedChanges {
             }
         }
         changes
+    }
+
+    /// Whether the plan gives a row a new object.
+    pub(super) fn creates(&self, row: &Row) -> bool {
+        self.created.contains(&(row.stack.clone(), row.label.clone()))
+    }
+
+    pub(super) fn creates_any(&self, type_name: &TypeName) -> bool {
+        self.created_types.contains(type_name)
     }
 
     /// Whether the object of a row is free for a create, unless it is retained.
@@ -302,7 +328,7 @@ impl OwnerSearch {
             side: ComparedObject { stack: &step.stack, subject, endpoint: None, may_connect: true },
         };
         let found = self.namesakes(namespace_of(&step.type_name), &[claim]).await?;
-        Ok(found.into_iter().find(|namesake| namesake.is_certain && namesake.kind != NamesakeKind::Inherited))
+        Ok(found.into_iter().find(|namesake| namesake.is_certain && namesake.kind.is_conflict()))
     }
 
     /// The failure of a create that would overwrite a namesake's object. A resource outside the plan's stacks is not
@@ -356,8 +382,7 @@ impl OwnerSearch {
                 }
             }
             // Report one namesake for each create: a conflict before an inherited object, and a certain one first.
-            let severity_order =
-                |namesake: &Namesake| (namesake.kind == NamesakeKind::Inherited, !namesake.is_certain);
+            let severity_order = |namesake: &Namesake| (!namesake.kind.is_conflict(), !namesake.is_certain);
             found.extend(namesakes.into_iter().min_by_key(severity_order));
         }
         Ok(found)
@@ -376,7 +401,10 @@ impl OwnerSearch {
         let Some(pinned) = self.plan.types.get(&step.type_name) else { return Ok(None) };
         let other = RowObject { row: &row, object };
         let changes = self.changes();
-        let Some(kind) = changes.kind_of(other, step) else { return Ok(None) };
+        let Some(mut kind) = changes.kind_of(other, step) else { return Ok(None) };
+        if self.is_declared_distinct(step.metadata.is_distinct(), other).await? {
+            return Ok(None);
+        }
         // Compare with the other object as it will be after the plan's own update of it.
         let mut properties = described(object);
         // A create that repeats a resource has the same content and so is harmless, unless that resource's object is
@@ -409,11 +437,18 @@ impl OwnerSearch {
         {
             return Ok(None);
         }
+        let is_sibling = name.extent == NameExtent::Derived
+            && !has_identity(object)
+            && row.stack == step.stack
+            && row.declared_metadata().lifecycle().ignore_changes.is_empty();
         // A plan also forgets a retained object that is gone already.
         if kind != NamesakeKind::Remaining
             && matches!(self.observe(pinned, other, other).await?, Observation::Gone { .. })
         {
             return Ok(None);
+        }
+        if kind == NamesakeKind::Remaining && is_sibling && self.may_overrule(other).await? {
+            kind = NamesakeKind::Sibling;
         }
         Ok(Some(Namesake {
             step: step.id,
@@ -438,6 +473,14 @@ impl OwnerSearch {
         let is_elsewhere =
             keys.filter(|key| is_place_key(key)).any(|key| own[key].is_null() || own[key] != theirs[key]);
         if claim.step.row == other.step.row || declare_the_same(claim.step, other.step) || is_elsewhere {
+            return Ok(None);
+        }
+        let targets = claim.side.subject.target.as_ref().zip(other.side.subject.target.as_ref());
+        let is_apart =
+            targets.and_then(|(one, other)| self.declared_relation(one, other)) == Some(PlaceRelation::Apart);
+        let steps = [claim.step, other.step];
+        let is_distinct = is_apart || steps.iter().any(|step| step.metadata.is_distinct());
+        if is_distinct && steps.iter().all(|step| step.deletion_policy == DeletionPolicy::Delete) {
             return Ok(None);
         }
         let mut is_certain = true;
@@ -490,7 +533,10 @@ impl OwnerSearch {
                     continue;
                 };
                 let other = RowObject { row: &row, object };
-                if self.extent_of_name(other, described(object), name).await?.is_none() {
+                if self.extent_of_name(other, described(object), name).await?.is_none()
+                    || row.id != own.row.id
+                        && self.is_declared_distinct(self.is_distinct(own.row), other).await?
+                {
                     continue;
                 }
                 let likeness = self.compare_places(deleted.pinned, &side, other, name.extent).await?;
@@ -530,7 +576,7 @@ impl OwnerSearch {
         self.plan.stacks.iter().any(|stack| stack.id == *id)
     }
 
-    fn changes(&self) -> &PlannedChanges {
+    pub(super) fn changes(&self) -> &PlannedChanges {
         self.changes.get_or_init(|| PlannedChanges::of(&self.plan))
     }
 }

@@ -2,15 +2,15 @@
 
 use super::evidence::Likeness;
 use super::names::{NameExtent, NamedObject, described};
-use super::{OwnerSearch, RowObject};
+use super::{ObjectToDelete, OwnerSearch, RowObject};
 use crate::calls::rate::Share;
 use crate::targets::target_row;
 use crate::{Endpoint, ScopeRecord};
 use formwork_core_model::{
-    Json, Label, Object, Observation, OperationKind, Path, PinnedType, ProjectId, Row, RowId, StackId,
-    TargetName, same, target_stack,
+    Json, Label, Object, Observation, Path, PinnedType, ProjectId, Row, RowId, StackId, TargetAddress,
+    TargetName, is_digest, same, target_stack, usual_spelling,
 };
-use formwork_plugin::Scope;
+use formwork_plugin::{EXISTED, Scope};
 use formwork_rules::{is_place_key, without_id_suffix};
 use formwork_store_core::StoreError;
 use std::collections::BTreeMap;
@@ -50,11 +50,13 @@ impl OwnerSearch {
     /// search may connect to that one's target.
     pub(super) async fn relation(
         &self,
-        own: RowObject<'_>,
+        deleted: &ObjectToDelete<'_>,
         other: RowObject<'_>,
         is_open: bool,
         project: &ProjectId,
     ) -> Result<PlaceRelation, StoreError> {
+        let own = deleted.held;
+        let plans = deleted.pinned.abilities.plans;
         let is_foreign = *project != self.plan.project;
         let name = &own.object.target.name;
         let shares_name = *name == other.object.target.name;
@@ -64,12 +66,13 @@ impl OwnerSearch {
         let first = self.target_of(own, &self.plan.project).await?;
         let second = self.target_of(other, project).await?;
         let (Some(first), Some(second)) = (first, second) else { return Ok(PlaceRelation::Unknown) };
-        if first.id == second.id {
+        // The variables of a provider may lead one target to another place for each stack.
+        if first.id == second.id && !plans {
             return Ok(PlaceRelation::Same);
         }
         // Scopes decide if both are known. Otherwise the targets' configurations are compared.
         let here = self.scope_of(&first, true).await?;
-        let there = self.scope_of(&second, is_open).await?;
+        let there = self.scope_of(&second, is_open || first.id == second.id).await?;
         if !here.is_empty() && !there.is_empty() {
             return Ok(if here == there {
                 PlaceRelation::Same
@@ -79,18 +82,46 @@ impl OwnerSearch {
                 PlaceRelation::Overlapping
             });
         }
-        let here = config(&first);
-        let there = config(&second);
-        if same(&here, &there) {
-            return Ok(PlaceRelation::Same);
+        let configs = [config(&first), config(&second)];
+        let there = address_of(&configs[1], other.object);
+        let written_at = address_of(&configs[0], own.object);
+        let mut here = written_at.clone();
+        // The delete goes where the variables lead now, and an object from an older release has no record of them.
+        if plans
+            && deleted.pinned.capabilities.read
+            && let Ok(Some(live)) = self.live(deleted).await?
+        {
+            here = TargetAddress::of_config(&configs[0]).or(TargetAddress::reported_in(&live));
         }
-        // Environments that were deployed independently to different addresses often use the same names. Within one
-        // apply, another address may as well be another spelling.
-        let is_independent = self.plan.kind == OperationKind::Delete
-            || self.plan.stacks.iter().all(|stack| stack.id != other.row.stack);
-        let plans = self.plan.abilities(&own.object.type_name).plans;
-        Ok(if is_independent && addresses_differ(&here, &there, plans) {
-            PlaceRelation::Apart
+        let is_apart = here.is_apart_from(&there) || addresses_differ(&configs[0], &configs[1], plans);
+        match self.declared_relation(&first, &second) {
+            Some(PlaceRelation::Apart) if is_open && self.may_overrule(other).await? => {
+                return Ok(PlaceRelation::Apart);
+            }
+            Some(PlaceRelation::Apart) if !is_apart => return Ok(PlaceRelation::Unknown),
+            Some(PlaceRelation::Same) if !is_foreign && first.id != second.id => {
+                return Ok(PlaceRelation::Same);
+            }
+            _ => {}
+        }
+        // Equal configurations of a provider are no evidence if they leave the place to files or other variables.
+        let has_credential = configs[0].as_object().is_some_and(|settings| settings.values().any(is_digest));
+        let is_complete = !plans || has_credential || !here.is_empty() || own.row.stack == other.row.stack;
+        let is_configured_alike = here == there
+            && same(&configs[0], &configs[1])
+            && (is_complete || self.is_named_by_plugin(own.object).await);
+        // A new address may be a second name of the old one. The move of a provider's resource is checked with a read.
+        let may_have_overwritten = !plans || other.object.echo.comparable()[EXISTED] == true;
+        Ok(if is_apart {
+            if may_have_overwritten && self.may_succeed(own, other) {
+                PlaceRelation::Unknown
+            } else {
+                PlaceRelation::Apart
+            }
+        } else if !written_at.is_apart_from(&there)
+            && (is_configured_alike || plans && here.is_same_as(&there))
+        {
+            PlaceRelation::Same
         } else {
             PlaceRelation::Unknown
         })
@@ -150,10 +181,16 @@ impl OwnerSearch {
         let here = config(first);
         let there = config(second);
         let is_interchangeable = same(&here, &there);
+        let address = TargetAddress::of_config(&here);
+        let their_address = address_of(&there, other.object);
         let is_alike = is_interchangeable || is_one_target || is_path;
-        if !is_alike && addresses_differ(&here, &there, true) {
-            return Ok(Likeness::Different);
+        match self.declared_relation(first, second) {
+            Some(PlaceRelation::Apart) if self.may_overrule(other).await? => return Ok(Likeness::Different),
+            Some(PlaceRelation::Same) if !is_alike => return Ok(Likeness::Alike),
+            _ if !is_alike && address.is_apart_from(&their_address) => return Ok(Likeness::Different),
+            _ => {}
         }
+        let is_alike = is_alike || address.is_same_as(&their_address);
         // The variables, the directory or the machine of each command may still lead elsewhere, so a read decides.
         let reader = match own.endpoint {
             // The path of the other object may start at a directory that only its own target names.
@@ -167,7 +204,12 @@ impl OwnerSearch {
             None => None,
         };
         Ok(match seen {
-            Some(Observation::Present { .. }) => Likeness::Alike,
+            Some(Observation::Present { properties, .. }) => {
+                let variables = TargetAddress::reported_in(&properties.comparable());
+                let configured = if is_one_target { TargetAddress::of_config(&there) } else { address };
+                let is_apart = !is_path && configured.or(variables).is_apart_from(&their_address);
+                if is_apart { Likeness::Different } else { Likeness::Alike }
+            }
             Some(Observation::Gone { .. }) => Likeness::Different,
             _ if is_alike => Likeness::Alike,
             _ => Likeness::Unknown,
@@ -237,7 +279,7 @@ impl OwnerSearch {
     }
 
     /// The recorded scope of a target, or else the one that its plugin reports if `may_ask`; empty if neither is known.
-    async fn scope_of(&self, target: &Row, may_ask: bool) -> Result<Scope, StoreError> {
+    pub(super) async fn scope_of(&self, target: &Row, may_ask: bool) -> Result<Scope, StoreError> {
         let key = (target.id.clone(), target.revision);
         let mut known = self.targets.lock().await;
         if let Some(scope) = known.scopes.get(&key) {
@@ -293,37 +335,23 @@ pub(super) fn config(target: &Row) -> Json {
     target.as_target().comparable_config()
 }
 
-/// Whether two configurations set an address to different values. Of a provider that plans, most keys are only settings.
-pub fn addresses_differ(one: &Json, other: &Json, plans: bool) -> bool {
-    let mut keys = one.as_object().into_iter().flatten().filter(|(key, _)| !plans || is_place_key(key));
-    keys.any(|(key, value)| {
-        normalised_address(value)
-            .zip(normalised_address(&other[key]))
-            .is_some_and(|(one, other)| one != other)
-    })
+/// The address at which an object was last written, through a target with this configuration.
+pub(super) fn address_of(config: &Json, object: &Object) -> TargetAddress {
+    TargetAddress::of_config(config).or(TargetAddress::reported_in(&object.echo.comparable()))
 }
 
-/// The usual spelling of an address; `None` for a value that is unset, secret or no address.
-fn normalised_address(value: &Json) -> Option<String> {
-    let text = match value {
-        Json::String(text) => text.to_lowercase(),
-        Json::Number(number) => number.to_string(),
-        _ => return None,
+/// Whether two configurations have different addresses. Unless their provider plans, each setting counts as one.
+pub fn addresses_differ(one: &Json, other: &Json, plans: bool) -> bool {
+    let spelled = |value: &Json| match value {
+        Json::String(text) => Some(usual_spelling(text)),
+        Json::Number(number) => Some(number.to_string()),
+        _ => None,
     };
-    let rest = text.split_once("://").map_or(&*text, |(_, rest)| rest);
-    let (host, path) = rest.split_once('/').unwrap_or((rest, ""));
-    let host = host.strip_suffix(":443").or_else(|| host.strip_suffix(":80")).unwrap_or(host);
-    let host = if host == "::1" { "localhost" } else { host.trim_end_matches('.') };
-    let mut parts = vec![host.replace("[::1]", "localhost").replace("127.0.0.1", "localhost")];
-    for part in path.split('/').filter(|part| !["", "."].contains(part)) {
-        if part == ".." && parts.len() > 1 {
-            parts.pop();
-        } else {
-            parts.push(part.to_owned());
-        }
-    }
-    parts.retain(|part| !part.is_empty());
-    Some(parts.join("/"))
+    let differs = |(key, value): (&String, &Json)| {
+        spelled(value).zip(spelled(&other[key])).is_some_and(|(one, other)| one != other)
+    };
+    TargetAddress::of_config(one).is_apart_from(&TargetAddress::of_config(other))
+        || !plans && one.as_object().into_iter().flatten().any(differs)
 }
 
 #[cfg(test)]

@@ -64,7 +64,7 @@ impl OwnerSearch {
     }
 
     /// Whether a row is in one of the plan's stacks.
-    fn is_planned(&self, row: &Row) -> bool {
+    pub(super) fn is_planned(&self, row: &Row) -> bool {
         self.plan.stacks.iter().any(|stack| stack.id == row.stack)
     }
 }

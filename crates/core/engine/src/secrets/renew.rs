@@ -10,7 +10,7 @@ use crate::calls::rate::Share;
 use crate::concurrency::Requester;
 use crate::targets::StoredTarget;
 use formwork_core_model::{
-    Failure, Json, Path, Ref, RefTarget, Row, RowId, Secret, SecretSlots, Segment, Stored, StoredLeaf,
+    Failure, Json, Path, Ref, RefTarget, Row, RowId, Secret, SecretSlots, SettingRole, Stored, StoredLeaf,
     WireCode, same,
 };
 use formwork_plugin::{CallContext, DataRequest};
@@ -21,16 +21,6 @@ use std::collections::BTreeMap;
 const TIMEOUT_MILLIS: u64 = 300_000;
 /// The most targets in a row that take their credentials from data sources at one another.
 const MAX_DEPTH: u8 = 4;
-
-/// The parts of a key's name that say where a target leads, or which server it trusts.
-#[rustfmt::skip]
-const PLACES: [&str; 19] = [
-    "address", "authority", "ca_cert", "cacert", "connection", "context", "dir", "dsn", "endpoint", "file", "host",
-    "kubeconfig", "path", "project", "region", "root", "server", "subscription", "url",
-];
-/// The parts of a credential's name, and the ends of a key's: `keyspace` and `key_vault_id` name no credential.
-const CREDENTIALS: [&str; 7] = ["authorization", "cert", "credential", "jwt", "passw", "secret", "token"];
-const KEYS: [&str; 5] = ["key", "key_id", "keyid", "key_data", "key_pem"];
 
 /// New values, by their paths in a target's properties.
 pub(crate) type Renewed = BTreeMap<Path, Secret<Json>>;
@@ -49,34 +39,6 @@ enum SettingOrigin {
     Shown(Json),
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum SettingRole {
-    Credential,
-    /// A user name is renewed only together with a credential.
-    User,
-    Fixed,
-}
-
-/// Guesses from the last key of a path whether a setting is a credential, and so may be renewed.
-fn role(path: &Path, is_secret: bool) -> SettingRole {
-    let key = path.segments().iter().rev().find_map(|segment| match segment {
-        Segment::Key(key) => Some(key.to_ascii_lowercase()),
-        Segment::Index(_) => None,
-    });
-    let key = key.unwrap_or_default();
-    let has = |words: &[&str]| words.iter().any(|word| key.contains(word));
-    let ends = |words: &[&str]| words.iter().any(|word| key.ends_with(word));
-    if has(&PLACES) && !ends(&["password", "secret", "token"]) || ends(&["uri"]) || key == "port" {
-        SettingRole::Fixed
-    } else if is_secret || has(&CREDENTIALS) || ends(&KEYS) {
-        SettingRole::Credential
-    } else if has(&["user"]) {
-        SettingRole::User
-    } else {
-        SettingRole::Fixed
-    }
-}
-
 impl Setting {
     /// The settings among a target's properties that refer to other resources.
     fn all(sent: &Stored) -> Vec<Self> {
@@ -93,7 +55,7 @@ impl Setting {
     }
 
     fn role(&self) -> SettingRole {
-        role(&self.path, matches!(self.origin, SettingOrigin::Held(_)))
+        SettingRole::of(&self.path, matches!(self.origin, SettingOrigin::Held(_)))
     }
 
     /// The one of the rows that it refers to; `None` if that is not certain.
@@ -182,10 +144,12 @@ impl SecretFetcher<'_> {
                     renewed.extend(now.map(|now| (setting.path.clone(), now)));
                     continue;
                 }
-                (SettingRole::Fixed, SettingOrigin::Held(row)) => {
+                (SettingRole::Fixed | SettingRole::SessionName, SettingOrigin::Held(row)) => {
                     self.secret_of(row, &setting.reference).await?
                 }
-                (SettingRole::Fixed, SettingOrigin::Shown(sent)) => Secret::new(sent.clone()),
+                (SettingRole::Fixed | SettingRole::SessionName, SettingOrigin::Shown(sent)) => {
+                    Secret::new(sent.clone())
+                }
             };
             if !same(before.expose(), now.as_ref().map_or(&Json::Null, Secret::expose)) {
                 return Err(unusable(&format!(
@@ -236,7 +200,7 @@ mod tests {
 
     #[test]
     fn a_value_that_says_where_a_target_leads_is_never_renewed() {
-        let of = |key: &str, is_secret| role(&Path::of(["config", key]), is_secret);
+        let of = |key: &str, is_secret| SettingRole::of(&Path::of(["config", key]), is_secret);
         for key in ["Host", "Root", "Kubeconfig", "Endpoint", "config_path", "token_file", "sts_region"] {
             assert_eq!([of(key, false), of(key, true)], [SettingRole::Fixed; 2], "{key}");
         }

@@ -349,6 +349,7 @@ fn desired(mut value: impl FnMut(u32) -> Option<u64>) -> Desired {
         outputs: indexmap::IndexMap::new(),
         metadata: None,
         gained: GainedSafeguard::default(),
+        deleted_first: Vec::new(),
     };
     Desired { project: "project".into(), stacks: vec![stack], source_map: Arc::new(SourceMap::default()) }
 }

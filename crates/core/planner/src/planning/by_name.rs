@@ -120,7 +120,7 @@ impl RequestIndex<'_> {
 
     /// Whether a declaration would take a protected or retained object on a guess, and so lift its safeguard. A
     /// provider's id may leave out a parent or a region.
-    fn would_lift_safeguard(&self, node: usize, row: usize) -> bool {
+    pub(super) fn would_lift_safeguard(&self, node: usize, row: usize) -> bool {
         let node = &self.nodes[node];
         let object = self.request.rows[row].current.as_ref();
         node.abilities.plans

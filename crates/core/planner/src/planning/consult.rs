@@ -437,7 +437,10 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         let properties =
             QuestionValue { planned: planned?, secrets: sources.into_inner(), row: asked.row.clone() };
         let stack = &self.world.stack(case.node.stack).id;
-        if self.consultation.opinions.restricted && has_new_cross_stack_secret(&properties, stack, case.row) {
+        if self.consultation.opinions.restricted
+            && (has_new_cross_stack_secret(&properties, stack, case.row)
+                || self.awaits_new_cross_stack_output(case, &asked.planned))
+        {
             return None;
         }
         Some(Box::new(properties))

@@ -98,6 +98,6 @@ fn extends(hints: &[CoverageHint], target: &TargetRev, properties: TextAt<'_>, s
 }
 
 /// The string at a path, also if it came from a reference.
-fn stored_text(properties: &Stored, path: &Path) -> Option<String> {
+pub(super) fn stored_text(properties: &Stored, path: &Path) -> Option<String> {
     Some(properties.at(path)?.comparable().as_str()?.to_owned())
 }

@@ -182,12 +182,17 @@ impl<'a> PlanDraft<'_, 'a> {
         let declared =
             case.as_sent(&bag, subject.object).map(|compared| std::mem::replace(&mut bag, compared));
         let mut verdict = case.until_ready(self.consult(case, &subject, &bag, verdict), object);
-        if verdict == ChangeDecision::NoOp && marked.is_some() {
+        let is_new_login = case.resource().is_target()
+            && matches!(verdict, ChangeDecision::Update { .. } | ChangeDecision::Undetermined { .. })
+            && self.only_logs_in_again(case, object, &bag.to_planned());
+        if is_new_login || verdict == ChangeDecision::NoOp && marked.is_some() {
             verdict = ChangeDecision::Record;
         }
         // Some objects are written although nothing differs, such as a grant that must cover a new table.
         if matches!(verdict, ChangeDecision::NoOp | ChangeDecision::Record)
-            && (case.resource().handling.rewrites || self.gains_coverage(case, object))
+            && (case.resource().handling.rewrites
+                || self.gains_coverage(case, object)
+                || self.obstacles.overlap(self.world, object))
         {
             verdict = ChangeDecision::Update { patch: Vec::new() };
         }
@@ -370,6 +375,12 @@ impl<'a> PlanDraft<'_, 'a> {
             step.cause = cause_about(self.world, case.resource(), why);
         }
         step.guard = case.unchanged(change.row, change.object);
+        if let Guard::Unchanged { baseline, .. } = &mut step.guard
+            && self.obstacles.overlap(self.world, change.object)
+        {
+            // The plan's own delete changes the object first.
+            *baseline = None;
+        }
         step.when = when;
         step.patch = settled_patch(case, patch);
         let object = change.object;

@@ -1,6 +1,7 @@
 //! A plan under construction. The other modules of `planning` add their steps to it.
 
 use super::consult::Consultation;
+use super::in_the_way::Obstacles;
 use super::links::Links;
 use super::request_index::RequestIndex;
 use crate::{ImportKey, Opinions};
@@ -90,6 +91,7 @@ pub(crate) struct PlanDraft<'w, 'a> {
     /// The step that moves each row that moves.
     pub(crate) move_steps: FxHashMap<usize, StepId>,
     pub(crate) cleanups: Vec<CleanupDraft>,
+    pub(super) obstacles: Obstacles,
     pub(crate) types: BTreeMap<TypeName, PinnedType>,
     pinned: FxHashSet<usize>,
     /// Rows that have a base already.
@@ -120,6 +122,7 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
             resolving: FxHashMap::default(),
             move_steps: FxHashMap::default(),
             cleanups: Vec::new(),
+            obstacles: Obstacles::of(world),
             types: BTreeMap::new(),
             pinned: FxHashSet::default(),
             based: FxHashSet::default(),

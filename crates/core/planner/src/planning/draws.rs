@@ -1,5 +1,6 @@
 //! Finds the unknown values that come from a generator's draw. Unlike other unknown values, they are sure to be new.
 
+use super::case::DeclaredResource;
 use super::draft::PlanDraft;
 use super::request_index::Referent;
 use super::resolve::property;
@@ -13,6 +14,30 @@ impl PlanDraft<'_, '_> {
         value.for_each_leaf(&mut |_, leaf| {
             if let PlannedLeaf::Unknown { from, .. } = leaf {
                 awaits = awaits || from.iter().any(|reference| self.follows_draw(stack, reference));
+            }
+        });
+        awaits
+    }
+
+    /// Whether a value waits for an output of a group in another stack, to which its resource has no applied reference. The stand-in
+    /// for that output may contain the group's real secrets.
+    pub(super) fn awaits_new_cross_stack_output(
+        &self,
+        case: &DeclaredResource<'_, '_>,
+        value: &Planned,
+    ) -> bool {
+        let stack = case.node.stack;
+        let is_such = |reference: &Ref| {
+            let Referent::Node(node) = self.world.find(stack, &reference.to) else { return false };
+            let source = self.world.node(node);
+            let id = self.world.find_row(stack, &reference.to).map(|row| &self.world.request.rows[row].id);
+            let is_applied = case.row.zip(id).is_some_and(|(row, id)| row.references.contains(id));
+            source.is_group() && source.stack != stack && !is_applied
+        };
+        let mut awaits = false;
+        value.for_each_leaf(&mut |_, leaf| {
+            if let PlannedLeaf::Unknown { from, .. } = leaf {
+                awaits |= from.iter().any(is_such);
             }
         });
         awaits

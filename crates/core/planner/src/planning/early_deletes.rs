@@ -1,6 +1,8 @@
 //! Moves deletes earlier when an object is replaced delete-first. Objects that refer to it must be deleted before it,
 //! whether they are replaced too (in either order) or are no longer declared. The same holds for an update that
-//! renames an object: those that have its old name in a create-only property can be deleted only before it.
+//! renames an object: those that have its old name in a create-only property can be deleted only before it. Any
+//! update may be such a rename, so the old object of a delete-first replacement is deleted before those that it refers
+//! to are updated. An object that is in the way of a write (`in_the_way.rs`) is deleted before that.
 //!
 //! Deletes normally wait for all creates and updates. These cannot, because a provider does not delete an object that
 //! is in use. The ordering rules can conflict, so each wait has a [`WaitReason`]. If the waits form a cycle, one wait with
@@ -14,9 +16,10 @@ use super::in_place::renames;
 use super::request_index::RequestIndex;
 use crate::graph::Acyclic;
 use formwork_core_model::{
-    Action, BaseRow, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, Path, Row, RowId,
-    RowRef, Step, StepId,
+    Action, BaseRow, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, OperationKind,
+    Patch, Path, ResourceKind, Row, RowId, RowRef, Step, StepId, generator,
 };
+use formwork_rules::is_in_id;
 use rustc_hash::FxHashMap;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,6 +32,10 @@ enum WaitReason {
     Contains,
     /// The other step deletes an object that refers to its object in a create-only property.
     NamedImmutably,
+    /// The other step deletes an object that its update may put out of reach.
+    Reachable,
+    /// The other step deletes an object that is in the way of its create.
+    Cleared,
     /// The other step provides something that its replacement needs. Waiting avoids deleting an object whose
     /// replacement cannot be created.
     Prepared,
@@ -36,6 +43,8 @@ enum WaitReason {
     Named,
     /// The other step changes an object that uses its object.
     Used,
+    /// The other step deletes an object that overlaps the one which it updates.
+    Overlapped,
     /// Like `Prepared`, for a delete that another delete-first replacement waits for.
     PreparedIndirectly,
 }
@@ -51,13 +60,22 @@ pub(crate) fn referrers_first(
     bases: &mut [BaseRow],
     found: &mut Diagnostics,
 ) -> Vec<Step> {
-    if !steps.iter().any(|step| is_delete_first(step) || is_rename(world, step)) {
+    if !steps.iter().any(deletes)
+        || world.request.kind == OperationKind::Delete && !steps.iter().any(is_delete_first)
+    {
+        return steps;
+    }
+    let all = (Waits { world, steps: &steps, rotates: steps.iter().any(generator::draws_again) }).by_reason();
+    let has_early_delete = [WaitReason::Reachable, WaitReason::Cleared, WaitReason::Overlapped]
+        .iter()
+        .any(|reason| all.contains_key(reason));
+    if !has_early_delete && !steps.iter().any(|step| is_delete_first(step) || is_rename(world, step)) {
         return steps;
     }
     // Add the waits strongest first, so that a cycle loses its weakest one.
     let mut graph = Acyclic::new(steps.len());
     let mut blocked = BTreeSet::new();
-    for (reason, waits) in (Waits { world, steps: &steps }).by_reason() {
+    for (reason, waits) in all {
         let refused = graph.extend(&waits);
         if matches!(reason, WaitReason::Contains | WaitReason::NamedImmutably) {
             blocked.extend(refused);
@@ -67,7 +85,7 @@ pub(crate) fn referrers_first(
     // Every delete that the first wave waits for joins that wave, and keeps only the waits that were
     // accepted.
     for at in in_first_wave(&steps, &graph) {
-        if is_removal(&steps[at]) || is_rename(world, &steps[at]) {
+        if is_removal(&steps[at]) || graph.of(at).iter().any(|on| deletes(&steps[*on])) {
             let after: BTreeSet<StepId> = graph.of(at).iter().map(|on| steps[*on].id).collect();
             steps[at].wave = 0;
             steps[at].after_steps = after.into_iter().collect();
@@ -84,6 +102,8 @@ pub(crate) fn referrers_first(
 struct Waits<'w, 'a> {
     world: &'w RequestIndex<'a>,
     steps: &'w [Step],
+    /// Whether a generator draws a new value.
+    rotates: bool,
 }
 
 impl Waits<'_, '_> {
@@ -95,6 +115,14 @@ impl Waits<'_, '_> {
         for (reason, (at, on)) in self.of_references() {
             follows[on] |= is_delete_first(&self.steps[at]);
             waits.entry(reason).or_default().push((at, on));
+        }
+        for wait in super::in_the_way::waits(self.world, self.steps) {
+            let reason = if self.steps[wait.0].action == Action::Update {
+                WaitReason::Overlapped
+            } else {
+                WaitReason::Cleared
+            };
+            waits.entry(reason).or_default().push(wait);
         }
         for (at, step) in self.steps.iter().enumerate() {
             for on in awaited(step) {
@@ -126,7 +154,7 @@ impl Waits<'_, '_> {
     /// row.
     fn of_references(&self) -> Vec<(WaitReason, Wait)> {
         let mut deletions: FxHashMap<&RowId, Vec<&Step>> = FxHashMap::default();
-        let ends_name = |step: &&Step| deletes(step) && !is_leftover(step) || is_rename(self.world, step);
+        let ends_name = |step: &&Step| deletes(step) && !is_leftover(step) || step.action == Action::Update;
         for step in self.steps.iter().filter(ends_name) {
             if let RowRef::Existing(row) = &step.row {
                 deletions.entry(row).or_default().push(step);
@@ -150,10 +178,7 @@ impl Waits<'_, '_> {
     /// The reason, if any, why the delete `named` waits for a step of a row that refers to it.
     fn referred(&self, named: &Step, referrer: &Step) -> Option<WaitReason> {
         if named.action == Action::Update {
-            // A rename does not affect an object that can be updated to the new name.
-            return deletes(referrer)
-                .then(|| self.bond(referrer, named))
-                .filter(|bond| *bond != WaitReason::Named);
+            return deletes(referrer).then(|| self.before_update(named, referrer)).flatten();
         }
         if is_late(named) && is_late(referrer) {
             // The draft has already ordered these two, by the kinds of their references.
@@ -172,6 +197,42 @@ impl Waits<'_, '_> {
         let changes =
             matches!(referrer.action, Action::Update | Action::Replace) || referrer.move_source().is_some();
         (drops_reference && changes).then_some(WaitReason::Used)
+    }
+
+    /// The reason, if any, why an update waits for the delete of an object that refers to its own.
+    fn before_update(&self, update: &Step, delete: &Step) -> Option<WaitReason> {
+        // A rename does not affect an object that can be updated to the new name.
+        let bond = is_rename(self.world, update).then(|| self.bond(delete, update));
+        if let Some(bond) = bond.filter(|bond| *bond != WaitReason::Named) {
+            return Some(bond);
+        }
+        let kind = self.world.request.catalog.kind_of(&update.type_name);
+        let is_needed = match delete.action {
+            _ if kind.only_passes_values() || delete.when != Condition::Always => false,
+            // The holder of a secret stays until the other users have the new value.
+            Action::Delete { replacing: true } => !self.rotates || self.is_addressed_by(delete, update),
+            Action::Delete { replacing: false } => {
+                kind == ResourceKind::ProviderPlanned && self.is_addressed_by(delete, update)
+            }
+            _ => false,
+        };
+        is_needed.then_some(WaitReason::Reachable)
+    }
+
+    /// Whether the id of a deleted object contains a text that an update changes.
+    fn is_addressed_by(&self, delete: &Step, update: &Step) -> bool {
+        let Some(object) = self.row(delete).and_then(|row| row.current.as_ref()) else { return false };
+        let Patch::Final(patch) = &update.patch else { return false };
+        let sent = object.sent.comparable();
+        let mut old_values = patch.iter().filter_map(|change| Some(change.before.as_ref()?.comparable()));
+        old_values.any(|old| {
+            let is_declared =
+                || sent.as_object().is_some_and(|sent| sent.values().any(|value| *value == old));
+            old.as_str().is_some_and(|old| {
+                is_in_id(old, object.native_id.as_str())
+                    || !old.is_empty() && object.native_id.as_str().contains(old) && is_declared()
+            })
+        })
     }
 
     /// The reason that matches how tightly `referrer`'s object is bound to `named`'s.

@@ -5,6 +5,7 @@
 //! 1. Its `alias` names the row, as `label` or as `stack/label`.
 //! 2. It declares the id of the row's object, or the properties that name it (`by_name.rs`).
 //! 3. It has the row's label, and no property that is fixed at creation differs.
+//! 4. Only its label differs (`by_properties.rs`).
 //!
 //! Only an alias can claim a row whose object would otherwise stay. A rule that matches several rows claims none. Where the
 //! labels and the names allow two readings, `ambiguity.rs` rejects the plan.
@@ -88,6 +89,10 @@ impl<'a> RequestIndex<'a> {
         let labelled: Vec<Option<usize>> = self.nodes.iter().map(|node| node.row).collect();
         self.match_names();
         if !candidates.is_empty() && self.match_identities(&candidates) {
+            self.match_names();
+        }
+        // A pair gives values to the references of other resources.
+        while self.match_properties() {
             self.match_names();
         }
         for (node, row) in labelled.into_iter().enumerate() {

@@ -417,7 +417,7 @@ impl<'a> PlanDraft<'_, 'a> {
         patch: &[PatchOp],
     ) -> bool {
         if object.type_name != case.resource().type_name {
-            return false;
+            return super::in_the_way::blocks_successor(self.world, case.index as usize, object);
         }
         let handling = &case.resource().handling;
         let is_forced = if super::requested::is_requested(handling) {

@@ -18,13 +18,22 @@ pub(super) fn rules_if_keeping(row: &Row, catalog: &TypeCatalog) -> Option<Arc<d
     catalog.get(type_name).filter(|rules| rules.target_namespace().is_none() && !is_target(type_name))
 }
 
+/// The warnings of properties that keep their values.
+#[derive(Default)]
+pub(super) struct KeptWarnings {
+    /// For those of plugins' resources, whose defaults only their providers know.
+    pub(super) defaults: Vec<Diagnostic>,
+    /// For those of the types that keep every omitted property.
+    pub(super) omitted: Vec<Diagnostic>,
+}
+
 /// One warning for each property that the template has stopped declaring, and whose object keeps its value.
 pub(super) fn warnings(
     desired: &Desired,
     earlier: &EarlierDeclarations<'_>,
     plan: &Plan,
     catalog: &TypeCatalog,
-) -> Vec<Diagnostic> {
+) -> KeptWarnings {
     // A new object has only the declared properties.
     let renewed: BTreeSet<_> = (plan.steps.iter())
         .filter(|step| {
@@ -32,7 +41,7 @@ pub(super) fn warnings(
         })
         .filter_map(|step| step.row.existing())
         .collect();
-    let mut warnings = Vec::new();
+    let mut warnings = KeptWarnings::default();
     let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
     for (resource, row) in resources.zip(&earlier.rows) {
         let Some(row) = row.filter(|row| !renewed.contains(&row.id)) else { continue };
@@ -62,7 +71,8 @@ pub(super) fn warnings(
             };
             let path = resource.properties_path.key(Arc::clone(name));
             let warning = Diagnostic::warning(DiagnosticCode::MissingProperty, path, message);
-            warnings.push(warning.at(desired.source_map.key_place(&resource.path)).hint(hint));
+            let list = if keeps_all { &mut warnings.omitted } else { &mut warnings.defaults };
+            list.push(warning.at(desired.source_map.key_place(&resource.path)).hint(hint));
         }
     }
     warnings

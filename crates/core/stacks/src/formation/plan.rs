@@ -457,7 +457,8 @@ impl Formations {
     }
 
     /// The warnings of the properties that were declared earlier, and that keep their values although a template omits them,
-    /// and of the secrets that have no previous value. A return to a revision is rejected for those.
+    /// and of the secrets that have no previous value. A return to a revision is rejected for those,
+    /// and if a `sub` or a provider's default would keep its present value.
     fn kept_property_warnings(
         &self,
         input: &FormationPlanInput<'_>,
@@ -478,6 +479,9 @@ impl Formations {
             rows: matched.into_iter().map(|row| row.map(|row| &prepared.rows[row])).collect(),
         };
         let mut warnings = kept_properties::lost_secrets(desired, &earlier, &self.catalog);
+        warnings.extend(kept_properties::kept_texts(desired, new_template, &template));
+        let kept = kept_properties::warnings(desired, &earlier, &prepared.plan, &self.catalog);
+        warnings.extend(kept.defaults);
         if let Some(number) = input.template_source.revision()
             && !warnings.is_empty()
         {
@@ -486,11 +490,7 @@ impl Formations {
             let message = format!("Cannot return to revision {number}. Nothing was changed.");
             return Err(ControlError::validation(message).with_diagnostics(errors));
         }
-        // A return to a revision has its own warnings of the secrets that it keeps.
-        if input.template_source.revision().is_none() {
-            warnings.extend(kept_properties::kept_texts(desired, new_template, &template));
-        }
-        warnings.extend(kept_properties::warnings(desired, &earlier, &prepared.plan, &self.catalog));
+        warnings.extend(kept.omitted);
         Ok(warnings)
     }
 

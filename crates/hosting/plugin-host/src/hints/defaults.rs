@@ -7,8 +7,8 @@
 //! be in the state.
 
 use formwork_core_model::{
-    ContentHint, ContentNames, CoverageHint, HostCase, HostSetting, HostSettingKind, HostUse, PluginHints,
-    ReplaceOrder,
+    ConflictHint, ContentHint, ContentNames, CoverageHint, HostCase, HostSetting, HostSettingKind, HostUse,
+    PluginHints, ReplaceOrder,
 };
 
 const LOCAL: &str = "LOCAL";
@@ -74,7 +74,17 @@ pub(super) fn add(hints: &mut PluginHints, is_built_in: impl Fn(&str) -> bool) {
         hints.add_secret_holder(type_name, Some(order));
         hints.add_secret_holder(in_module, None);
     }
-    // No schema can declare this, so it holds for every build.
+    // No schema can declare these, so they hold for every build.
+    hints.add_conflict(ConflictHint {
+        types: ["Directory", "File", "Symlink"]
+            .map(|kind| format!("LOCAL::FS::{kind}").as_str().into())
+            .into(),
+        shared: strings(&["path"]),
+    });
+    hints.add_conflict(ConflictHint {
+        types: vec!["POSTGRES::Database::Grant".into(), "POSTGRES::Database::GrantOnAll".into()],
+        shared: strings(&["database", "schema", "role"]),
+    });
     for coverage in grant_coverage() {
         hints.add_coverage("POSTGRES::Database::GrantOnAll".into(), coverage);
     }

@@ -133,6 +133,8 @@ pub struct FoundTarget {
     pub discoverable: bool,
     /// The rule for removing its resources from the state when it is unreachable.
     pub reaping: Option<Json>,
+    /// The name that the source gives to the place behind it.
+    pub place: Option<String>,
 }
 
 /// A policy that has a name.
@@ -167,6 +169,8 @@ pub struct FoundResource {
     pub replace_order: Option<ReplaceOrder>,
     /// The objects that a rotation may replace, if the declaration says so.
     pub holds_only_secret: Option<crate::SecretHolders>,
+    /// Whether the source says that no other resource has its object.
+    pub is_distinct: bool,
     /// Whether it is protected or retained.
     pub deletion_policy: DeletionPolicy,
     /// Its `dependsOn` and `ignoreChanges`.

@@ -134,6 +134,7 @@ struct DeclaredTarget {
     #[serde(default = "yes")]
     discoverable: bool,
     reaping: Option<Json>,
+    place: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -151,6 +152,8 @@ struct DeclaredResource {
     retain: Option<bool>,
     import_id: Option<String>,
     holds_only_secret: Option<crate::SecretHolders>,
+    #[serde(default)]
+    distinct: bool,
     #[serde(default)]
     depends_on: Vec<Json>,
     #[serde(default)]
@@ -282,6 +285,7 @@ impl Reader<'_> {
             secret_keys: target.secret_keys,
             discoverable: target.discoverable,
             reaping: target.reaping,
+            place: target.place,
             path,
         })
     }
@@ -317,6 +321,7 @@ impl Reader<'_> {
             alias: resource.alias.map(Into::into),
             replace_order: resource.replace_order,
             holds_only_secret: resource.holds_only_secret,
+            is_distinct: resource.distinct,
             safeguards: Safeguards { protect: resource.protect, retain: resource.retain },
             import_id: resource.import_id.map(formwork_core_model::NativeId::new),
             properties,

@@ -129,6 +129,7 @@ fn target(target: &Target, secrets: Secrets) -> Json {
         ("ConfigSchema", json!(target.config_schema)),
         ("Discoverable", json!(target.discoverable)),
         ("Reaping", json!(target.reaping)),
+        ("Place", json!(target.place)),
     ])
 }
 
@@ -149,6 +150,7 @@ fn resource(resource: &Resource, secrets: Secrets) -> Json {
         ("Retain", json!(resource.safeguards.retain)),
         ("ImportId", json!(resource.import_id)),
         ("HoldsOnlySecret", json!(resource.holds_only_secret)),
+        ("Distinct", json!(resource.is_distinct.then_some(true))),
         (
             "DependsOn",
             listed(resource.lifecycle.depends_on.iter().map(|on| references::envelope(&Ref::to(on.clone())))),

@@ -359,6 +359,7 @@ impl Walk<'_, '_, '_> {
                 holds_only_secret: None,
                 safeguards: resource.safeguards,
                 import_id: resource.import_id,
+                is_distinct: false,
                 lifecycle: Lifecycle::new(depends_on, resource.ignore_changes),
                 properties: resource.properties,
                 schema: resource.schema,

@@ -21,6 +21,7 @@ pub(super) struct ResourceOptions {
     pub(super) safeguards: Safeguards,
     pub(super) import_id: Option<NativeId>,
     pub(super) holds_only_secret: Option<SecretHolders>,
+    pub(super) is_distinct: bool,
     /// Where the import id is written.
     pub(super) import_node: Option<SourceNode>,
 }
@@ -49,7 +50,7 @@ impl Walk<'_, '_, '_> {
         })
     }
 
-    /// Reads `protect`, `retain`, `importId` and `holdsOnlySecret` from a resource's `formwork` block.
+    /// Reads a resource's `formwork` block, apart from `dependsOn` and `ignoreChanges`.
     pub(super) fn resource_options(&mut self, resource: Handle) -> Result<ResourceOptions, Stop> {
         let Some(options) = self.session.find_property(resource, OPTIONS)? else {
             return Ok(ResourceOptions::default());
@@ -67,6 +68,7 @@ impl Walk<'_, '_, '_> {
             safeguards: self.safeguards(options)?,
             import_id,
             holds_only_secret,
+            is_distinct: matches!(self.optional(options, "distinct")?, View::Bool(true)),
             import_node,
         })
     }

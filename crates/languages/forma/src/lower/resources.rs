@@ -132,6 +132,7 @@ impl Walk<'_, '_, '_> {
             safeguards: options.safeguards,
             import_id: options.import_id,
             holds_only_secret: options.holds_only_secret,
+            is_distinct: options.is_distinct,
             lifecycle,
             properties,
             schema,

@@ -41,6 +41,10 @@ impl Walk<'_, '_, '_> {
             secret_keys: Vec::new(),
             discoverable: matches!(self.session.view(discoverable)?, View::Bool(true)),
             reaping: Some(self.json(reaping)?).filter(|reaping| !reaping.is_null()),
+            place: match self.optional(value, "place")? {
+                View::String(place) => Some(place.to_string()),
+                _ => None,
+            },
             path: Path::of(["Targets"]).index(index),
         };
         self.nodes.targets.push(node(span));

@@ -64,6 +64,7 @@ async fn extract(State(app): State<App>, Caller(principal): Caller, request: Req
         config: Observed::Plain(target.config),
         discoverable: true,
         reaping: None,
+        place: None,
     };
     let object = |resource: wire::TerraformResource| TerraformObject {
         label: resource.label.as_str().into(),

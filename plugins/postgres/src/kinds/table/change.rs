@@ -37,6 +37,10 @@ pub(super) async fn change(
     if !columns.is_empty() {
         session.run(&format!("ALTER TABLE {table} {}", columns.join(", "))).await?;
     }
+    for column in parts.freed_columns() {
+        let name = column.name.quoted();
+        session.run(&format!("ALTER TABLE {table} ALTER COLUMN {name} DROP NOT NULL")).await?;
+    }
     for sql in parts.adds(&table) {
         session.run(&sql).await?;
     }
@@ -144,6 +148,16 @@ impl<'a> Parts<'a> {
     fn primary_key(&self) -> Option<&'a Json> {
         let declared = self.change.desired.get("primaryKey").filter(|key| !key.is_null());
         self.change.wanted("primaryKey", declared, &Json::Null)
+    }
+
+    /// The nullable columns that leave the primary key. Dropping a key does not drop the `NOT NULL` that it has set.
+    fn freed_columns(&self) -> Vec<&'a Column> {
+        let Some(wanted) = self.primary_key() else { return Vec::new() };
+        let is_freed = |column: &&Column| {
+            let is_in = |key: &Json| elements(key, "columns").any(|name| name == column.name.as_str());
+            column.is_nullable() && is_in(&self.current["primaryKey"]) && !is_in(wanted)
+        };
+        self.declared.columns.iter().filter(is_freed).collect()
     }
 
     /// [`Self::additions`] without the names of the properties.

@@ -77,6 +77,7 @@ impl Machine {
             serde_json::from_value(surroundings).expect("surroundings"),
             Some(self.program.clone().into()),
             Lifetime { idle: hour, longest: hour },
+            crate::options::ModuleLimits::default(),
         );
         let receipts =
             Receipts::new(home.join("receipts"), InstanceKey::from_bytes([7; 32]), "scope".to_owned());

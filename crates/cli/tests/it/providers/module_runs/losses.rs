@@ -51,8 +51,11 @@ fn a_file_is_not_lost_by_a_rename_another_directory_or_a_safeguard_that_is_not_a
     life.run(0, "apply --yes");
 
     life.edit(r#"label = "web""#, r#"label = "www""#);
+    life.run(0, "plan");
+    // A mistaken alias prevents the move.
+    life.edit(r#"label = "www""#, r#"label = "www"; alias = "misspelt""#);
     fails(&life, "plan", "creates an object that may be the same");
-    life.edit(r#"label = "www""#, r#"label = "web""#);
+    life.edit(r#"label = "www"; alias = "misspelt""#, r#"label = "web""#);
 
     let sub = life.0.directory().join("sub");
     fs::create_dir(&sub).expect("created");

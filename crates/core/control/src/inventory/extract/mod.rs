@@ -320,6 +320,7 @@ impl Extractor {
                     alias: None,
                     replace_order: None,
                     holds_only_secret: None,
+                    is_distinct: false,
                     lifecycle: Lifecycle::default(),
                     deletion_policy: DeletionPolicy::Delete,
                     properties,
@@ -347,6 +348,7 @@ impl Extractor {
                 namespace: target.namespace().unwrap_or_default().into(),
                 config: TargetView::of(&declared).config().unwrap_or_default(),
                 discoverable: target.is_discoverable(),
+                place: target.place().map(str::to_owned),
                 reaping: target.reaping().as_ref().map(Stored::masked).filter(|reaping| !reaping.is_null()),
             });
         }
@@ -395,6 +397,7 @@ fn managed(
         alias: None,
         replace_order: annotations.replace_order,
         holds_only_secret: annotations.holds_only_secret,
+        is_distinct: annotations.is_distinct,
         lifecycle,
         deletion_policy: object.deletion_policy,
     })

@@ -106,6 +106,7 @@ fn as_resource(target: &FoundTarget) -> FoundResource {
         alias: None,
         replace_order: None,
         holds_only_secret: None,
+        is_distinct: false,
         lifecycle: formwork_core_model::Lifecycle::default(),
         deletion_policy: DeletionPolicy::Delete,
         properties: Observed::object(

@@ -269,6 +269,7 @@ fn extract_input(
             alias: None,
             replace_order: object.instance.replace_order(),
             holds_only_secret: None,
+            is_distinct: false,
             deletion_policy: object.instance.deletion_policy(),
             lifecycle: formwork_core_model::Lifecycle::default(),
             properties: Observed::default(),

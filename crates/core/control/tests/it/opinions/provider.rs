@@ -38,6 +38,8 @@ pub(super) struct Cloud {
     pub(super) objects: BTreeMap<NativeId, Json>,
     /// Each call, as `verb label`.
     pub(super) calls: Vec<String>,
+    /// The properties of each change that it was asked to plan.
+    pub(super) asked: Vec<Json>,
     pub(super) region: String,
     /// If set, the data source also returns the seconds since then.
     pub(super) clock: Option<tokio::time::Instant>,
@@ -253,8 +255,9 @@ impl ResourcePlugin for Provider {
         context: &CallContext,
         request: PlanChangeRequest,
     ) -> Result<Opinion, PluginError> {
-        let cloud = self.called("plan", context);
+        let mut cloud = self.called("plan", context);
         let desired = request.properties.expose();
+        cloud.asked.push(desired.clone());
         if request.resource_type.as_str() == TRIED {
             return Ok(dry_run(&request));
         }

@@ -1,9 +1,14 @@
 //! Providers plan a rotation with stand-ins for the new values.
 
 use super::*;
+use crate::effects::allow;
 use crate::generators::rotation;
+use crate::world::Cloud;
 use formwork_control::AppliedForma;
 use formwork_core_model::generator::PASSWORD;
+use formwork_core_model::{Expr, ExprLeaf, Part, Secret};
+use formwork_forma_model::wire;
+use formwork_scripted_plugin::ScriptedPlugin;
 
 fn secret(type_name: &str, label: &str, property: &str) -> Json {
     json!({ "$res": true, "$label": label, "$type": type_name, "$stack": "s", "$property": property, "$visibility": "Opaque" })
@@ -35,8 +40,7 @@ impl Scene {
     }
 
     async fn apply_with_length(&self, resources: &Json, length: u32) -> Result<(), ControlError> {
-        let forma =
-            formwork_forma_model::wire::from_json(with_generator(resources, length), &self.project).unwrap();
+        let forma = wire::from_json(with_generator(resources, length), &self.project).unwrap();
         self.finish(self.control.formae().apply(&self.admin, World::reconciling(forma)).await?).await;
         Ok(())
     }
@@ -106,4 +110,32 @@ async fn a_value_that_a_provider_would_reject_is_not_drawn() {
 async fn a_replacement_that_a_dry_run_finds_is_refused() {
     let scene = Scene::with_generator(&json!({ "tried": { "zone": generated() } })).await;
     scene.assert_refused(scene.rotate().await, "would replace `tried`");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stand_in_carries_no_secret_of_another_stack_for_a_caller_who_may_only_plan() {
+    let Scene { control, admin, project, provider, .. } =
+        Scene::with_generator(&json!({ "role": { "name": "role" } })).await;
+    let world = World { control, admin, project, provider: ScriptedPlugin::new("MEM", Cloud::default()) };
+    let Expr::Leaf(ExprLeaf::Ref(password)) = wire::read_value(generated(), &world.project).unwrap() else {
+        panic!("it is a reference")
+    };
+    let text = ExprLeaf::Template(vec![Part::Ref(password), Part::Secret(Secret::new("pepper".into()))]);
+    let mut other =
+        forma(&json!({ "login": { "name": "login", "key": wire::write_value(&Expr::Leaf(text)) } }));
+    other["Stacks"][0]["Label"] = "other".into();
+    other["Resources"][0]["Stack"] = "other".into();
+    world.apply(other).await.unwrap();
+
+    let mut key = secret(THING, "login", "key");
+    key["$stack"] = "other".into();
+    let request = world.request(with_generator(&json!({ "role": { "name": "role", "key": key } }), 40));
+    let planner =
+        world.caller("planner", &[allow("stacks:PlanStack", "stack:*"), allow("targets:*", "target:*")]);
+    provider.cloud().asked.clear();
+    world.control.formae().plan(&planner, &request).await.unwrap();
+    let mut asked = provider.cloud().asked.clone();
+    asked.retain(|properties| properties["name"] == "role");
+    assert!(!asked.is_empty());
+    assert!(!json!(asked).to_string().contains("pepper"), "{asked:?}");
 }

@@ -1,5 +1,6 @@
 //! A failed apply is undone, or says what is left (INV-41).
 
+mod takeovers;
 mod values;
 
 use crate::Paused;
@@ -78,6 +79,10 @@ struct Bench {
 
 impl Bench {
     async fn new() -> Self {
+        Self::with_types(types).await
+    }
+
+    async fn with_types(types: fn(&Arc<ScriptedPlugin>) -> OutsideTypes) -> Self {
         let clock = Arc::new(Paused(Instant::now()));
         let store = Arc::new(MemStore::new(MemOptions { clock: clock.clone(), ..MemOptions::default() }));
         let cloud = Cloud { id_property: Some("name"), contents: Some(contents), ..Cloud::default() };

@@ -3,6 +3,7 @@
 use super::{Bench, THING, things, with_bad};
 use crate::effects::with;
 use crate::generators::{generated, rollback_to};
+use crate::world::World;
 use formwork_control::{ApplyForma, RestoreStatus, RollBack};
 use formwork_core_model::generator::PASSWORD;
 use formwork_core_model::{
@@ -21,7 +22,7 @@ impl Bench {
         self.world.provider.objects()[&NativeId::from(name)][property].clone()
     }
 
-    async fn succeed(&self, forma: Json) -> OperationId {
+    pub(super) async fn succeed(&self, forma: Json) -> OperationId {
         let operation = self.start(forma).await;
         self.world.succeeds(&operation).await;
         operation
@@ -155,6 +156,17 @@ async fn a_rollback_resets_a_default_that_the_source_has_set_and_dropped() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_rollback_names_a_default_that_was_set_by_hand_and_then_declared() {
+    let bench = Bench::new().await;
+    let good = bench.succeed(things("web=1")).await;
+    bench.set("web", "tier", "large");
+    bench.succeed(with_tier(things("web=2"))).await;
+    let warnings = bench.roll_back(good).await;
+    assert_eq!(warnings[0].precise_code, Some(ErrorCode::CannotRollBack));
+    assert!(warnings[0].message.contains("`web.tier`"));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_rollback_names_a_default_that_had_no_value() {
     let bench = Bench::new().await;
     let good = bench.succeed(things("web=1")).await;
@@ -163,6 +175,35 @@ async fn a_rollback_names_a_default_that_had_no_value() {
     assert_eq!(warnings[0].precise_code, Some(ErrorCode::CannotRollBack));
     assert!(warnings[0].message.contains("`web.tier`"));
     assert_eq!(bench.objects(), "web=1");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_default_that_stays_false_or_zero_is_not_restored() {
+    for value in [json!(false), json!(0)] {
+        let bench = Bench::with(things("web=1")).await;
+        let outcomes = bench.fail(with(things("web=1"), "/Resources/0/Properties/tier", value.clone())).await;
+        assert_eq!(bench.get("web", "tier"), value);
+        assert_eq!(outcomes, "web=NotRestored");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rollback_does_not_return_to_the_name_of_an_object_that_another_stack_has_replaced() {
+    let by_name = |value| with(client(value), "/Resources/0/Properties/uses/$property", "name".into());
+    let bench = Bench::with(database("1")).await;
+    let World { control, admin, .. } = &bench.world;
+    let good = bench.succeed(by_name("1")).await;
+    let mut request =
+        bench.world.request(with(database("1"), "/Resources/0/Properties/name", "larger".into()));
+    request.options.cascade = true;
+    bench.world.succeeds(&control.formae().apply(admin, request).await.unwrap().operation.unwrap()).await;
+    bench.succeed(by_name("2")).await;
+
+    let warnings = bench.roll_back(good).await;
+    assert_eq!(bench.objects(), "larger=1 web=1");
+    assert_eq!(bench.get("web", "uses"), "larger");
+    assert_eq!(warnings[0].precise_code, Some(ErrorCode::CannotRollBack));
+    assert!(warnings[0].message.contains("`web.uses`"));
 }
 
 /// `first` and `late` use a generated password, and `first` has it in a text with this host.

@@ -61,7 +61,7 @@ impl Assessor {
                 for contents in all {
                     let Some(deletion) = site.deletions.get(contents.deleted) else { continue };
                     facts.answered.insert(contents.deleted);
-                    facts.diagnostics.extend(judge::answer(deletion, &contents));
+                    facts.diagnostics.extend(judge::answer(plan, deletion, &contents));
                     // The plugin's indices are into the request, which lists the deleted objects first.
                     let resident =
                         |index: &usize| sent_residents.get(index.checked_sub(site.deletions.len())?);

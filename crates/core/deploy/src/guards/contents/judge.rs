@@ -6,8 +6,8 @@ use super::{DeletionSite, SameScope};
 use crate::assess::prepared::PreparedPlan;
 use crate::effects::HIDDEN_RESOURCE;
 use formwork_core_model::{
-    Action, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Path, Plan, RowId, StackId,
-    Step,
+    Action, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Path, Plan, RowId,
+    StackId, Step,
 };
 use formwork_engine_core::namespace_of;
 use formwork_plugin::Contents;
@@ -155,7 +155,7 @@ impl Loss<'_> {
 }
 
 /// The diagnostics for a plugin's answer: its refusal, its warnings, and the unmanaged contents.
-pub(super) fn answer(deletion: &Deletion<'_>, contents: &Contents) -> Vec<Diagnostic> {
+pub(super) fn answer(plan: &Plan, deletion: &Deletion<'_>, contents: &Contents) -> Vec<Diagnostic> {
     let step = deletion.step;
     let label = &deletion.step.label;
     let verb = if step.action == (Action::Delete { replacing: true }) { "Replacing" } else { "Deleting" };
@@ -176,7 +176,18 @@ pub(super) fn answer(deletion: &Deletion<'_>, contents: &Contents) -> Vec<Diagno
     let effect = if contents.blocks { "fails while it contains" } else { "also deletes" };
     let more = if contents.unnamed == 0 { String::new() } else { format!(", and {} more", contents.unnamed) };
     let message = format!("{verb} `{label}` {effect} {objects}: {}{more}", contents.unmanaged.join(", "));
-    found.push(warning(step, ErrorCode::UnmanagedContents, message));
+    // The apply would delete the managed contents first, and could not create them again.
+    let needs_it = |other: &Step| {
+        matches!(other.action, Action::Create | Action::Replace) && other.after_steps.contains(&step.id)
+    };
+    if contents.blocks && plan.steps.iter().any(needs_it) && step.when == Condition::Always {
+        let error = Diagnostic::error(DiagnosticCode::BlockedDeletion, path_of(step), message);
+        found.push(
+            error.refined(ErrorCode::UnmanagedContents).at_step(step).hint("move or delete them first"),
+        );
+    } else {
+        found.push(warning(step, ErrorCode::UnmanagedContents, message));
+    }
     found
 }
 

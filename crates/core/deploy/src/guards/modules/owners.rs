@@ -15,7 +15,7 @@ use formwork_core_model::{
     Action, ActorId, Catalog as _, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode, Json,
     Path, Plan, ProjectId, Row, RowRef, StackId, Step, TypeName, is_target_stack, target_stack,
 };
-use formwork_engine::{Registry, addresses_differ};
+use formwork_engine::{Reach, Registry, addresses_differ};
 use formwork_plugin::ResourcePlugin;
 use formwork_rules::shell_word;
 use serde_json::json;
@@ -107,6 +107,7 @@ impl Assessor {
         let shared_targets = self.reader.rows(&target_stack(project)).await?;
         let targets: Vec<&Row> = rows.iter().copied().chain(&shared_targets).collect();
         let hidden = clearance.hidden_stacks().await?;
+        let reach = clearance.reach().await?;
         let mut scopes = Scopes::new(&self.locator, ScopeSource::Records);
         let mut found = Vec::new();
         let mut reported = BTreeSet::new();
@@ -158,7 +159,7 @@ impl Assessor {
             .into_iter()
             .flatten()
             {
-                if reported.contains(&conflict.step.id) {
+                if reported.contains(&conflict.step.id) || conflict.is_overruled(plan, &rows, &reach) {
                     continue;
                 }
                 // A conflict counts only if both objects are in the same account, cluster or directory.
@@ -423,6 +424,20 @@ fn configs(object: &ProviderObject<'_>, plan: &Plan, targets: &[&Row]) -> Vec<Js
 }
 
 impl Conflict<'_, '_> {
+    /// Whether the other resource is declared `distinct`, has no safeguard, and is in a stack that the caller may plan.
+    fn is_overruled(&self, plan: &Plan, rows: &[&Row], reach: &Reach) -> bool {
+        let other = self.other.owner;
+        let step = plan.steps.iter().find(|step| step.row == other.row && step.metadata.is_distinct());
+        let row = rows.iter().find(|row| other.row.existing() == Some(&row.id));
+        let stored_policy = row.and_then(|row| Some(row.current.as_ref()?.deletion_policy));
+        let is_distinct = step.is_some()
+            || reach.includes(other.stack) && row.is_some_and(|row| row.declared_metadata().is_distinct());
+        let mut policies = stored_policy.into_iter().chain(step.map(|step| step.deletion_policy));
+        self.relation != Relation::Inside
+            && is_distinct
+            && policies.all(|policy| policy == DeletionPolicy::Delete)
+    }
+
     /// Whether the two objects' targets configure no differing addresses. It decides where their scopes do not.
     fn is_configured_alike(&self, plan: &Plan, targets: &[&Row]) -> bool {
         let [first, second] = [self.affected, self.other].map(|object| configs(object, plan, targets));
@@ -458,6 +473,15 @@ impl Conflict<'_, '_> {
                 Diagnostic::error(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message);
             error.refined(code).at_step(step).hint(hint)
         };
+        let or_distinct = |hint: &str| {
+            if is_hidden {
+                return hint.to_owned();
+            }
+            format!(
+                "{hint}. If they are two objects, set `formwork {{ distinct = true }}` on `{}`",
+                other.owner.label
+            )
+        };
         if matches!(relation, Relation::Overwritten | Relation::Imported) {
             let object = affected.description();
             let (message, hint) = if *relation == Relation::Imported {
@@ -478,7 +502,7 @@ impl Conflict<'_, '_> {
             )
             .refined(ErrorCode::SharedObject)
             .at_step(step)
-            .hint(hint);
+            .hint(or_distinct(hint));
         }
         if *relation == Relation::Inside {
             let hint = format!("keep {}, or first move or remove its contents", affected.description());
@@ -513,6 +537,6 @@ impl Conflict<'_, '_> {
                 "the same object"
             }
         };
-        refusal(ErrorCode::SharedObject, &format!("{owner} {verb} {object}"), hint)
+        refusal(ErrorCode::SharedObject, &format!("{owner} {verb} {object}"), or_distinct(&hint))
     }
 }

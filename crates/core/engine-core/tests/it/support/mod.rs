@@ -455,6 +455,7 @@ impl Run {
                     native_id: native_id.clone(),
                     name: format!("`{}`", other.label),
                     is_certain: true,
+                    is_one_place: true,
                 };
                 let found = Ok(self.rows.values().filter(has_it).map(owner).collect());
                 self.later(0, Input::OwnersFound { step, kind, found });

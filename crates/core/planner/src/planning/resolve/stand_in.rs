@@ -24,10 +24,23 @@ impl Resolver<'_, '_> {
         let resource = self.world.node(node).resource;
         let path = property(reference)?;
         let drawn = resource.handling.stand_in.as_ref().and_then(|values| path.get(values.expose()).cloned());
-        let value = drawn
-            .or_else(|| self.stand_in_output(node, &path))
-            .or_else(|| self.with_stand_ins(resource.properties.at(&path)?))?;
+        let value = drawn.or_else(|| self.passed_on(node, &path))?;
         select_part(value, reference.json.as_ref())
+    }
+
+    /// The stand-in for a value that a resource passes on. It has the real secrets around the generated one, so a declaration gets
+    /// none from another stack's resource that was rebuilt from the state.
+    fn passed_on(&self, node: u32, path: &Path) -> Option<Json> {
+        let source = self.world.node(node);
+        let is_rebuilt = source.resource.handling.follows.is_some();
+        if is_rebuilt && source.stack != self.stack && self.resource.handling.follows.is_none() {
+            return None;
+        }
+        // The same holds for a declaration that only passes the value on.
+        let resource = if is_rebuilt { self.resource } else { source.resource };
+        let resolver = Resolver { resource, found: &mut Diagnostics::default(), ..*self };
+        self.stand_in_output(node, path)
+            .or_else(|| resolver.with_stand_ins(source.resource.properties.at(path)?))
     }
 
     /// The value that a group has planned with stand-ins for a secret output.

@@ -171,6 +171,7 @@ impl Written {
             outputs: self.outputs.iter().map(|(name, value)| (name.as_str().into(), expr(value))).collect(),
             metadata: None,
             gained: GainedSafeguard::default(),
+            deleted_first: Vec::new(),
         };
         Desired { project: "proj".into(), stacks: vec![stack], source_map }
     }
@@ -209,6 +210,7 @@ impl WrittenResource {
                 awaited: Vec::new(),
                 rewrites: false,
                 draw_reason: None,
+                stand_in: None,
             },
         }
     }

@@ -110,7 +110,8 @@ impl Formae {
         };
         let mut users = with_users(&*self.reader, project, BTreeSet::from([generator.id.clone()])).await?;
         users.remove(&generator.id);
-        for user in users.into_values() {
+        let lost = self.lost_users(project, &generator).await?;
+        for user in users.into_values().chain(lost) {
             if !p.sees_row(&user).await? {
                 listed.hidden_users += 1;
                 continue;
@@ -118,7 +119,7 @@ impl Formae {
             listed.users.push(GeneratorUser {
                 stack: self.stacks.name_of_stack(&user.stack).await?,
                 label: user.label.to_string(),
-                has_older_value: behind.contains(&user.id),
+                has_older_value: user.current.is_none() || behind.contains(&user.id),
                 type_name: user.type_name,
             });
         }

@@ -6,6 +6,7 @@ mod followers;
 mod holders;
 mod keepers;
 mod list;
+mod lost_users;
 mod new_bindings;
 mod obstacles;
 mod own_login;

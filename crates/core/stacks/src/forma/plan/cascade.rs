@@ -291,6 +291,7 @@ fn find_or_add_stack<'d>(
             outputs: indexmap::IndexMap::new(),
             metadata: None,
             gained: GainedSafeguard::default(),
+            deleted_first: Vec::new(),
         });
         desired.stacks.len() - 1
     });

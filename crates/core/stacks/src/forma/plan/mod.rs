@@ -10,6 +10,7 @@ pub(crate) mod checks;
 pub mod command;
 mod comparison;
 mod create_options;
+mod delete_first;
 mod desired_state;
 mod drift;
 mod exclusion;
@@ -345,6 +346,7 @@ impl FormaPlanner {
         if mode == Mode::Reconcile && self.alias_relabelled_generators(&whole.forma, &mut input) {
             self.load(p, &mut input).await?;
         }
+        delete_first::apply(&request.forma.selection.delete_first, &input.rows, &mut input.desired)?;
         // Complete `protect` and `retain`, and the properties that a patch omits, from the state.
         safeguards::extend_gained(request, &stacks, &mut input)?;
         let replacements = still_replaced(replacements, &input.desired);

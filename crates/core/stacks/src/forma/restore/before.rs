@@ -1,6 +1,6 @@
 //! The objects as an apply has found them.
 
-use formwork_core_model::{Observation, Path, RefPath, RefTarget, Row, RowId, Stored, StoredLeaf};
+use formwork_core_model::{Observation, Path, RefPath, RefTarget, Row, RowId, Stored, StoredLeaf, same};
 use formwork_deploy::approval::changes_state;
 use formwork_deploy::assess::prepared::PreparedPlan;
 use serde::{Deserialize, Serialize};
@@ -50,6 +50,13 @@ impl Before {
             );
         }
         all
+    }
+
+    /// Whether the value at a path was changed outside since the last write.
+    pub(super) fn had_drift_at(&self, path: &Path) -> bool {
+        let Some(live) = &self.live else { return false };
+        let [written, found] = [&self.echo, live].map(|read| read.at(path).unwrap_or_default().comparable());
+        !same(&written, &found)
     }
 }
 

@@ -1,6 +1,7 @@
 //! The checks that are specific to a restore. No user reviews its plan, so it refuses changes of which an apply would
 //! only warn.
 
+use super::arming::RestoreInputs;
 use super::change::RestoreAction;
 use super::refusals::{refuse, refuse_as};
 use super::survey::{Survey, UNCONFIRMED};
@@ -9,8 +10,11 @@ use crate::forma::generators::is_inner_holder;
 use crate::forma::plan::FormaPlanInput;
 use formwork_control_core::error::ControlError;
 use formwork_control_core::types::catalog::TypeCatalog;
-use formwork_core_model::group::{GroupChanges, InnerAction};
-use formwork_core_model::{Action, DiagnosticCode, ErrorCode, Observation, Plan, RowId, Step, Subject};
+use formwork_core_model::group::{GroupChanges, InnerAction, RESOURCES, destroyed_objects};
+use formwork_core_model::{
+    Action, DiagnosticCode, ErrorCode, Observation, Patch, PatchOp, Path, Plan, Planned, Row, RowId, Step,
+    Subject,
+};
 use formwork_deploy::assess::GuardContext;
 use formwork_deploy::assess::assessment::{Assessment, Intent};
 use formwork_deploy::assess::overwrite::key_of;
@@ -85,6 +89,36 @@ impl Survey {
         refuse(reasons)
     }
 
+    /// Refuses each group whose earlier inputs would overwrite a change from outside that the apply has left alone, as when its
+    /// inputs have absorbed a hotfix. The values of a group's objects cannot be sent one by one.
+    pub(super) fn check_groups_keep_drift(
+        &self,
+        plan: &Plan,
+        inputs: &RestoreInputs,
+    ) -> Result<(), ControlError> {
+        let mut reasons = Vec::new();
+        for step in plan.steps.iter().filter(|step| plan.is_group(&step.type_name)) {
+            let Some(row) = step.row.existing() else { continue };
+            let (Some(change), Some(before)) = (self.changes.get(row), inputs.before.get(row)) else {
+                continue;
+            };
+            let applied = change.write.and_then(|step| self.plan.step(step)).map_or(&[][..], patch_of);
+            let overwritten = patch_of(step).iter().find(|own| {
+                Path::of([RESOURCES]).contains(&own.path)
+                    && own.after.as_ref().is_none_or(Planned::is_known)
+                    && before.had_drift_at(&own.path)
+                    && !applied
+                        .iter()
+                        .any(|other| other.path.contains(&own.path) || own.path.contains(&other.path))
+            });
+            if let Some(PatchOp { path, .. }) = overwritten {
+                let reason = format!("its return would overwrite `{path}`, which the apply has not changed");
+                reasons.push((row.clone(), reason));
+            }
+        }
+        refuse(reasons)
+    }
+
     /// The reason why a step of the restore is unsafe, if it is.
     fn harm(&self, plan: &Plan, step: &Step, catalog: &TypeCatalog) -> Option<String> {
         let change = step.row.existing().and_then(|row| self.changes.get(row));
@@ -99,6 +133,9 @@ impl Survey {
             && (limits::destroys(plan, step) || !limits::losses(plan, step, catalog).is_empty())
         {
             return Some(UNCONFIRMED.to_owned());
+        }
+        if let Some(reason) = forced_delete(plan, step, &change.now) {
+            return Some(reason);
         }
         if change.intended != RestoreAction::Return {
             return None;
@@ -125,5 +162,34 @@ impl Survey {
             .deleted()
             .find(|address| !is_new(address) && !is_renewed(address))?;
         Some(format!("its return would delete `{older}`, which the apply has not created"))
+    }
+}
+
+/// The reason against a step that would delete a group's object together with its contents, which no read shows.
+fn forced_delete(plan: &Plan, step: &Step, row: &Row) -> Option<String> {
+    let group = GroupChanges::of(plan, step)?;
+    let answered = row.current.as_ref().map(|object| &object.echo);
+    for properties in step.before.iter().chain(answered) {
+        let mut deleted: Vec<String> = group.deleted().map(str::to_owned).collect();
+        if step.deletes_object() {
+            let all = destroyed_objects(properties).into_iter();
+            deleted.extend(all.filter(|(_, action)| action.deletes()).map(|(address, _)| address));
+        }
+        for address in deleted {
+            for flag in ["force_destroy", "force_delete"] {
+                let value = properties.at(&Path::of([RESOURCES, address.as_str(), flag]));
+                if value.is_some_and(|value| value.masked() == true) {
+                    return Some(format!("`{address}` has `{flag}`, and may have gained data"));
+                }
+            }
+        }
+    }
+    None
+}
+
+fn patch_of(step: &Step) -> &[PatchOp] {
+    match &step.patch {
+        Patch::Final(changes) => changes,
+        Patch::None | Patch::AtRuntime => &[],
     }
 }

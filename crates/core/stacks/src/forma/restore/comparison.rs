@@ -3,8 +3,9 @@
 
 use super::before::Before;
 use super::secrets::read_digest;
-use crate::forma::undo::added::is_blank;
+use crate::forma::undo::added::{Added, added, is_blank, sendable};
 use formwork_control_core::types::catalog::TypeCatalog;
+use formwork_core_model::group::RESOURCES;
 use formwork_core_model::{
     CHANGED_SECRETS, Catalog as _, InstanceKey, Json, Label, Lifecycle, Object, OperationId, Patch, Path,
     Planned, Row, RowId, Sealed, StackId, Step, StepId, Stored, TypeRules, digest_of, same, secret_paths_of,
@@ -107,6 +108,7 @@ impl Expectation {
         match after.live {
             Some(live) if catalog.is_group(&after.object.type_name) => {
                 findings.compare_patched(after.write, before, live);
+                findings.compare_drifted(&self.before.echo, before, live);
             }
             Some(live) => {
                 self.compare_reads(&mut findings, &*rules, after, &with_secrecy_of(before, live, key), live);
@@ -136,6 +138,12 @@ impl Expectation {
                 .any(|path| !is_sent_alike(&self.earlier, after.object, path));
             let age = if has_new { "has the new" } else { "still has the earlier" };
             resource.demote(RestoreOutcome::NotRestored, &format!("it {age} value of `{generator}`"));
+        }
+        if self.entry.is_some() && catalog.hints().loss_consent(&after.object.type_name).is_some() {
+            for name in returned_columns(before, after) {
+                let clause = format!("its column `{name}` was added again, so its position may differ");
+                resource.demote(RestoreOutcome::NotChecked, &clause);
+            }
         }
         resource.not_checked = unread.iter().map(ToString::to_string).collect();
     }
@@ -172,6 +180,15 @@ impl Expectation {
                 } else if was.is_string() && !rules.abilities().plans && !rules.abilities().dry_runs {
                     findings.renewed.insert(change.path);
                 }
+            }
+        }
+        // Elsewhere `false` and 0 count as no value. Here the apply has set them, and leaving them out keeps them.
+        let declared = attempted.unwrap_or_default().masked();
+        for Added { path, has_default } in added(schema, &self.earlier.sent.masked(), &declared) {
+            let Some(value @ (Json::Bool(_) | Json::Number(_))) = path.get(&declared) else { continue };
+            let stays = sendable(live, &path).is_some_and(|present| same(&present.comparable(), value));
+            if has_default && stays && sendable(before, &path).is_none() {
+                findings.differing.insert(path);
             }
         }
         // A plugin that names changed secrets compares them with its last write, not with the earlier read.
@@ -221,6 +238,37 @@ impl Findings {
             add_differences(change.path.clone(), &was, &is, &mut self.differing);
         }
     }
+
+    /// Finds the drift of a group's objects that is gone: they have the values again that were `written` before it.
+    fn compare_drifted(&mut self, written: &Stored, before: &Stored, live: &Stored) {
+        let value = |read: &Stored, path: &Path| read.at(path).unwrap_or_default().comparable();
+        let objects = Path::of([RESOURCES]);
+        let mut changed = BTreeSet::new();
+        add_differences(objects.clone(), &value(before, &objects), &value(live, &objects), &mut changed);
+        changed.retain(|path| same(&value(written, path), &value(live, path)));
+        self.differing.extend(changed);
+    }
+}
+
+/// The columns that the apply has dropped, and that are there again. Reads have the declared order, and so show no position.
+fn returned_columns(before: &Stored, after: &After<'_>) -> Vec<String> {
+    let (Some(write), Some(live)) = (after.write, after.live) else { return Vec::new() };
+    let Some(attempted) = &write.after else { return Vec::new() };
+    let path = Path::of(["columns"]);
+    if let Patch::Final(changes) = &write.patch
+        && !changes.iter().any(|change| path.contains(&change.path))
+    {
+        return Vec::new();
+    }
+    let names = |properties: &Json| -> Vec<String> {
+        let columns = path.get(properties).and_then(Json::as_array).into_iter().flatten();
+        columns.filter_map(|column| column["name"].as_str().map(str::to_owned)).collect()
+    };
+    let declared = names(&attempted.masked());
+    let present = names(&live.masked());
+    let mut returned = names(&before.masked());
+    returned.retain(|name| !declared.contains(name) && present.contains(name));
+    returned
 }
 
 /// Whether an output is a text of several lines, such as a certificate. Any other may be a time or a version that each write changes.

@@ -48,6 +48,8 @@ pub(super) fn intended_report(
             intended(survey, change, declared.get(id).copied(), losses, catalog);
         let notes = notes(change, losses);
         reasons.extend(notes.iter().cloned());
+        let unreached = survey.unreached.get(id).into_iter().flatten();
+        reasons.extend(unreached.map(|user| format!("`{user}` lacks the new value until the next apply")));
         let destination = change.destination();
         let row = destination.as_ref().unwrap_or(&change.now);
         let resource = RestoredResource {

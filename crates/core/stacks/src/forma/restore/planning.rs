@@ -271,6 +271,7 @@ impl Restorer {
         view.unmask(plan);
         ignore_again(survey, plan);
         survey.check_harmless(plan, &self.catalog)?;
+        survey.check_groups_keep_drift(plan, inputs)?;
 
         // The guards and the engine get the whole rows.
         let (mut rows, _) = self.planner.stored_rows(&planned.input).await?;

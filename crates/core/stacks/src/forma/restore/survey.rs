@@ -36,6 +36,8 @@ pub struct Survey {
     pub(super) untouched: BTreeMap<RowId, ChangedResource>,
     /// The users of each generator that the apply has given a new value, with that generator's label.
     pub(super) rotated: BTreeMap<RowId, Label>,
+    /// For each generator whose new value has reached no user, the labels of the users in the apply's plan.
+    pub(super) unreached: BTreeMap<RowId, BTreeSet<Label>>,
 }
 
 /// The journal's facts about the apply's steps.
@@ -82,8 +84,15 @@ impl Restorer {
             }
         }
         let [changes, untouched] = self.changes(&plan, &progress, earlier, rows);
-        let mut survey =
-            Survey { apply: apply.clone(), plan, deletes, changes, untouched, rotated: BTreeMap::new() };
+        let mut survey = Survey {
+            apply: apply.clone(),
+            plan,
+            deletes,
+            changes,
+            untouched,
+            rotated: BTreeMap::new(),
+            unreached: BTreeMap::new(),
+        };
         self.finish_rotations(&mut survey).await?;
         // Each action so far was chosen for one resource alone. Now keep what others need.
         survey.leave_replaced_targets();
@@ -195,6 +204,9 @@ impl Restorer {
                 with_users(&*self.reader, &survey.plan.project, [generator.id.clone()].into()).await?;
             users.remove(&generator.id);
             if !users.keys().any(|id| survey.changes.contains_key(id)) {
+                users.retain(|id, _| survey.plan.steps.iter().any(|step| step.row.existing() == Some(id)));
+                let labels = users.into_values().map(|user| user.label).collect();
+                survey.unreached.insert(generator.id, labels);
                 continue;
             }
             for id in users.into_keys() {

@@ -6,7 +6,7 @@ use crate::forma::undo::added::{added, sendable};
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Action, Catalog as _, Diagnostic, DiagnosticCode, ErrorCode, Label, OperationId, Patch, Path, Plan, Row,
-    RowId, Segment, Step, Stored,
+    RowId, Segment, Step, Stored, same,
 };
 use formwork_deploy::omitted::ignores_all_of;
 use formwork_deploy::secrets::kept_secrecy::{is_secret_at, sent};
@@ -20,7 +20,7 @@ pub(super) struct Overridden {
     pub(super) row: RowId,
     label: Label,
     pub(super) path: Path,
-    /// The value that this operation found, or why that cannot be sent.
+    /// The value to return to, or why that cannot be sent.
     pub(super) earlier: Result<Stored, &'static str>,
 }
 
@@ -30,23 +30,25 @@ impl Formae {
     pub(super) async fn overridden_defaults(
         &self,
         undone: &[Undone],
+        to: &OperationId,
     ) -> Result<Vec<Overridden>, ControlError> {
         let mut plans: BTreeMap<&OperationId, Option<Arc<Plan>>> = BTreeMap::new();
         let mut all = Vec::new();
         for resource in undone {
             let (Some(then), Some(now)) = (&resource.then, &resource.now) else { continue };
             for (path, operation) in self.first_declarations(resource) {
-                if !plans.contains_key(operation) {
-                    plans.insert(operation, self.reader.plan(operation).await?);
+                for id in [operation, to] {
+                    if !plans.contains_key(id) {
+                        plans.insert(id, self.reader.plan(id).await?);
+                    }
                 }
                 let steps = plans[operation].iter().flat_map(|plan| &plan.steps);
-                let mut reads = steps
-                    .filter(|step| step.row.existing() == Some(&then.id))
-                    .filter_map(|step| step.before.as_ref());
+                let declaring: Vec<&Step> =
+                    steps.filter(|step| step.row.existing() == Some(&then.id)).collect();
                 let earlier = if is_restriction(now, &path) {
                     Err("it limits what the object may do")
                 } else {
-                    reads.find_map(|read| sendable(read, &path)).ok_or("it had no value that can be sent")
+                    earlier_value(then, &path, plans[to].as_deref(), &declaring)
                 };
                 all.push(Overridden { row: then.id.clone(), label: then.label.clone(), path, earlier });
             }
@@ -109,6 +111,40 @@ impl Overridden {
                 .hint("declare the value that it should have, and apply"),
         )
     }
+}
+
+/// The value of an undeclared property after the plan that a rollback returns to. The `declaring` steps of a later one may have
+/// found another, which was set by hand in between.
+fn earlier_value(
+    then: &Row,
+    path: &Path,
+    destination: Option<&Plan>,
+    declaring: &[&Step],
+) -> Result<Stored, &'static str> {
+    let read_by = |step: &Step| sendable(step.before.as_ref()?, path);
+    let mut steps: Vec<&Step> = destination.into_iter().flat_map(|plan| &plan.steps).collect();
+    steps.retain(|step| {
+        (&step.stack, &step.type_name, &step.label) == (&then.stack, &then.type_name, &then.label)
+    });
+    let answered = then.current.as_ref().and_then(|object| sendable(&object.echo, path));
+    let has_written =
+        steps.iter().any(|step| matches!(step.action, Action::Create | Action::Update | Action::Replace));
+    let seen = if has_written { answered.clone() } else { steps.iter().copied().find_map(read_by) };
+    if let Some(value) = seen {
+        return Ok(value);
+    }
+
+    let found = declaring.iter().copied().find_map(read_by).ok_or("it had no value that can be sent")?;
+    let value = found.comparable();
+    let mut declared = declaring.iter().filter_map(|step| step.after.as_ref()?.at(path));
+    let is_set_by_hand = match answered {
+        Some(answered) => !same(&answered.comparable(), &value),
+        None => declared.any(|declared| same(&declared.masked(), &value)),
+    };
+    if is_set_by_hand {
+        return Err("it was set outside Formwork, and its value after that operation is not known");
+    }
+    Ok(found)
 }
 
 fn is_restriction(row: &Row, path: &Path) -> bool {

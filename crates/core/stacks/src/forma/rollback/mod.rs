@@ -4,6 +4,7 @@
 
 mod defaults;
 mod former_labels;
+mod group_defaults;
 mod past;
 mod references;
 mod secrets;
@@ -122,7 +123,7 @@ impl Formae {
         let Selected { undone, excluded } = without_excluded(undone, &now, &taken_over, request)?;
         let stack_policy = stack.doc().map(|doc| doc.safeguards.policy()).unwrap_or_default();
         let mut resources = self.earlier_declarations(project, &now, &undone, stack_policy).await?;
-        let overridden = self.overridden_defaults(&undone).await?;
+        let overridden = self.overridden_defaults(&undone, &request.to).await?;
         let mut adjustments = adjust(&mut resources, &now, &undone, &overridden);
         warnings.extend(secrets.keep(&mut resources, &self.catalog, &self.key));
         let targets: Vec<_> = resources.iter().filter_map(|resource| resource.target.clone()).collect();
@@ -152,12 +153,15 @@ impl Formae {
         input.sources.add_whole_stack(&stack.id, &now);
         self.planner.load(p, &mut input).await?;
         references::check_references(&input)?;
-        let pinned =
+        let changed =
             Box::pin(self.planner.pin_references(p, &mut input, &mut adjustments, Pinning::Outside)).await;
-        warnings.extend(pinned.iter().map(|(label, path)| reference_differs(label, path)));
+        warnings.extend(changed.pinned.iter().map(|(label, path)| reference_differs(label, path)));
+        warnings.extend(changed.followed.iter().map(|(label, path)| reference_followed(label, path)));
         let mut planned = self.planner.plan_desired(p, input, Command::RollBack(request)).await?;
         record_unadjusted(&mut planned.output.plan, &planned.input.desired, &adjustments);
         warnings.extend(overridden.iter().filter_map(|default| default.remainder(&planned.output.plan)));
+        let groups = undone.iter().filter(|resource| self.catalog.is_group(&resource.row().type_name));
+        warnings.extend(groups.filter_map(|group| group_defaults::warning(group, &planned.output.plan)));
         if !planned.output.plan.is_no_op() {
             warnings.push(source_differs(request));
         }
@@ -365,4 +369,14 @@ fn reference_differs(label: &Label, path: &Path) -> Diagnostic {
     Diagnostic::warning(DiagnosticCode::InvalidValue, Path::of(["resources", label.as_str()]), message)
         .refined(ErrorCode::SourceDiffers)
         .hint("the next apply follows the reference again")
+}
+
+/// The warning that a property keeps the present name of another stack's object.
+fn reference_followed(label: &Label, path: &Path) -> Diagnostic {
+    let message = format!(
+        "`{label}.{path}` is not rolled back: another stack has replaced or renamed the object that it named"
+    );
+    Diagnostic::warning(DiagnosticCode::InvalidValue, Path::of(["resources", label.as_str()]), message)
+        .refined(ErrorCode::CannotRollBack)
+        .hint("to return to that object, roll its stack back")
 }

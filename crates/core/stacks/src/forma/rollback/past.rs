@@ -129,8 +129,14 @@ pub(super) fn taken_over(all: &[Undone], catalog: &TypeCatalog) -> BTreeMap<RowI
             earlier.iter().all(|old| old.native_id != object.native_id || old.type_name != object.type_name)
         })
     };
-    let present =
-        all.iter().filter(|undone| undone.obstacle.is_none()).filter_map(|undone| undone.now.as_ref());
+    // A resource that existed then is no new parent, since a rename may change the id of its object.
+    let is_new_or_taken =
+        |undone: &&Undone| undone.then.is_none() || Takeover::of(undone.row(), catalog).is_some();
+    let present = all
+        .iter()
+        .filter(|undone| undone.obstacle.is_none())
+        .filter(is_new_or_taken)
+        .filter_map(|undone| undone.now.as_ref());
     let created: Vec<&Row> = present.filter(has_new_object).collect();
     let mut takeovers = Takeover::among(&created, catalog);
     takeovers.retain(|_, takeover| !earlier.iter().any(|object| takeover.is_recorded_as(object)));

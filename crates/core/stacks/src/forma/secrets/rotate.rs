@@ -165,6 +165,7 @@ impl Formae {
         generator: Row,
     ) -> Result<(PreparedPlan, CommandChecks<'a>), ControlError> {
         self.pipeline.versions.follow([generator.stack.clone()].into()).await?;
+        let warnings = Box::pin(self.lost_user_warnings(p, project, &generator)).await?;
         let id = generator.id.clone();
         let mut input = self.input_of(p, project, generator).await?;
         input.consultation = self.pipeline.consultant.consultation(p, request.options.plan_hash);
@@ -175,7 +176,7 @@ impl Formae {
             input.rotations.draws.insert(id, "is rotated on request".to_owned());
         }
         let planned = self.planner.plan_desired(p, input, Command::Rotate(request)).await?;
-        self.planner.prepare(p, planned, Vec::new()).await
+        self.planner.prepare(p, planned, warnings).await
     }
 }
 

@@ -5,11 +5,12 @@ use crate::forma::FormaPlanner;
 use crate::forma::plan::FormaPlanInput;
 use crate::forma::state::from_rows::by_id;
 use formwork_core_model::{
-    Action, Expr, Json, Label, Path, Plan, Planned, RefTarget, ResourceDesired, StackId, Step, Stored, mask,
-    same, secret_paths_of,
+    Action, Expr, Json, Label, Path, Plan, Planned, RefTarget, ResourceDesired, Row, StackId, Step, Stored,
+    mask, same, secret_paths_of,
 };
 use formwork_deploy::assess::overwrite::{ResourceKey, key_of};
 use formwork_deploy::effects::Clearance;
+use formwork_engine_core::names;
 use formwork_forma_model::stack_id;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,22 +19,30 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(in crate::forma) enum Pinning {
     /// All but those to an object that is created again, and so may have another id.
     All,
-    /// Those to data sources and to other stacks, if their values are known.
+    /// Those to data sources and to other stacks, if their values are known and the earlier ones name no object that is gone.
     Outside,
 }
 
+/// The references that lead to other values by now, by resource and path.
+#[derive(Default)]
+pub(in crate::forma) struct ChangedReferences {
+    pub(in crate::forma) pinned: Vec<(Label, Path)>,
+    /// Those that keep their present values, because the objects that they name were replaced or renamed.
+    pub(in crate::forma) followed: Vec<(Label, Path)>,
+}
+
 impl FormaPlanner {
-    /// Pins the references of a loaded input, and returns their resources and paths. A trial plan shows their present values.
+    /// Pins the references of a loaded input. A trial plan shows their present values.
     pub(in crate::forma) async fn pin_references(
         &self,
         p: &Clearance,
         input: &mut FormaPlanInput,
         adjustments: &mut Adjustments,
         pinning: Pinning,
-    ) -> Vec<(Label, Path)> {
+    ) -> ChangedReferences {
         let resources = input.desired.stacks.iter().flat_map(|stack| &stack.resources);
         if resources.into_iter().all(|resource| referred_in(&resource.properties).is_empty()) {
-            return Vec::new();
+            return ChangedReferences::default();
         }
         let declared = input.desired.clone();
         let trial = self.consulted_plan(p, input).await;
@@ -48,13 +57,13 @@ fn pin(
     input: &mut FormaPlanInput,
     adjustments: &mut Adjustments,
     pinning: Pinning,
-) -> Vec<(Label, Path)> {
+) -> ChangedReferences {
     let rows = by_id(&input.rows);
     let declaring = trial.steps.iter().filter(|step| !step.deletes_object() && step.action != Action::Forget);
     let steps: BTreeMap<ResourceKey, &Step> = declaring.map(|step| (key_of(step), step)).collect();
     let creates = trial.steps.iter().filter(|step| matches!(step.action, Action::Create | Action::Replace));
     let created: BTreeSet<ResourceKey> = creates.map(key_of).collect();
-    let mut pinned = Vec::new();
+    let mut changed = ChangedReferences::default();
     for stack in &mut input.desired.stacks {
         let may_pin = |to: &RefTarget| {
             referent(&stack.id, to).is_some_and(|key| match pinning {
@@ -85,16 +94,36 @@ fn pin(
                     Pinning::All => referred.iter().all(may_pin),
                     Pinning::Outside => is_known && referred.iter().any(may_pin),
                 };
-                if is_free
-                    && has_changed(&earlier, present)
-                    && adjustment.set(resource, &path, Some(&earlier))
-                {
-                    pinned.push((resource.label.clone(), path));
+                if !is_free || !has_changed(&earlier, present) {
+                    continue;
+                }
+                let has_followed = object
+                    .and_then(|object| object.sent.at(&path))
+                    .is_none_or(|sent| has_changed(&earlier, &sent.masked()));
+                let is_dangling = |to: &RefTarget| {
+                    let key = referent(&stack.id, to)
+                        .filter(|key| key.0 != stack.id && !trial.is_data_source(&key.1));
+                    key.is_some_and(|key| has_lost_name(&input.rows, &key, &earlier, present))
+                };
+                if pinning == Pinning::Outside && has_followed && referred.iter().any(is_dangling) {
+                    changed.followed.push((resource.label.clone(), path));
+                } else if adjustment.set(resource, &path, Some(&earlier)) {
+                    changed.pinned.push((resource.label.clone(), path));
                 }
             }
         }
     }
-    pinned
+    changed
+}
+
+/// Whether a present value names the object of a resource, and the earlier one does not. Returning to that could replace a working
+/// object by one that cannot be created.
+fn has_lost_name(rows: &[Row], key: &ResourceKey, earlier: &Stored, present: &Json) -> bool {
+    let (stack, type_name, label) = key;
+    rows.iter()
+        .filter(|row| (&row.stack, &row.type_name, &row.label) == (stack, type_name, label))
+        .filter_map(|row| row.current.as_ref())
+        .any(|object| names(&Stored::Plain(present.clone()), object) && !names(earlier, object))
 }
 
 /// Whether a value that is not secret, and was not, differs from the earlier one or is not known yet.

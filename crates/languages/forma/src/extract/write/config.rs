@@ -34,6 +34,7 @@ impl ValueWriter<'_, '_> {
         if !target.discoverable {
             members.push(Member::property("discoverable", Code::Bool(false)));
         }
+        members.extend(target.place.as_deref().map(|place| Member::property("place", Code::text(place))));
         if let Some(reaping) = &target.reaping {
             if let Some(code) = self.reaping(reaping) {
                 members.push(Member::property("reap", code));

@@ -122,6 +122,7 @@ pub fn document(
             alias: alias.as_deref().map(Into::into),
             replace_order: found.replace_order,
             holds_only_secret: found.holds_only_secret.clone(),
+            is_distinct: found.is_distinct,
             properties: adopted.declared(&found.properties),
             schema: Arc::clone(schema),
             path: Path::root(),
@@ -173,6 +174,7 @@ fn places(request: &ExtractRequest<'_>, resources: &[Resource<'_>], adopted: &Ad
         secret_keys: Vec::new(),
         discoverable: target.discoverable,
         reaping: target.reaping.clone(),
+        place: target.place.clone(),
         path: Path::root(),
     });
     let policies = request.policies.iter().map(|policy| Policy {

@@ -82,6 +82,7 @@ impl ValueWriter<'_, '_> {
             };
             options.push(Member::property("holdsOnlySecret", value));
         }
+        options.extend(resource.is_distinct.then(|| Member::property("distinct", Code::Bool(true))));
         let mut lifecycle = Vec::new();
         for (name, entries) in self.lifecycle(&resource.lifecycle) {
             // If the type has a property of this name, the option goes into the `formwork` block.

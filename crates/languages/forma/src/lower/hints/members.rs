@@ -170,7 +170,7 @@ impl Walk<'_, '_, '_> {
             "depends_on" => "write `dependsOn { other }`",
             "provider" => "write `target = other.res`, where `other` is a `formae.Target`",
             "lifecycle" => "use `formwork { protect = true }`, `replaceOrder` or `ignoreChanges { … }`",
-            "protect" | "retain" | "importId" => {
+            "protect" | "retain" | "importId" | "distinct" => {
                 return hinted(error, &format!("write `formwork {{ {name} = … }}`"));
             }
             _ => {

@@ -71,6 +71,7 @@ impl World {
             config: Observed::Plain(json!({ "Type": package.to_uppercase(), "More": [1, { "a.b": null }] })),
             discoverable: false,
             reaping: Some(json!({ "Kind": "after", "MaxUnreachableSeconds": 90 })),
+            place: None,
         };
         Self {
             package,
@@ -102,6 +103,7 @@ impl World {
             config: from_declared(&target.config),
             discoverable: target.discoverable,
             reaping: target.reaping.clone(),
+            place: None,
         };
         let resource = |resource: &formwork_forma::Resource| FoundResource {
             label: resource.label.clone(),
@@ -114,6 +116,7 @@ impl World {
             alias: resource.alias.clone(),
             replace_order: resource.replace_order,
             holds_only_secret: resource.holds_only_secret.clone(),
+            is_distinct: resource.is_distinct,
             lifecycle: resource.lifecycle.clone(),
             deletion_policy: forma.safeguards_of(resource).policy(),
             properties: from_declared(&resource.properties),
@@ -276,6 +279,7 @@ pub(crate) fn resource(label: &str, type_name: &str, properties: Json) -> FoundR
         alias: None,
         replace_order: None,
         holds_only_secret: None,
+        is_distinct: false,
         lifecycle: formwork_core_model::Lifecycle::default(),
         deletion_policy: formwork_core_model::DeletionPolicy::Delete,
         properties: Observed::Plain(properties),

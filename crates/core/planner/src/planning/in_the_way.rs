@@ -1,0 +1,105 @@
+//! Finds the removed objects that must be deleted before another resource is written.
+//!
+//! A [`ConflictHint`](formwork_core_model::ConflictHint) says which are in the way, or the user does. Any other is
+//! deleted last, so that a failed create loses nothing.
+
+use super::coverage::stored_text;
+use super::request_index::RequestIndex;
+use super::tiers::text_at;
+use formwork_core_model::{
+    Action, Condition, DeletionPolicy, Object, RowId, Step, TargetName, TextAt, TypeName,
+};
+use rustc_hash::FxHashMap;
+
+/// The spot that an object takes up: its target, the first type of its hint, and the hint's values.
+type Spot = (TargetName, TypeName, Vec<String>);
+
+fn spot(
+    world: &RequestIndex<'_>,
+    type_name: &TypeName,
+    target: &TargetName,
+    properties: TextAt<'_>,
+) -> Option<Spot> {
+    let hint = world.request.hints.conflict(type_name)?;
+    Some((target.clone(), hint.types.first()?.clone(), hint.values(properties)?))
+}
+
+fn spot_of(world: &RequestIndex<'_>, object: &Object) -> Option<Spot> {
+    spot(world, &object.type_name, &object.target.name, &|path| stored_text(&object.sent, path))
+}
+
+/// Whether an object is in the way of its replacement by one of another type.
+pub(super) fn blocks_successor(world: &RequestIndex<'_>, node: usize, object: &Object) -> bool {
+    let resource = world.nodes[node].resource;
+    let declared = |path: &_| match world.declared(node, path) {
+        super::matching::MatchValue::Known(value) => value.as_str().map(str::to_owned),
+        _ => None,
+    };
+    let new = resource.target.as_ref().and_then(|target| spot(world, &resource.type_name, target, &declared));
+    new.is_some() && new == spot_of(world, object)
+}
+
+/// The types of the objects that a plan deletes with their resources, by their spots.
+pub(super) struct Obstacles(FxHashMap<Spot, Vec<TypeName>>);
+
+impl Obstacles {
+    pub(super) fn of(world: &RequestIndex<'_>) -> Self {
+        let mut types: FxHashMap<Spot, Vec<TypeName>> = FxHashMap::default();
+        for (at, row) in world.request.rows.iter().enumerate() {
+            let is_removed =
+                world.row_nodes[at].is_none() && world.row_stacks[at].is_some() && world.is_removed(at);
+            if is_removed
+                && let Some(object) =
+                    row.current.as_ref().filter(|object| object.deletion_policy == DeletionPolicy::Delete)
+                && let Some(spot) = spot_of(world, object)
+            {
+                types.entry(spot).or_default().push(object.type_name.clone());
+            }
+        }
+        Self(types)
+    }
+
+    /// Whether one of the deletes may take a part of an object that stays, which must then be written again.
+    pub(super) fn overlap(&self, world: &RequestIndex<'_>, object: &Object) -> bool {
+        let types =
+            if self.0.is_empty() { None } else { spot_of(world, object).and_then(|spot| self.0.get(&spot)) };
+        types.is_some_and(|types| types.iter().any(|removed| *removed != object.type_name))
+    }
+}
+
+/// The writes that wait for a delete, each with that delete, as indices.
+pub(super) fn waits(world: &RequestIndex<'_>, steps: &[Step]) -> Vec<(usize, usize)> {
+    let named: Vec<&RowId> =
+        world.request.desired.stacks.iter().flat_map(|stack| &stack.deleted_first).collect();
+    let mut requested = Vec::new();
+    let mut by_spot: FxHashMap<Spot, Vec<&Step>> = FxHashMap::default();
+    for step in steps
+        .iter()
+        .filter(|step| matches!(step.action, Action::Delete { .. }) && step.when == Condition::Always)
+    {
+        let Some(id) = step.row.existing() else { continue };
+        let object = world.row_index.get(id).and_then(|at| world.request.rows[*at].current.as_ref());
+        if named.contains(&id) {
+            requested.push(step);
+        } else if let Some(spot) = object.and_then(|object| spot_of(world, object)) {
+            by_spot.entry(spot).or_default().push(step);
+        }
+    }
+    let mut waits = Vec::new();
+    if requested.is_empty() && by_spot.is_empty() {
+        return waits;
+    }
+    for write in
+        steps.iter().filter(|step| matches!(step.action, Action::Create | Action::Replace | Action::Update))
+    {
+        if write.is_target() {
+            continue;
+        }
+        let spot =
+            spot(world, &write.type_name, &write.target.name, &|path| text_at(write.after.as_ref()?, path));
+        let known = spot.and_then(|spot| by_spot.get(&spot)).into_iter().flatten();
+        let deletes = known.filter(|delete| delete.type_name != write.type_name).chain(&requested);
+        waits.extend(deletes.map(|delete| (write.id.index(), delete.id.index())));
+    }
+    waits
+}
