@@ -8,7 +8,6 @@ use crate::object::{ImportKey, StoredObject};
 use crate::state_file::{DELEGATED_KEY, PUBLIC_WORDS_KEY};
 use crate::value::Value;
 use crate::value::properties::{View, render};
-use formwork_core_model::TargetAddress;
 use formwork_model::{Json, Secret};
 use formwork_plugin::{ImportRequest, ImportSource, Imported};
 use formwork_secret::hex;
@@ -42,7 +41,7 @@ impl Bridge {
         let Some(object) = found else { return Ok(None) };
         let native_id = match &request.source {
             ImportSource::Known { native_id, .. } => native_id.clone(),
-            source => session.native_id(&object, &self.fingerprint(source, &request.target_config)?),
+            source => session.native_id(&object, &self.fingerprint(source)?),
         };
         let properties = session.with_address(session.properties(&object, View::Redacted).json);
         let mut imported = Imported::new(native_id, properties, Some(session.private(&object)));
@@ -75,9 +74,9 @@ impl Bridge {
         Ok(Some(imported))
     }
 
-    /// A digest that is the same whenever one source is imported from one address. It is keyed, since a state holds
+    /// A digest that is the same whenever one source is imported. It is keyed, since a state holds
     /// secrets, and so may an id.
-    fn fingerprint(&self, source: &ImportSource, config: &Secret<Json>) -> Result<String, Failure> {
+    fn fingerprint(&self, source: &ImportSource) -> Result<String, Failure> {
         let text = Secret::new(match source {
             ImportSource::Id(id) => id.clone(),
             ImportSource::Identity(identity) => identity.to_string(),
@@ -91,11 +90,6 @@ impl Bridge {
             _ => String::new(),
         });
         let receipts = self.receipts().map_err(|error| Failure::Unavailable(error.to_string()))?;
-        let address = TargetAddress::of_config(config.expose()).or(self.address_in_variables());
-        let address =
-            (!address.is_empty() && !self.has_scopes()).then(|| serde_json::json!(address).to_string());
-        let mut parts = vec![&b"import"[..], text.expose().as_bytes()];
-        parts.extend(address.as_ref().map(String::as_bytes));
-        Ok(hex(&receipts.key.token(&parts)))
+        Ok(hex(&receipts.key.token(&[b"import", text.expose().as_bytes()])))
     }
 }

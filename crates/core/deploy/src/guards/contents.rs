@@ -112,6 +112,7 @@ impl Assessor {
                     resident.policy == DeletionPolicy::Delete && reach.includes(resident.stack);
                 if plan.abilities(&loss.deletion.object.type_name).plans
                     && !is_one_target
+                    && (trusts_source || loss.same_scope != SameScope::Yes)
                     && scopes.are_addressed_apart(objects, trusts_source).await?
                 {
                     continue;

@@ -315,12 +315,16 @@ impl OwnerSearch {
         let has_one_identity = is_one_place && has_same_id && !has_constant_id(deleted, other.object);
         let may_be_part =
             deleted.pinned.kind() == ResourceKind::ProviderPlanned && own.row.id != other.row.id;
+        // Equal declarations with one id in one place are one object, as after a new label, even if they are `distinct`.
+        let is_repetition =
+            is_one_place && same(&own.object.sent.comparable(), &other.object.sent.comparable());
         let likeness = match relation {
             PlaceRelation::Apart => Likeness::Different,
             _ if has_one_identity && !(may_be_part && is_open) => Likeness::Alike,
             // Another project's objects are not read, and a doubt about them must not block this one.
             _ if is_foreign => Likeness::Different,
             _ if own.row.id != other.row.id
+                && !is_repetition
                 && self.is_declared_distinct(self.is_distinct(own.row), other).await? =>
             {
                 Likeness::Different
@@ -441,18 +445,15 @@ impl OwnerSearch {
             Share::Whole => Likeness::Alike,
             _ if deleted.pinned.kind() != ResourceKind::ProviderPlanned => Likeness::Alike,
             _ if self.is_named_by_plugin(own.object).await => Likeness::Alike,
-            Share::OtherText | Share::Unknown if has_identity(own.object) => Likeness::Alike,
+            Share::Unknown if has_identity(own.object) => Likeness::Alike,
             _ if has_identity(own.object)
                 || own.row.id == other.row.id
                 || !self.may_overrule(other).await? =>
             {
                 Likeness::Unknown
             }
-            Share::OtherMembers => Likeness::Different,
-            Share::OtherText if own.row.stack == other.row.stack && !self.may_succeed(own, other) => {
-                Likeness::Different
-            }
-            Share::OtherText | Share::Unknown => Likeness::Unknown,
+            Share::OtherMembers if !self.may_succeed(own, other) => Likeness::Different,
+            Share::OtherMembers | Share::Unknown => Likeness::Unknown,
         })
     }
 

@@ -15,8 +15,7 @@ pub(super) enum Share {
     Whole,
     /// Each has its own members in a list or a map.
     OtherMembers,
-    /// Each has its own text. That may name a part, or be a setting that the provider cannot read.
-    OtherText,
+    /// For example, each has its own text. That may name a part, or be a setting that the provider cannot read.
     Unknown,
 }
 
@@ -65,16 +64,13 @@ impl Views {
             && self.unshared(other).all(|key| !overlap(&self.live[key], &other.live[key]))
     }
 
-    /// Whether it has an unshared value of some kind.
-    fn keeps_own(&self, other: &Self, is_of_kind: fn(&Json) -> bool) -> bool {
-        self.unshared(other).any(|key| is_of_kind(&self.live[key]))
+    fn has_own_members(&self, other: &Self) -> bool {
+        self.unshared(other).any(|key| has_members(&self.live[key]))
     }
 }
 
 /// Compares a removed resource with another that has its id.
 pub(super) fn share(removed: &Views, other: &Views) -> Share {
-    let each_keeps =
-        |is_of_kind| removed.keeps_own(other, is_of_kind) && other.keeps_own(removed, is_of_kind);
     if removed.is_overwritten_by(other)
         || other.is_overwritten_by(removed)
         || removed.unshared(other).next().is_none()
@@ -82,10 +78,8 @@ pub(super) fn share(removed: &Views, other: &Views) -> Share {
         Share::Whole
     } else if !removed.stands_apart_from(other) || !other.stands_apart_from(removed) {
         Share::Unknown
-    } else if each_keeps(has_members) {
+    } else if removed.has_own_members(other) && other.has_own_members(removed) {
         Share::OtherMembers
-    } else if each_keeps(Json::is_string) {
-        Share::OtherText
     } else {
         Share::Unknown
     }
@@ -132,7 +126,7 @@ mod tests {
     fn resources_that_each_keep_their_own_values_are_parts() {
         let compare = |one, other| share(&intact(one), &intact(other));
         assert_eq!(compare(json!({ "members": ["a"] }), json!({ "members": ["b"] })), Share::OtherMembers);
-        assert_eq!(compare(json!({ "manager": "a" }), json!({ "manager": "b" })), Share::OtherText);
+        assert_eq!(compare(json!({ "manager": "a" }), json!({ "manager": "b" })), Share::Unknown);
         assert_eq!(compare(json!({ "members": ["a"] }), json!({})), Share::Unknown);
         assert_eq!(compare(json!({ "members": ["a"] }), json!({ "members": ["a"] })), Share::Whole);
         assert_eq!(

@@ -113,7 +113,9 @@ impl OwnerSearch {
         // A new address may be a second name of the old one. The move of a provider's resource is checked with a read.
         let may_have_overwritten = !plans || other.object.echo.comparable()[EXISTED] == true;
         Ok(if is_apart {
-            if may_have_overwritten && self.may_succeed(own, other) {
+            // One target's variables may only name a tunnel, which is too little to risk a safeguarded object.
+            let is_safeguarded = first.id == second.id && !self.may_overrule(other).await?;
+            if is_safeguarded || may_have_overwritten && self.may_succeed(own, other) {
                 PlaceRelation::Unknown
             } else {
                 PlaceRelation::Apart

@@ -110,7 +110,7 @@ impl RequestIndex<'_> {
         let is_available = |row: &usize| {
             (self.row_nodes[*row].is_none() || yielding.contains(row))
                 && declaration.row != Some(*row)
-                && !self.would_lift_safeguard(node, *row)
+                && !(declaration.abilities.plans && self.would_lift_safeguard(node, *row))
         };
         offers.get(&declaration.resource.type_name)?.iter().find_map(|(paths, rows)| {
             let rows = rows.get(&self.declared_name(node, paths)?)?;
@@ -123,8 +123,7 @@ impl RequestIndex<'_> {
     pub(super) fn would_lift_safeguard(&self, node: usize, row: usize) -> bool {
         let node = &self.nodes[node];
         let object = self.request.rows[row].current.as_ref();
-        node.abilities.plans
-            && node.resource.deletion_policy == DeletionPolicy::Delete
+        node.resource.deletion_policy == DeletionPolicy::Delete
             && object.is_some_and(|object| object.deletion_policy != DeletionPolicy::Delete)
     }
 

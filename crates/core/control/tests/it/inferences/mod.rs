@@ -233,3 +233,23 @@ async fn one_stale_read_after_a_delete_does_not_fail_the_apply() {
     assert_eq!(scene.apply(shop(&json!({}))).await, ["delete admins"]);
     assert_eq!(scene.directory.state().stale_reads, 0);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_text_that_may_be_unreadable_proves_no_part() {
+    let scene = Scene::new().await;
+    let noted = |note: &str| json!({ "group": "g", "members": ["m"], "note": note });
+    scene.apply(shop(&json!({ "a": noted("x"), "b": noted("y") }))).await;
+    assert!(scene.refusal(shop(&json!({ "a": noted("x") }))).await.contains("Cannot tell"));
+    assert_eq!(scene.members(), ["one/g/m"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_distinct_resource_does_not_lose_its_object_to_an_equal_one() {
+    let scene = Scene::new().await;
+    let member = json!({ "group": "g", "members": ["m"] });
+    scene.apply(shop(&json!({ "a": member, "b": member }))).await;
+    let mut without = shop(&json!({ "a": member }));
+    without["Resources"][0]["Distinct"] = json!(true);
+    scene.apply(without).await;
+    assert_eq!(scene.members(), ["one/g/m"]);
+}
