@@ -8,7 +8,7 @@ use formwork_plugin::ManagedObject;
 /// An object in a database, spelled as in the id of a grant on it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct ObjectName {
-    /// Its keyword in SQL, such as `TABLE`.
+    /// Its keyword in SQL, such as `TABLE`, or `TABLES` for all those of a schema.
     pub(super) keyword: String,
     /// Empty if its name is not qualified.
     pub(super) schema: String,
@@ -18,7 +18,7 @@ pub(super) struct ObjectName {
 }
 
 /// A managed object. Parts that do not apply, or are not known yet, are empty.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Address {
     /// The last segment of its type.
     pub(super) kind: String,
@@ -31,6 +31,13 @@ pub(super) struct Address {
 }
 
 impl Address {
+    /// Whether this is a `GrantOnAll` that sets the same entry of an access list as `grant`.
+    pub(super) fn covers(&self, grant: &Self) -> bool {
+        grant.kind == "Grant"
+            && self.object.keyword.strip_suffix('S') == Some(&grant.object.keyword)
+            && (&self.object.schema, &self.roles) == (&grant.object.schema, &grant.roles)
+    }
+
     /// Locates an object by its id or, if it is only planned, by its desired properties. `None` for an unknown type or
     /// an invalid id.
     pub(super) fn of(object: &ManagedObject) -> Option<Self> {
@@ -57,7 +64,7 @@ impl Address {
             (Some(_), None) => text(&object.desired_properties[name]).to_owned(),
         };
         let (keyword, name) = match short {
-            "Grant" => (part("objectType"), part("object")),
+            "Grant" | "GrantOnAll" => (part("objectType"), part("object")),
             _ => (short.to_uppercase(), part("name")),
         };
         Some(Self {

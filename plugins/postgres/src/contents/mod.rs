@@ -48,6 +48,12 @@ pub(crate) async fn contents(call: &Call, request: &ContentsRequest) -> Result<V
         // A role concerns the whole server. Any other delete affects only its own database.
         let is_near = |other: &&Remaining<'_>| whole.kind == "Role" || other.address.database == *database;
         let near: Vec<&Remaining<'_>> = remaining.iter().filter(is_near).collect();
+        if matches!(whole.kind.as_str(), "Grant" | "GrantOnAll") {
+            contents.managed = overlapping_grants(whole, &deleted, &near);
+            "shares its privileges with".clone_into(&mut contents.relation);
+            all.push(contents);
+            continue;
+        }
         let Some(facts) = CatalogFacts::read(call, whole, &near, &mut contents).await? else {
             all.push(contents);
             continue;
@@ -75,6 +81,23 @@ pub(crate) async fn contents(call: &Call, request: &ContentsRequest) -> Result<V
         all.push(contents);
     }
     Ok(all)
+}
+
+/// The remaining grants that lose privileges with a deleted one.
+fn overlapping_grants(grant: &Address, deleted: &[(usize, Address)], near: &[&Remaining<'_>]) -> Vec<usize> {
+    let is_its_object = |other: &Address| {
+        other.kind != grant.kind && (&other.database, &other.object) == (&grant.database, &grant.object)
+    };
+    if deleted.iter().any(|(_, other)| is_its_object(other)) {
+        return Vec::new();
+    }
+    // Of a grant that the plan writes again, only the planned state counts.
+    let is_superseded = |state: &Remaining<'_>| {
+        state.desired.is_null()
+            && near.iter().any(|other| other.address == state.address && !other.desired.is_null())
+    };
+    let overlapping = near.iter().filter(|other| other.address.covers(grant) || grant.covers(&other.address));
+    overlapping.filter(|other| !is_superseded(other)).map(|other| other.index).collect()
 }
 
 /// The catalog's knowledge of a deleted object, as far as it is needed.

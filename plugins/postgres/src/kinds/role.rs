@@ -202,12 +202,14 @@ impl Kind for Role {
                  THEN to_char(r.rolvaliduntil AT TIME ZONE 'UTC', 'YYYY-MM-DD\"T\"HH24:MI:SS\"Z\"') \
                  ELSE r.rolvaliduntil::text END, \
                'memberOf', (SELECT json_agg(DISTINCT g.rolname ORDER BY g.rolname) FROM pg_auth_members AS m \
-                 JOIN pg_roles AS g ON g.oid = m.roleid WHERE m.member = r.oid AND {}), \
+                 JOIN pg_roles AS g ON g.oid = m.roleid WHERE m.member = r.oid AND {counts}), \
+             '$undeclarable', (SELECT json_agg(DISTINCT 'its `ADMIN OPTION` for `' || pg_get_userbyid(m.roleid) || '`') \
+               FROM pg_auth_members AS m WHERE m.member = r.oid AND m.admin_option AND {counts}), \
                'settings', {}, \
                'comment', shobj_description(r.oid, 'pg_authid'))::text \
              FROM pg_roles AS r WHERE r.rolname = $1",
-            membership::counts(session),
-            settings::query("r.oid", "0")
+            settings::query("r.oid", "0"),
+            counts = membership::counts(session)
         );
         session.json(&query, &[&id.part(0)]).await
     }

@@ -75,6 +75,11 @@ fn a_role_keeps_its_privilege_when_one_kind_of_grant_gives_way_to_the_other() {
             project.server.ask("postgres", "SELECT has_table_privilege('reader', 'orders', 'select')::text");
         assert_eq!(may_read, "true", "after edit {number}");
     }
+    project.apply("shop", &[&one], &[]).ok();
+    project.apply("reports", &[&all], &[]).ok();
+    let stderr =
+        project.apply("shop", &[r#"new server.Role { label = "r"; name = "r" }"#], &[]).exits(1).stderr;
+    assert!(stderr.contains("Cannot delete `one`: it shares its privileges with `all`"), "{stderr}");
 }
 
 #[test]

@@ -13,3 +13,4 @@ mod patches;
 mod places;
 pub(crate) mod reach;
 mod safeguards;
+mod undeclarable;

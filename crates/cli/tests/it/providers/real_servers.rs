@@ -246,3 +246,17 @@ fn a_secret_is_not_deleted_once_another_type_has_its_path() {
     assert!(error.contains("Cannot tell whether"), "{error}");
     assert_eq!(server.list("store").expect("a listing"), ["key"]);
 }
+
+#[test]
+fn one_id_is_imported_once_on_each_server() {
+    let Some((project, dev_server)) = project_with_vault() else { return };
+    let prod_server = Vault::start().unwrap();
+    let imported = POLICY
+        .replace("label", r#"formwork { importId = "default" }; label"#)
+        .replace(r#"name = "app""#, r#"name = "default""#);
+    VaultStack::new(&project, "dev", &dev_server).apply("approle", &[&imported]);
+    VaultStack::new(&project, "prod", &prod_server).apply("approle", &[&imported]);
+    let error =
+        VaultStack::new(&project, "again", &prod_server).try_apply("other", &[&imported]).unwrap_err();
+    assert!(error.contains("is owned by stack `prod`"), "{error}");
+}

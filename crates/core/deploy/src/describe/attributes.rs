@@ -1,5 +1,6 @@
 //! The attributes of an object as users see them. No I/O.
 
+use crate::restore::UNDECLARABLE;
 use crate::secrets::clear_credentials;
 use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::group::RESOURCES;
@@ -15,6 +16,7 @@ pub fn shown_attributes(object: &Object, catalog: &TypeCatalog) -> Json {
     let mut attributes = object.echo.masked();
     if let Some(members) = attributes.as_object_mut() {
         members.shift_remove(OMITTED_SECRETS);
+        members.shift_remove(UNDECLARABLE);
         members.shift_remove(TargetAddress::OUTPUT);
         if formwork_core_model::group::may_borrow_target(&object.type_name) {
             // These keys of a module's call are marks for the planner.

@@ -94,12 +94,16 @@ impl Importer {
                 }
                 let project = &desired.project;
                 let type_name = &wanted.resource.type_name;
-                let mut why = self.rejection_reason(clearance, project, &wanted, rows, &mut scopes).await?;
+                let answer = answers.get(&key(&wanted)).and_then(|answer| answer.as_ref().ok()?.as_ref());
+                let seen = answer.map(|found| &found.stored);
+                let mut why =
+                    self.rejection_reason(clearance, project, &wanted, seen, rows, &mut scopes).await?;
                 let twins = earlier.entry((type_name, wanted.native_id)).or_default();
                 // The planner rejects two imports of one object on the same target, so only other targets are checked
                 // here.
                 for twin in twins.iter().filter(|twin| twin.target != wanted.target) {
-                    if !scopes.differ(twin.location(project), wanted.location(project)).await? {
+                    let objects = [(twin.location(project), seen), (wanted.location(project), seen)];
+                    if !scopes.are_apart(objects, self.catalog.abilities_of(type_name).plans).await? {
                         why = Some(format!("is declared to be the same object as `{}`", twin.resource.label));
                     }
                 }
@@ -171,12 +175,13 @@ impl Importer {
         row
     }
 
-    /// The reason to reject an import, if one is known without reading the object from its provider.
+    /// The reason to reject an import, if there is one. `seen` is the object, if its plugin has imported it.
     async fn rejection_reason(
         &self,
         clearance: &Clearance,
         project: &ProjectId,
         wanted: &ImportRequest<'_>,
+        seen: Option<&Stored>,
         rows: &[Row],
         scopes: &mut Scopes<'_>,
     ) -> Result<Option<String>, ControlError> {
@@ -190,7 +195,7 @@ impl Importer {
             }
         }
         let location = wanted.location(project);
-        let mut owners = scopes.owners(location, type_name, wanted.native_id).await?;
+        let mut owners = scopes.owners(location, type_name, wanted.native_id, seen).await?;
         owners.extend(scopes.owners_under_other_roots(location, type_name, wanted.native_id).await?);
         // The planner itself detects conflicts with the request's own rows on the same target.
         let is_seen =

@@ -10,8 +10,9 @@ use crate::stages::Locator;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::target::TargetView;
 use formwork_core_model::{
-    Action, Failure, InputLeaf, Json, NativeId, Plan, ProjectId, Row, RowId, SecretSlots, StackId, Step,
-    StepId, Stored, StoredLeaf, TargetAddress, TargetName, TypeName, is_target_stack, target_stack,
+    Action, Catalog as _, Failure, InputLeaf, Json, NativeId, Plan, ProjectId, Row, RowId, SecretSlots,
+    StackId, Step, StepId, Stored, StoredLeaf, TargetAddress, TargetName, TypeName, is_target_stack,
+    target_stack,
 };
 use formwork_engine::{Endpoint, Engine, ScopeRecord};
 use formwork_plugin::Scope;
@@ -82,17 +83,19 @@ impl<'a> Scopes<'a> {
         Self { new_targets: stand_ins.collect(), ..self }
     }
 
-    /// The rows, of any stack or project, that have the object with this type and id at a location.
+    /// The rows, of any stack or project, that have the object with this type and id at a location. `seen` is the
+    /// provider's response for it, if it has been read.
     pub fn owners<'s>(
         &'s mut self,
         location: Location<'s>,
         type_name: &'s TypeName,
         native_id: &'s NativeId,
+        seen: Option<&'s Stored>,
     ) -> BoxFuture<'s, Result<Vec<Row>, ControlError>> {
         Box::pin(async move {
             let mut owners = Vec::new();
             for row in self.locator.owners(type_name, native_id).await? {
-                if !self.is_elsewhere(location, &row, native_id).await? {
+                if !self.is_elsewhere((location, seen), &row, native_id).await? {
                     owners.push(row);
                 }
             }
@@ -264,30 +267,58 @@ impl<'a> Scopes<'a> {
         Ok(())
     }
 
-    /// Whether each of a row's objects with this id is in a different scope from `location`.
+    /// Whether each of a row's objects with this id is in another place than `wanted`: in another scope or, for a provider
+    /// without scopes, at another address.
     async fn is_elsewhere(
         &mut self,
-        location: Location<'_>,
+        wanted: (Location<'_>, Option<&Stored>),
         row: &Row,
         native_id: &NativeId,
     ) -> Result<bool, ControlError> {
         let Some(project) = self.project_of(&row.stack).await? else { return Ok(false) };
         let objects = row.current.iter().chain(&row.deposed).filter(|object| object.native_id == *native_id);
         let intent = row.intent.iter().filter(|intent| intent.native_id.as_ref() == Some(native_id));
-        let targets: Vec<_> = objects
-            .map(|object| &object.target.name)
-            .chain(intent.map(|intent| &intent.target.name))
+        let owned: Vec<_> = objects
+            .map(|object| (&object.target.name, Some(&object.echo)))
+            .chain(intent.map(|intent| (&intent.target.name, None)))
             .collect();
-        for target in targets {
+        for (target, echo) in owned {
             let theirs = Location { project: &project, stack: &row.stack, target };
             // A new target says nothing about where an existing object is, even if it has the name of that one's
             // target.
-            let is_lost = self.target(theirs).await?.is_some_and(|target| is_stand_in(&target));
-            if is_lost || !self.differ(location, theirs).await? {
+            let Some(target) = self.target(theirs).await?.filter(|target| !is_stand_in(target)) else {
+                return Ok(false);
+            };
+            let plans = self.locator.catalog.abilities_of(&row.type_name).plans;
+            if plans {
+                self.prefer_record(&target).await?;
+            }
+            if !self.are_apart([wanted, (theirs, echo)], plans).await? {
                 return Ok(false);
             }
         }
         Ok(true)
+    }
+
+    /// Whether two objects with one id are known to be in different places. `plans` says whether their provider plans.
+    pub(crate) async fn are_apart(
+        &mut self,
+        objects: [(Location<'_>, Option<&Stored>); 2],
+        plans: bool,
+    ) -> Result<bool, ControlError> {
+        Ok(self.differ(objects[0].0, objects[1].0).await?
+            || plans && self.are_addressed_apart(objects, true).await?)
+    }
+
+    /// Uses only the recorded scope of a provider's target, if it has one. The target may lead wherever this process's variables
+    /// do, which says nothing about its existing objects.
+    async fn prefer_record(&mut self, target: &Row) -> Result<(), ControlError> {
+        if !self.by_target.contains_key(&target.id)
+            && let Some(scope) = recorded(&*self.locator.reader, &target.id).await?
+        {
+            self.by_target.insert(target.id.clone(), [scope].into());
+        }
+        Ok(())
     }
 
     /// The project of a stack, cached.
@@ -337,7 +368,7 @@ impl Locator {
         scopes.record().await
     }
 
-    /// For each step that adopts an object: the rows that have or adopt its type and id in another scope.
+    /// For each step that adopts an object: the rows that have or adopt its type and id in another place.
     pub(crate) async fn owners_elsewhere(
         &self,
         clearance: &Clearance,
@@ -362,15 +393,17 @@ impl Locator {
         for ((type_name, native_id), steps) in &adoptions {
             let owners = self.owners(type_name, native_id).await?;
             for step in steps {
+                let wanted = (location(plan, step), step.before.as_ref());
                 let rows = elsewhere.entry(step.id).or_default();
                 for owner in &owners {
-                    if scopes.is_elsewhere(location(plan, step), owner, native_id).await? {
+                    if scopes.is_elsewhere(wanted, owner, native_id).await? {
                         rows.push(owner.id.clone());
                     }
                 }
-                // The plan itself may adopt the same id in another scope.
+                // The plan itself may adopt the same id in another place.
                 for other in steps {
-                    if scopes.differ(location(plan, step), location(plan, other)).await? {
+                    let objects = [wanted, (location(plan, other), other.before.as_ref())];
+                    if scopes.are_apart(objects, plan.abilities(type_name).plans).await? {
                         rows.extend(other.row.id(minted).cloned());
                     }
                 }

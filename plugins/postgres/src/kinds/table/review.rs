@@ -139,11 +139,23 @@ async fn review_table(
                 .warn(format!("converts the column `{column}` from `{from}` to `{to}`, which may lose data")),
         };
     }
+    for name in misplaced_columns(&declared, &current) {
+        review = review.warn(format!("adds the column `{name}` last, since PostgreSQL cannot insert one"));
+    }
     // Last, because a scan that times out aborts the transaction. The apply finds what this does not.
     if let Ok(Some(message)) = null_violation(session, &declared, &current).await {
         review = review.reject(columns(), message);
     }
     Ok(review)
+}
+
+/// The new columns that are declared before an existing one.
+fn misplaced_columns<'a>(declared: &'a Properties, current: &Json) -> Vec<&'a str> {
+    let exists = |name: &str| elements(current, "columns").any(|now| now["name"] == name);
+    let mut names: Vec<&str> = declared.columns.iter().map(|column| column.name.as_str()).collect();
+    names.truncate(names.iter().rposition(|name| exists(name)).unwrap_or(0));
+    names.retain(|name| !exists(name));
+    names
 }
 
 /// Gives `current` the declared type or generation expression of each column whose declaration has not changed. It is

@@ -217,7 +217,9 @@ impl Extractor {
         for (object, found) in request.objects.iter().zip(imported) {
             let Some(found) = found else { continue };
             let location = Location { project, stack: &stack, target: &object.target };
-            let owners = scopes.owners(location, &object.type_name, &found.answer.native_id).await?;
+            let owners = scopes
+                .owners(location, &object.type_name, &found.answer.native_id, Some(&found.stored))
+                .await?;
             if owners.iter().any(|row: &Row| row.stack != stack || row.label != object.label) {
                 problems.push(format!("`{}`: another resource manages it already", object.label));
             }

@@ -58,3 +58,15 @@ async fn a_user_that_gets_another_generator_is_listed_once() {
     changes.retain(|change| change.logical_id == "one" && !change.details.shown_action.is_unchanged());
     assert_eq!(changes.len(), 1);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_new_label_with_new_settings_reaches_the_users_of_other_stacks() {
+    let world = applied(&json!({})).await;
+    world.apply(pairs(&[("role", "password")])).await.unwrap();
+    let before = password(&world);
+    let mut edited = pairs(&[("role", "renamed")]);
+    edited["Resources"].as_array_mut().unwrap().last_mut().unwrap()["Properties"]["length"] = json!(21);
+    world.apply(edited).await.unwrap();
+    assert_ne!(password(&world), before);
+    assert_eq!(value(&world, "far"), password(&world));
+}

@@ -17,6 +17,7 @@ use formwork_deploy::target_replacement::{cannot_move, last_key, leaving};
 use formwork_forma_model::Forma;
 use formwork_planner::KnownStacks;
 use formwork_store_core::{Record as _, UnreadableRecord};
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The rows that a plan changes although the forma does not declare them.
@@ -63,7 +64,8 @@ impl FormaPlanner {
                 reached.push(Dependent { row, is_deleted: false });
             }
         }
-        self.add_dependents(p, input, &reached, on_failure).await?;
+        let known = relabelled(plan, &input.rows, &reached);
+        self.add_dependents(p, input, &reached, known, on_failure).await?;
         Ok(!reached.is_empty())
     }
 
@@ -77,22 +79,22 @@ impl FormaPlanner {
     ) -> Result<(), ControlError> {
         let dependents: Vec<Dependent> =
             rows.into_iter().map(|row| Dependent { row, is_deleted: false }).collect();
-        self.add_dependents(p, input, &dependents, on_failure).await
+        self.add_dependents(p, input, &dependents, Rows::new(), on_failure).await
     }
 
     /// Adds each dependent to `input`: as a row to delete, or with a declaration rebuilt from its row. Fails for one
     /// that belongs to a formation (a deployed template), or that has no object to rebuild it from.
-    async fn add_dependents(
+    async fn add_dependents<'r>(
         &self,
         p: &Clearance,
         input: &mut FormaPlanInput,
-        reached: &[Dependent],
+        reached: &'r [Dependent],
+        mut known: Rows<'r>,
         on_failure: OnFailure,
     ) -> Result<(), ControlError> {
         let FormaPlanInput { desired, cascade, rows, sources, .. } = input;
         sources.add(reached.iter().map(|dependent| &dependent.row));
         let mut found = Diagnostics::default();
-        let mut known = Rows::new();
         for Dependent { row, is_deleted } in reached {
             let Some(key) = self.stacks.key_of_stack(desired, &row.stack).await? else {
                 found.push(if p.sees_row(row).await? {
@@ -321,4 +323,19 @@ fn unknown_outcome_error(row: &Row) -> Diagnostic {
     );
     Diagnostic::error(DiagnosticCode::OutcomeUnknown, Path::root(), message)
         .hint("apply the forma that declares it first")
+}
+
+/// The rows that dependents refer to and that a plan gives new labels, with those labels.
+fn relabelled<'r>(plan: &Plan, rows: &[Row], dependents: &'r [Dependent]) -> Rows<'r> {
+    let referred: BTreeSet<&RowId> =
+        dependents.iter().flat_map(|dependent| &dependent.row.references).collect();
+    let mut known = Rows::new();
+    for step in plan.steps.iter().filter(|step| matches!(step.action, Action::Update | Action::Replace)) {
+        if let Some(&id) = step.row.existing().and_then(|id| referred.get(id))
+            && let Some(row) = rows.iter().find(|row| row.id == *id && row.label != step.label)
+        {
+            known.insert(id, Cow::Owned(Row { label: step.label.clone(), ..row.clone() }));
+        }
+    }
+    known
 }

@@ -11,7 +11,7 @@ use formwork_core_model::{
     Planned, Row, RowId, Sealed, StackId, Step, StepId, Stored, TypeRules, digest_of, same, secret_paths_of,
     with_value,
 };
-use formwork_deploy::restore::{RestoreOutcome, RestoredResource};
+use formwork_deploy::restore::{RestoreOutcome, RestoredResource, UNDECLARABLE};
 use formwork_planner::{IgnoredChanges, changed_secrets, drift, observed_as_declared};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -145,6 +145,9 @@ impl Expectation {
                 resource.demote(RestoreOutcome::NotChecked, &clause);
             }
         }
+        for part in after.live.map(|live| lost_parts(before, live)).unwrap_or_default() {
+            resource.demote(RestoreOutcome::NotRestored, &format!("it has lost {part}"));
+        }
         resource.not_checked = unread.iter().map(ToString::to_string).collect();
     }
 
@@ -248,6 +251,14 @@ impl Findings {
         changed.retain(|path| same(&value(written, path), &value(live, path)));
         self.differing.extend(changed);
     }
+}
+
+/// The parts that an object no longer has, of those that no declaration can bring back.
+fn lost_parts(before: &Stored, live: &Stored) -> Vec<String> {
+    let [mut earlier, present] = [before, live]
+        .map(|read| Vec::<String>::deserialize(&read.masked()[UNDECLARABLE]).unwrap_or_default());
+    earlier.retain(|part| !present.contains(part));
+    earlier
 }
 
 /// The columns that the apply has dropped, and that are there again. Reads have the declared order, and so show no position.

@@ -55,7 +55,11 @@ impl ObjectMove<'_> {
         // One object must not be managed by two resources.
         let mut scopes = Scopes::new(&self.state.pipeline.locator, ScopeSource::Records);
         let location = Location { project, stack: &stack, target: &target };
-        if let Some(owner) = scopes.owners(location, &type_name, &converted.object.native_id).await?.first() {
+        if let Some(owner) = scopes
+            .owners(location, &type_name, &converted.object.native_id, Some(&converted.object.echo))
+            .await?
+            .first()
+        {
             let is_visible = self.context.clearance.sees_row(owner).await?;
             let name = if is_visible { format!("`{}`", owner.label) } else { HIDDEN_RESOURCE.to_owned() };
             let full =
