@@ -32,14 +32,15 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let reproductions = Mutex::new(Vec::new());
     // The workers call this after each sequence. A failure stops the run, unless `--keep-going` is set.
     let each = |report: Report| {
-        let Report { seed, compared, refusals, .. } = report;
+        let Report { seed, compared, values, arguments, refusals, .. } = report;
         let passed = report.faults.is_empty();
         if options.show || !passed {
             println!("{report}\n");
         }
         let verdict = if passed { "passed" } else { "FAILED" };
         println!(
-            "{seed}: {verdict} with {compared} compared applies and {refusals} refusals, at {:.0?}",
+            "{seed}: {verdict} with {compared} compared applies, {values} planned values ({arguments} of data sources) \
+             and {refusals} refusals, at {:.0?}",
             started.elapsed()
         );
         if !passed {

@@ -60,6 +60,7 @@ pub struct PlannedHook {
 /// Further members of a change.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "independent members on the wire")]
 pub struct ChangeDetails {
     /// The target of the object; of the old one, if it is replaced.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -71,6 +72,7 @@ pub struct ChangeDetails {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_other_targets: bool,
     /// The top-level properties that differ. A create has this only if `diff.desired` holds a secret or an unknown value.
+    /// A `read` has all its arguments, each with its value at the last read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub properties: Option<Vec<PropertyChange>>,
     /// Changes to what only the state records of the resource: `deletion policy`, `metadata`, `declaration`,
@@ -99,6 +101,12 @@ pub struct ChangeDetails {
     /// In the plan of a forma: whether an entry of the answer's `drift` is about this change.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub overwrites_drift: bool,
+    /// Whether the change is made only if a value that is known after the apply turns out to differ.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub conditional: bool,
+    /// The resources whose ids the property `depends_on` has. That property only orders the steps.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub depends_on: Vec<String>,
 }
 
 /// The change of one object of a Terraform module.
@@ -107,7 +115,8 @@ pub struct ChangeDetails {
 pub struct InnerChange {
     /// Its address in the module, such as `aws_subnet.private[0]`.
     pub address: String,
-    /// `create`, `update`, `replace`, `delete`, `forget`, `move` or `adopt`; `invoke` for one of the module's actions.
+    /// `create`, `update`, `replace`, `delete`, `forget`, `move` or `adopt`; `invoke` for one of the module's actions, and
+    /// `read` for a data source that is read during the apply.
     pub action: String,
     /// The address that it had, if the module moves it.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -9,8 +9,8 @@ use utoipa::ToSchema;
 #[non_exhaustive]
 pub struct ChangeEffect {
     /// The action to show: `create`, `adopt`, `overwrite` (an adoption that changes the object), `update`, `replace`,
-    /// `move`, `delete`, `forget`, `replace-cleanup`, `replace-retained`, `record` (only the state is brought up to date)
-    /// or `no-op`. A newer server may have others.
+    /// `move`, `delete`, `forget`, `replace-cleanup`, `replace-retained`, `record` (only the state is brought up to date),
+    /// `read` (a data source is read during the apply) or `no-op`. A newer server may have others.
     #[schema(value_type = String)]
     pub shown_action: ShownAction,
     /// Whether data can be lost: the object, or one of its `inner_changes`, is deleted, replaced, overwritten by an
@@ -59,10 +59,12 @@ pub enum ShownAction {
     NoOp,
     /// An action of a newer server.
     Other(String),
+    /// A data source is read during the apply.
+    Read,
 }
 
 impl ShownAction {
-    const KNOWN: [Self; 12] = [
+    const KNOWN: [Self; 13] = [
         Self::Create,
         Self::Adopt,
         Self::Overwrite,
@@ -74,6 +76,7 @@ impl ShownAction {
         Self::ReplaceCleanup,
         Self::ReplaceRetained,
         Self::Record,
+        Self::Read,
         Self::NoOp,
     ];
 
@@ -91,6 +94,7 @@ impl ShownAction {
             Self::ReplaceCleanup => "replace-cleanup",
             Self::ReplaceRetained => "replace-retained",
             Self::Record => "record",
+            Self::Read => "read",
             Self::NoOp => "no-op",
             Self::Other(name) => name,
         }
@@ -98,7 +102,7 @@ impl ShownAction {
 
     /// Whether the object and the resource's settings stay as they are.
     pub fn is_unchanged(&self) -> bool {
-        matches!(self, Self::Record | Self::NoOp)
+        matches!(self, Self::Record | Self::Read | Self::NoOp)
     }
 }
 

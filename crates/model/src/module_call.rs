@@ -63,6 +63,8 @@ pub enum InnerAction {
     Invoke,
     /// It exists already, and is imported into the module's state. It may be changed in place too.
     Adopt,
+    /// It is no object but a data source, which is read during the apply.
+    Read,
 }
 
 impl InnerAction {
@@ -89,10 +91,24 @@ pub fn is_action(path: &Path) -> bool {
 
 /// The resource type in an address: `aws_s3_bucket` in `module.logs.aws_s3_bucket.this[0]`.
 pub fn type_in(address: &str) -> &str {
+    own_parts(address).next().unwrap_or_default()
+}
+
+/// The type in the address of a data source: `data.aws_ami` in `module.web.data.aws_ami.newest`.
+pub fn data_type_in(address: &str) -> Option<String> {
+    let mut parts = own_parts(address);
+    if parts.next()? != "data" {
+        return None;
+    }
+    Some(format!("data.{}", parts.next()?))
+}
+
+/// The parts of an address that follow its modules.
+fn own_parts(address: &str) -> impl Iterator<Item = &str> {
     // Split at the dots outside quoted keys, and then skip each `module.NAME` pair.
     let mut is_quoted = false;
     let mut is_escaped = false;
-    let mut parts = address.split(|character: char| {
+    let mut parts = address.split(move |character: char| {
         is_quoted ^= character == '"' && !is_escaped;
         is_escaped = character == '\\' && !is_escaped;
         character == '.' && !is_quoted
@@ -101,7 +117,7 @@ pub fn type_in(address: &str) -> &str {
     while part == Some("module") {
         part = parts.nth(1);
     }
-    part.unwrap_or_default()
+    part.into_iter().chain(parts)
 }
 
 /// Whether the object at an address exists only in the state, so that it can be neither orphaned nor shared.

@@ -26,7 +26,7 @@ pub(crate) fn print_all(found: &CommandStatuses, layout: Layout) -> io::Result<(
     let mut text = if layout == Layout::Detailed && !found.commands.is_empty() {
         found.commands.iter().map(|command| format_command(command, layout)).collect::<Vec<_>>().join("\n")
     } else {
-        table::of(columns, found.commands.iter().cloned().map(row), "no commands")
+        table::uncut(columns, found.commands.iter().cloned().map(row), &[], "no commands")
     };
     if found.more {
         text.push_str("there are more: raise `--max-results` (up to 200), or filter with `--query`\n");

@@ -31,7 +31,7 @@ pub(crate) fn list(found: &CommandStatuses, about: &[Provenance]) -> String {
             ),
         ]
     };
-    let mut shown = table::of(columns, found.commands.iter().zip(about).map(row), "no commands");
+    let mut shown = table::uncut(columns, found.commands.iter().zip(about).map(row), &[], "no commands");
     if found.more
         && let Some(last) = found.commands.last()
     {

@@ -19,7 +19,7 @@ pub(crate) fn print_resources(found: Vec<FormaResource>) -> io::Result<()> {
         ]
     };
     let columns = ["Stack", "Type", "Label", "Target", "NativeID"];
-    json::print_text(&table::of(columns, found.into_iter().map(row), "no resources"))
+    json::print_text(&table::uncut(columns, found.into_iter().map(row), &[], "no resources"))
 }
 
 /// Prints a table of stacks.
@@ -116,7 +116,7 @@ pub(crate) fn print_found(answer: DiscoverAnswer) -> io::Result<()> {
     } else {
         "no unmanaged resources were found, but not every type could be listed"
     };
-    json::print_text(&table::of(columns, rows, nothing))
+    json::print_text(&table::uncut(columns, rows, &[], nothing))
 }
 
 /// Reports the drift that an apply would overwrite.

@@ -25,6 +25,7 @@ pub(crate) mod object_id;
 pub(crate) mod outputs;
 pub(crate) mod partial_text;
 pub(crate) mod plan;
+mod plan_order;
 pub(crate) mod plan_report;
 mod plan_summary;
 pub(crate) mod progress;
@@ -59,4 +60,9 @@ pub(crate) fn write(text: fmt::Arguments<'_>) {
     let mut stderr = activity::clear_stderr();
     // If this write fails, there is nowhere to report it.
     let _ = stderr.write_all(text.as_bytes()).and_then(|()| stderr.flush());
+}
+
+/// Whether a type's name is that of a data source. Lists, steps and events have no other sign of one.
+pub(crate) fn is_data_source(type_name: &str) -> bool {
+    type_name.contains("::DataSource::")
 }

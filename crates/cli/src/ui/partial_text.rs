@@ -24,7 +24,8 @@ pub(super) fn merged(property: &PropertyChange) -> PropertyChange {
         match parts.as_array().map(Vec::as_slice) {
             // An unchanged secret must stay equal to its old value.
             _ if property.before.as_ref().is_some_and(|before| has(before, placeholder)) => {}
-            // A string with a single part stays a placeholder, which gains its reference or the fact that it is secret.
+            // A single part is the whole text. Otherwise the placeholder gains its reference or the fact that it is secret.
+            Some([only]) if only["text"].is_string() => *placeholder = only["text"].clone(),
             Some([only]) if only["unknown"].is_string() => {
                 *placeholder = json!({ PropertyChange::UNKNOWN: [only["unknown"]] });
             }

@@ -5,7 +5,7 @@
 use super::condensed::{self, FieldDifference, SharedDifferences};
 use super::excerpt::{self, Extent};
 use super::plan_summary::{self, Coverage, Summary, TargetChange};
-use super::value_diff::{self, Entry, Line};
+use super::value_diff::{self, Entry};
 use super::{literal, object_id, partial_text};
 use crate::error::SourceText;
 use crate::ui::style::Styles;
@@ -41,7 +41,7 @@ const ANNOTATIONS: [(&str, &str); 3] =
 pub(super) const INVOKE: &str = "invoke";
 
 /// Each action with its symbol and its words in the summary.
-pub(super) static ACTIONS: [(ShownAction, &str, &str); 10] = [
+pub(super) static ACTIONS: [(ShownAction, &str, &str); 11] = [
     (ShownAction::Create, "+", "to create"),
     (ShownAction::Adopt, "«", "to adopt"),
     (ShownAction::Update, "~", "to update"),
@@ -51,6 +51,7 @@ pub(super) static ACTIONS: [(ShownAction, &str, &str); 10] = [
     (ShownAction::Forget, "-", "to forget"),
     (ShownAction::ReplaceCleanup, "-", "to clean up"),
     (ShownAction::ReplaceRetained, "-", "to let go"),
+    (ShownAction::Read, "<=", "to read"),
     (ShownAction::NoOp, " ", "unchanged"),
 ];
 
@@ -208,6 +209,16 @@ impl Change<'_> {
         differing.map(|(name, value)| PropertyChange::plain(name, current.get(name), Some(value))).collect()
     }
 
+    /// Removes the property that only orders the steps, and returns a sentence in its place.
+    fn take_dependencies(&self, properties: &mut Vec<PropertyChange>) -> Option<String> {
+        let names = &self.0.details.depends_on;
+        if names.is_empty() {
+            return None;
+        }
+        properties.remove(properties.iter().position(|property| property.name == "depends_on")?);
+        Some(format!("depends on `{}`", names.join("`, `")))
+    }
+
     /// The values that the provider will set, as unknown ones.
     fn outputs(&self) -> impl Iterator<Item = PropertyChange> {
         self.0.details.outputs.iter().map(|name| {
@@ -248,7 +259,8 @@ fn render_in_parts(
     style: Styles,
     drain: impl Fn(&mut String),
 ) -> (String, bool) {
-    let all: Vec<Change<'_>> = planned.changes.iter().map(Change).collect();
+    let all: Vec<Change<'_>> =
+        super::plan_order::by_module(&planned.changes).into_iter().map(Change).collect();
     let summary = Summary::of(planned);
     let shown: Vec<&Change<'_>> = all.iter().filter(|change| change.action() != ShownAction::NoOp).collect();
     let creates = shown.iter().filter(|change| change.action() == ShownAction::Create).count();
@@ -396,7 +408,7 @@ impl PlanText<'_> {
         let action = change.action();
         let details = &change.0.details;
         let mut text = String::new();
-        let is_implied = matches!(action, ShownAction::Create | ShownAction::Update)
+        let is_implied = matches!(action, ShownAction::Create | ShownAction::Update | ShownAction::Read)
             && !self.names_targets
             && !details.has_other_targets;
         if !is_implied && let Some(target) = &details.target {
@@ -429,8 +441,8 @@ impl PlanText<'_> {
             self.write_note(cause, self.style.quiet);
         }
         self.is_cut |= brief.summary.is_some() || lines.iter().any(excerpt::is_cut);
-        for Line { tone, text, .. } in lines {
-            let _ = writeln!(self.text, "{}", text.style(tone.style(self.style)));
+        for line in lines {
+            let _ = writeln!(self.text, "{}", line.styled(self.style));
         }
         if let Some(summary) = &brief.summary {
             self.write_note(summary, Style::new());
@@ -469,6 +481,7 @@ impl PlanText<'_> {
             properties.extend(change.outputs());
         }
         let mut causes = change.causes(&properties);
+        let dependencies = change.take_dependencies(&mut properties);
         if let Some(TargetChange { old, new }) = target_change {
             let label = &change.0.logical_id;
             // The planner sees the resource at its old target as no longer declared, which would mislead. That cause is
@@ -484,7 +497,7 @@ impl PlanText<'_> {
                 self.style.warning,
             );
         }
-        for cause in causes {
+        for cause in causes.into_iter().chain(dependencies.as_deref()) {
             self.write_note(cause, self.style.quiet);
         }
         let summary = match self.extent {
@@ -494,7 +507,12 @@ impl PlanText<'_> {
         let named = properties.iter().map(|property| (literal::name(&property.name), property));
         let settings = change.settings();
         let settings = settings.iter().map(|setting| (format!("({})", clean(&setting.name)), setting));
-        self.write_properties(&named.chain(settings).collect::<Vec<_>>(), action == ShownAction::Create);
+        let named: Vec<_> = named.chain(settings).collect();
+        if action == ShownAction::Read {
+            self.write_arguments(named);
+        } else {
+            self.write_properties(&named, action == ShownAction::Create);
+        }
         if let Some(summary) = summary {
             self.write_note(&summary, Style::new());
             self.is_cut = true;
@@ -506,6 +524,19 @@ impl PlanText<'_> {
             self.write_note(&format!("warning: {warning}"), self.style.warning);
         }
         self.is_spaced = self.text.len() > length;
+    }
+
+    /// Writes all arguments of a data source, and then their differences from those of its last read.
+    fn write_arguments(&mut self, mut arguments: Vec<(String, &PropertyChange)>) {
+        let declared: Vec<_> =
+            arguments.iter().filter(|(_, argument)| argument.after.is_some()).cloned().collect();
+        self.write_properties(&declared, true);
+        let was_read = arguments.iter().any(|(_, argument)| argument.before.is_some());
+        arguments.retain(|(_, argument)| argument.before != argument.after);
+        if was_read && !arguments.is_empty() {
+            self.write_note("changed since the last read:", self.style.strong);
+            self.write_properties(&arguments, false);
+        }
     }
 
     /// Writes the change of an object inside a Terraform module, like any other change but further indented.
@@ -528,7 +559,10 @@ impl PlanText<'_> {
         let is_new = action == ShownAction::Create;
         if !is_new || self.lists_creates {
             let named = change.properties.iter().map(|property| (literal::name(&property.name), property));
-            self.write_properties(&named.collect::<Vec<_>>(), is_new || change.action == INVOKE);
+            self.write_properties(
+                &named.collect::<Vec<_>>(),
+                is_new || action == ShownAction::Read || change.action == INVOKE,
+            );
         }
         let inner = std::mem::replace(&mut self.text, outer);
         for line in inner.lines() {
@@ -569,15 +603,17 @@ impl PlanText<'_> {
             ACTIONS.iter().find(|(known, ..)| known == action).map_or(other, |(_, symbol, _)| *symbol);
         let tone = match symbol {
             "+" => self.style.done,
+            "<=" => self.style.active,
             "-" | "±" => self.style.error,
             _ => self.style.warning,
         };
         if self.is_spaced {
             self.text.push('\n');
         }
+        let indent = 3 - symbol.chars().count();
         let title = clean(title);
         let place = self.place(4 + columns(&title), place);
-        let _ = writeln!(self.text, "  {} {title}{place}", symbol.style(tone));
+        let _ = writeln!(self.text, "{:indent$}{} {title}{place}", "", symbol.style(tone));
     }
 
     /// Writes an indented line below a title.
@@ -599,8 +635,12 @@ impl PlanText<'_> {
         for (name, property) in properties {
             let before = property.before.as_ref();
             let after = property.after.as_ref();
+            // An attachment is replaced with its object, although the name that it has stays the same.
+            let only_follows = before == after && !property.forces_replacement.is_empty();
             let lines = match after {
-                Some(value) if is_new => value_diff::added(name, value, INDENT, width, self.extent),
+                Some(value) if is_new || only_follows => {
+                    value_diff::added(name, value, INDENT, width, self.extent)
+                }
                 _ => value_diff::changed(
                     Entry { name, before, after, unordered: property.unordered },
                     INDENT,
@@ -609,12 +649,12 @@ impl PlanText<'_> {
                 ),
             };
             self.is_cut |= lines.iter().any(excerpt::is_cut);
-            for (at, Line { tone, mut text, .. }) in lines.into_iter().enumerate() {
+            for (at, mut line) in lines.into_iter().enumerate() {
                 if at == 0 {
-                    text += &forces_replacement(property);
-                    text += &self.place(columns(&text), property.place.as_ref());
+                    line.text += &forces_replacement(property);
+                    line.text += &self.place(columns(&line.text), property.place.as_ref());
                 }
-                let _ = writeln!(self.text, "{}", text.style(tone.style(self.style)));
+                let _ = writeln!(self.text, "{}", line.styled(self.style));
             }
         }
         if shares_line {
@@ -678,6 +718,40 @@ mod tests {
         let plan = |changes: Value| text(&json!({ "changes": changes }), Options::default());
         insta::assert_snapshot!(plan(json!([target, change("site", "one")])));
         insta::assert_snapshot!(plan(json!([target, change("site", "one"), change("b", "two")])));
+    }
+
+    #[test]
+    fn a_read_has_all_its_arguments_and_then_their_changes() {
+        let get = json!({ "actions": ["s3:GetObject"], "resources": ["*"] });
+        let publish = json!({ "actions": ["sns:Publish"], "resources": [{ "$unknown": ["s/orders.arn"] }] });
+        let read = json!({
+            "stack": "s", "logical_id": "access", "resource_type": "A::DataSource::Policy", "place": at(8),
+            "action": "no-op", "shown_action": "read", "destroys": false, "depends_on": ["s/key"],
+            "properties": [
+                { "name": "version", "before": "1", "after": "1" },
+                { "name": "statement", "before": [get], "after": [get, publish], "place": at(10) },
+                { "name": "depends_on", "after": [{ "$unknown": ["s/key"] }] },
+                { "name": "id", "before": "old" },
+            ],
+        });
+        let unchanged =
+            json!({ "logical_id": "me", "resource_type": "A::DataSource::Caller", "action": "no-op" });
+        let topic = json!({ "stack": "s", "logical_id": "orders", "resource_type": "A::B::Topic", "action": "create" });
+        insta::assert_snapshot!(text(&json!({ "changes": [unchanged, topic, read] }), Options::default()));
+    }
+
+    #[test]
+    fn the_old_and_the_new_value_of_an_update_have_colours() {
+        let size = json!({ "name": "size", "before": 1, "after": 2 });
+        let update =
+            json!({ "logical_id": "a", "resource_type": "T", "action": "update", "properties": [size] });
+        let planned = view::decode(&json!({ "changes": [update] })).expect("a plan");
+        let style = Styles::new();
+        let (text, _) = render(&planned, Options::default(), style);
+        assert!(
+            text.contains(&format!("size  {} → {}\n", "1".style(style.error), "2".style(style.done))),
+            "{text:?}"
+        );
     }
 
     #[test]

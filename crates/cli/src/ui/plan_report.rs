@@ -51,7 +51,8 @@ fn markdown(planned: &FormaResult, summary: &Summary<'_>, text: &str) -> String 
         comment += &code_block("diff", &risks.iter().map(String::as_str).collect::<Vec<_>>(), SUMMARY_BYTES);
     }
     // With its symbol in the first column, a create is green and a delete is red.
-    let lines: Vec<&str> = text.lines().map(|line| line.strip_prefix("  ").unwrap_or(line)).collect();
+    let lines: Vec<&str> =
+        text.lines().map(|line| line.strip_prefix("  ").unwrap_or(line.trim_start())).collect();
     let room = PLAN_BYTES.saturating_sub(comment.len());
     comment += &code_block("diff", &lines, room);
     // A long text is cut before this line.

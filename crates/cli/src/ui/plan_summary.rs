@@ -149,7 +149,7 @@ impl<'a> Summary<'a> {
         !self.changes_anything() && !self.records() && self.planned.refusals.is_empty()
     }
 
-    /// The plan's first line, and for a plan that only records, a second.
+    /// The plan's first line, and a second if that needs explaining.
     pub(super) fn heading(&self, coverage: Coverage, style: Styles) -> String {
         let title = match coverage {
             _ if !self.is_empty() => self.title("Plan"),
@@ -157,10 +157,21 @@ impl<'a> Summary<'a> {
             Coverage::Resources => "No changes to resources".to_owned(),
         };
         let mut text = self.line(&title, style);
+        text.extend(self.note_on_targets());
         if !self.changes_anything() && self.records() {
             text.push_str("\nNo object changes, but the apply updates the state.\n");
         }
         text
+    }
+
+    /// The line that says why the counts are higher than those of `state list` and `history`, which have no targets.
+    fn note_on_targets(&self) -> Option<String> {
+        let changed = self.planned.changes.iter().filter(|change| !change.effect.shown_action.is_unchanged());
+        match changed.filter(|change| change.stack.as_deref() == Some(TARGET_STACK)).count() {
+            0 => None,
+            1 => Some("The counts include 1 target.\n".to_owned()),
+            count => Some(format!("The counts include {count} targets.\n")),
+        }
     }
 
     /// The plan's last lines, after an empty one; nothing if it changes nothing.
@@ -207,9 +218,20 @@ impl<'a> Summary<'a> {
         for (action, _, words) in &ACTIONS {
             let settings = self.settings.len();
             if *action == ShownAction::NoOp && settings > 0 {
-                parts.push(format!("{settings} setting{} to change", if settings == 1 { "" } else { "s" }));
+                let noun = if self.settings.iter().all(|setting| setting.kind == "output") {
+                    "output"
+                } else {
+                    "setting"
+                };
+                parts.push(format!("{settings} {noun}{} to change", if settings == 1 { "" } else { "s" }));
             }
-            let count = changes.iter().filter(|change| listed_action(change) == *action).count();
+            let listed = changes.iter().filter(|change| listed_action(change) == *action);
+            // A data source is no resource, so a new stack has nothing that is unchanged.
+            let count = listed
+                .filter(|change| {
+                    *action != ShownAction::NoOp || !super::is_data_source(&change.resource_type)
+                })
+                .count();
             parts.extend(counted(count, action, words));
             inner.extend(counted(count_inner(action.as_str()), action, words));
         }
@@ -263,6 +285,9 @@ impl<'a> Summary<'a> {
                         )
                     }
                     None if is_old => format!("{label} (its old object)"),
+                    None if change.details.conditional => {
+                        format!("{label} (only if a value that it refers to changes)")
+                    }
                     None => label.clone(),
                 };
                 found.entry(risk).or_default().push(ObjectAtRisk { type_name, name, warnings });
@@ -290,7 +315,7 @@ fn address(change: &Change) -> Option<Address<'_>> {
 }
 
 /// The key that sorts names alphabetically, but `f9` before `f10` and `a[9]` before `a[10]`.
-fn sort_key(name: &str) -> (&str, usize, &str) {
+pub(super) fn sort_key(name: &str) -> (&str, usize, &str) {
     (name.trim_end_matches(|letter: char| letter.is_ascii_digit() || letter == ']'), name.len(), name)
 }
 
@@ -482,7 +507,7 @@ mod tests {
         let output = json!({ "kind": "output", "stack": "s", "name": "url", "after": "a" });
         assert_eq!(
             heading(&json!({ "changes": [same], "settings": [output] })),
-            "Plan for stack s   1 setting to change · 1 unchanged\n"
+            "Plan for stack s   1 output to change · 1 unchanged\n"
         );
         let mut recorded = same;
         recorded["shown_action"] = "record".into();

@@ -28,7 +28,7 @@ pub(crate) fn list(page: Page<Review>) -> String {
     };
     let more =
         if next < page.total { format!("there are more: add `--offset {next}`\n") } else { String::new() };
-    table::of(columns, page.data.into_iter().map(row), "no reviews") + &more
+    table::uncut(columns, page.data.into_iter().map(row), &[], "no reviews") + &more
 }
 
 /// The approvals of a review that needs several: `1 of 2: ada (Checked the deletes)`.

@@ -1,5 +1,5 @@
 //! Tables on stdout. On a terminal they fit its width: the last column wraps and the others are cut. In a pipe or a
-//! file nothing is cut.
+//! file nothing is cut, nor in a table of names that users type.
 
 use super::text;
 use serde_json::Value;
@@ -26,9 +26,63 @@ pub(crate) fn of<const N: usize>(
     rows: impl IntoIterator<Item = [String; N]>,
     nothing: &str,
 ) -> String {
-    let cells = |row: [String; N]| row.iter().map(|cell| formwork_diagnostics::clean(cell)).collect();
-    let rows: Vec<Vec<String>> = rows.into_iter().map(cells).collect();
+    let rows = cleaned(rows);
     if rows.is_empty() { format!("{nothing}\n") } else { of_rows(&columns, &rows, room()) }
+}
+
+/// Like [`of`], for cells that must stay whole. The columns that do not fit follow below each row, apart from the `usual`
+/// values, which are given with their columns.
+pub(crate) fn uncut<const N: usize>(
+    columns: [&str; N],
+    rows: impl IntoIterator<Item = [String; N]>,
+    usual: &[(&str, &str)],
+    nothing: &str,
+) -> String {
+    let rows = cleaned(rows);
+    match room() {
+        _ if rows.is_empty() => format!("{nothing}\n"),
+        Some(room) => folded(&columns, &rows, usual, room),
+        None => of_rows(&columns, &rows, None),
+    }
+}
+
+fn cleaned<const N: usize>(rows: impl IntoIterator<Item = [String; N]>) -> Vec<Vec<String>> {
+    rows.into_iter().map(|row| row.iter().map(|cell| formwork_diagnostics::clean(cell)).collect()).collect()
+}
+
+/// Lays out the leading columns that fit in `room`, and names the other cells on indented lines.
+fn folded(columns: &[&str], rows: &[Vec<String>], usual: &[(&str, &str)], room: usize) -> String {
+    let widths = widths(columns, rows);
+    let fits = |count: &usize| widths[..*count].iter().sum::<usize>() + GAP * (count - 1) <= room;
+    let leading = (1..=columns.len()).rfind(fits).unwrap_or(1);
+    let starts: Vec<Vec<String>> = rows.iter().map(|row| row[..leading].to_vec()).collect();
+    let table = of_rows(&columns[..leading], &starts, None);
+    let mut starts = table.lines().map(str::to_owned);
+    let mut lines = Vec::from_iter(starts.next());
+    for (start, row) in starts.zip(rows) {
+        let mut below: Vec<String> = Vec::new();
+        for (column, cell) in columns.iter().zip(row).skip(leading) {
+            if cell.is_empty() || usual.contains(&(column, cell)) {
+                continue;
+            }
+            let named = format!("{:GAP$}{}: {cell}", "", heading(column).to_lowercase());
+            match below.last_mut() {
+                Some(line) if text::columns(line) + text::columns(&named) <= room => line.push_str(&named),
+                _ => below.push(named),
+            }
+        }
+        lines.push(start);
+        lines.extend(below);
+    }
+    lines.join("\n") + "\n"
+}
+
+/// The width that each column needs for its heading and its cells.
+fn widths(columns: &[&str], rows: &[Vec<String>]) -> Vec<usize> {
+    let width = |(at, column): (usize, &&str)| {
+        rows.iter().map(|row| text::columns(&row[at])).fold(text::columns(&heading(column)), usize::max)
+    };
+    columns.iter().enumerate().map(width).collect()
 }
 
 /// The width of the terminal; `None` if stdout is not one.
@@ -39,14 +93,12 @@ fn room() -> Option<usize> {
 /// Lays rows out, in at most `room` columns if there is a limit.
 fn of_rows(columns: &[&str], rows: &[Vec<String>], room: Option<usize>) -> String {
     let headings: Vec<String> = columns.iter().copied().map(heading).collect();
-    let all = || std::iter::once(&headings).chain(rows);
-    let width = |at: usize| all().map(|row| text::columns(&row[at])).max().unwrap_or(0);
-    let mut widths: Vec<usize> = (0..columns.len()).map(width).collect();
+    let mut widths = widths(columns, rows);
     if let Some(room) = room {
         narrow(&mut widths, room);
     }
     let mut table = String::new();
-    for row in all() {
+    for row in std::iter::once(&headings).chain(rows) {
         let (Some((last, cells)), Some(last_width)) = (row.split_last(), widths.last()) else { continue };
         let mut start = String::new();
         for (cell, width) in cells.iter().zip(&widths) {
@@ -153,6 +205,26 @@ mod tests {
                 "op_0123456789abc  POSTGRES::Data…  the server",
                 "                                   closed the",
                 "                                   connection",
+            ]
+        );
+    }
+
+    #[test]
+    fn columns_that_do_not_fit_follow_below_their_rows() {
+        let rows =
+            [["scans-dev-status", "/aws/lambda/scans-dev-status", "created"], ["key", "k-1", "failed"]];
+        let rows = rows.map(|row| row.map(str::to_owned).to_vec());
+        let columns = ["label", "id", "status"];
+        let table = |room| folded(&columns, &rows, &[("status", "created")], room);
+        assert_eq!(table(80), of_rows(&columns, &rows, None));
+        assert_eq!(
+            table(40).lines().collect::<Vec<_>>(),
+            [
+                "LABEL",
+                "scans-dev-status",
+                "  id: /aws/lambda/scans-dev-status",
+                "key",
+                "  id: k-1  status: failed"
             ]
         );
     }

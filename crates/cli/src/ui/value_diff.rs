@@ -53,11 +53,22 @@ pub(crate) struct Line {
     pub(super) count: usize,
     /// Whether it only says how many elements of a list are unchanged.
     pub(super) counts_elements: bool,
+    /// The bytes of the old and of the new value, if it has both.
+    pub(super) sides: Option<[Range<usize>; 2]>,
 }
 
 impl Line {
     pub(super) fn new(tone: Tone, text: String) -> Self {
-        Self { tone, text, count: 1, counts_elements: false }
+        Self { tone, text, count: 1, counts_elements: false, sides: None }
+    }
+
+    /// The text with its colours.
+    pub(super) fn styled(&self, styles: Styles) -> String {
+        let text = self.text.as_str();
+        let Some([old, new]) = &self.sides else { return self.tone.style(styles).style(text).to_string() };
+        let removed = Tone::Removed.style(styles).style(&text[old.clone()]);
+        let added = Tone::Added.style(styles).style(&text[new.clone()]);
+        format!("{}{removed}{}{added}{}", &text[..old.start], &text[old.end..new.start], &text[new.end..])
     }
 }
 
@@ -246,14 +257,24 @@ impl DiffWriter {
             && !is_respaced
             && columns(&old) + columns(&new) + 3 <= room
         {
-            let note = lookalikes(&old, &new).unwrap_or_default();
-            return self.push(Tone::Plain, indent, &format!("{lead}{old} → {new}   {note}"));
+            return self.write_arrow(indent, &lead, &old, &new);
         }
         self.push(Tone::Plain, indent, &heading);
         let room = WIDTH.saturating_sub(indent + 4);
         let [old, new] = [before, after]
             .map(|value| value.map(|present| block("", present, room, self.extent)).unwrap_or_default());
         self.write_swap(indent + 2, old, new);
+    }
+
+    /// Writes two values that fit on one line, as `old → new`.
+    fn write_arrow(&mut self, indent: usize, lead: &str, old: &str, new: &str) {
+        let mut text = format!("{:indent$}{lead}{old} → {new}", "");
+        let start = indent + lead.len();
+        let sides = [start..start + old.len(), text.len() - new.len()..text.len()];
+        if let Some(note) = lookalikes(old, new) {
+            text = format!("{text}   {note}");
+        }
+        self.all.push(Line { sides: Some(sides), ..Line::new(Tone::Plain, text) });
     }
 
     /// Writes the difference of two objects, lists or strings, part by part.

@@ -105,7 +105,8 @@ pub(crate) fn is_create(change: &Change) -> bool {
 
 /// Whether applying a plan would do anything.
 pub(crate) fn has_work(result: &FormaResult) -> bool {
-    result.changes_required || !changes(result).is_empty()
+    result.changes_required
+        || changes(result).iter().any(|change| change.effect.shown_action != ShownAction::Read)
 }
 
 /// The number of changes, by action.

@@ -36,6 +36,7 @@ mod opinion;
 mod partial_text;
 mod planning;
 mod provider_value;
+mod reference_names;
 mod request;
 mod secrecy;
 mod stand_in_opinion;
@@ -63,6 +64,7 @@ pub use planning::{
     renames_object, request_replacement,
 };
 pub use provider_value::ProviderValue;
+pub use reference_names::ReferenceNames;
 #[doc(hidden)]
 pub use request::PlanOutput as Planning;
 pub use request::{Import, ImportKey, Imports, KnownStacks, PlanOutput, PlanRequest, Round, plan, plan_with};

@@ -34,6 +34,7 @@ export const ACTIONS = {
   invoke: { symbol: "!", verb: "invoke", tone: "orange" },
   attach: { symbol: "+", verb: "attach", tone: "orange" },
   update: { symbol: "~", verb: "update", tone: "blue" },
+  read: { symbol: "<=", verb: "read", tone: "blue" },
   move: { symbol: ">", verb: "move", tone: "violet" },
   adopt: { symbol: "«", verb: "adopt", tone: "violet" },
   create: { symbol: "+", verb: "create", tone: "green" },
@@ -67,6 +68,7 @@ function merged(property) {
     // An unchanged secret must stay equal to its old value.
     if (!isObject(placeholder) || has(property.before, placeholder)) continue;
     if (parts.length > 1) parent[last] = { $parts: parts };
+    else if (parts[0]?.text !== undefined) parent[last] = parts[0].text;
     else if (parts[0]?.unknown !== undefined) parent[last] = { $unknown: [parts[0].unknown] };
     else if (placeholder.$unknown && parts[0]?.secret !== undefined) placeholder.$will_be_secret = true;
   }
@@ -97,8 +99,20 @@ function causes(change, properties) {
 function row(property, action, shownName = name(property.name)) {
   const { before, after, unordered, place, forces_replacement: paths = [] } = property;
   const inside = paths.length === 1 && paths[0] === property.name ? "" : `: ${paths.join(", ")}`;
-  const lines = action === "create" && after !== undefined ? valueLines(after) : changedLines(before, after, unordered);
+  // An attachment is replaced with its object, although the name that it has stays the same.
+  const isWhole = ["create", "read"].includes(action) || (paths.length > 0 && same(before, after));
+  const lines = isWhole && after !== undefined ? valueLines(after) : changedLines(before, after, unordered);
   return { name: shownName, lines, forces: paths.length ? `forces replacement${inside}` : "", place };
+}
+
+/** All arguments of a data source, and then their differences from those of its last read. @param {Property[]} all */
+function argumentRows(all) {
+  const wasRead = all.some((it) => it.before !== undefined);
+  const changed = wasRead ? all.filter((it) => !same(it.before, it.after)) : [];
+  return [
+    ...all.filter((it) => it.after !== undefined).map((it) => row(it, "read")),
+    ...changed.map((it) => row(it, "update", `${name(it.name)} (since the last read)`)),
+  ];
 }
 
 /** @param {Change} change @param {string} action @returns {Details} */
@@ -121,10 +135,15 @@ function detailsOf(change, action) {
     it?.line !== change.place?.line || it?.file !== change.place?.file;
   const properties = propertiesOf(change).map((it) => ({ ...it, place: isElsewhere(it.place) ? it.place : undefined }));
   const inner = (change.inner_changes ?? []).toSorted((one, other) => byDanger(one.action, other.action));
+  const notes = causes(change, properties);
+  // This property only orders the steps.
+  const shown = properties.filter((it) => !change.depends_on || it.name !== "depends_on");
+  if (shown.length < properties.length) notes.push(`depends on \`${change.depends_on?.join("`, `")}\``);
   return {
-    notes: causes(change, properties),
+    notes,
     rows: [
-      ...[...properties, ...(change.defaults ?? [])].map((it) => row(it, action)),
+      ...(action === "read" ? argumentRows(shown) : shown.map((it) => row(it, action))),
+      ...(change.defaults ?? []).map((it) => row(it, action)),
       ...(change.settings ?? []).map((it) => row(it, action, `(${it.name})`)),
     ],
     outputs: change.outputs?.map(name),
@@ -194,7 +213,7 @@ export function readPlan(plan, policyTypes) {
   for (const change of plan.changes) {
     const action = change.shown_action;
     if (action === "no-op" || action === "record") {
-      unchanged++;
+      if (!change.resource_type.includes("::DataSource::")) unchanged++;
       continue;
     }
     const { logical_id: label, resource_type: type, place } = change;
@@ -215,7 +234,7 @@ export function readPlan(plan, policyTypes) {
       if (it.destroys) destroyed.push(it);
     }
     const stack = change.stack === "$targets" ? undefined : change.stack;
-    const isImplied = ["create", "update"].includes(action) && targets.size < 2 && !change.has_other_targets;
+    const isImplied = ["create", "update", "read"].includes(action) && targets.size < 2 && !change.has_other_targets;
     // A move names its targets in its note.
     const target = isImplied || action === "move" ? "" : [change.target, change.new_target].filter(Boolean).join(" → ");
     const groups = all.map((it) => it.action).toSorted(byDanger);

@@ -53,7 +53,7 @@
 /**
  * @typedef {{stack?: string, logical_id: string, resource_type: string, action: string, physical_resource_id?: string,
  *   shown_action: string, destroys: boolean, diff?: {desired: Json, current?: Json}, place?: Place, target?: string,
- *   new_target?: string, has_other_targets?: boolean, defaults?: Property[],
+ *   new_target?: string, has_other_targets?: boolean, defaults?: Property[], depends_on?: string[],
  *   cause?: {text: string, kind: string}[], properties?: Property[], settings?: Property[], outputs?: string[],
  *   moved_from?: Record<string, string>, warnings?: string[], inner_changes?: InnerChange[]}} Change
  */

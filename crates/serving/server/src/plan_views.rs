@@ -189,6 +189,8 @@ fn change_details(change: &control::PlanChange) -> wire::ChangeDetails {
     view.outputs = details.outputs.iter().map(ToString::to_string).collect();
     view.defaults = details.defaults.iter().map(property).collect();
     view.overwrites_drift = details.overwrites_drift;
+    view.conditional = details.is_conditional;
+    view.depends_on.clone_from(&details.depends_on);
     view.keeps_object = details.keeps_object;
     view.moved_from =
         details.moved_from.iter().map(|(what, old)| ((*what).to_owned(), old.clone())).collect();
@@ -220,6 +222,7 @@ fn effect(details: &control::ChangeDetails) -> wire::ChangeEffect {
         control::ShownAction::ReplaceCleanup => wire::ShownAction::ReplaceCleanup,
         control::ShownAction::ReplaceRetained => wire::ShownAction::ReplaceRetained,
         control::ShownAction::Record => wire::ShownAction::Record,
+        control::ShownAction::Read => wire::ShownAction::Read,
         control::ShownAction::NoOp => wire::ShownAction::NoOp,
     };
     let mut view = wire::ChangeEffect::new(shown_action, details.destroys());

@@ -3,6 +3,7 @@
 
 use super::call::{Call, INPUTS};
 use super::inner_address;
+use super::parts::{MarkedValue, Part};
 use super::root::VALUE;
 use super::stored::{Output, contains_secret, for_each_sensitive, is_blank, with_deposed};
 use crate::failure::Failure;
@@ -30,11 +31,22 @@ pub(super) struct Change {
     is_set: bool,
     /// The differences within a secret attribute. An earlier plan may have shown them, while the secret was not known.
     parts: Vec<Change>,
+    /// The parts of a list that is unknown as a whole because one of them is. They are only shown.
+    elements: Vec<Part>,
 }
 
 impl Change {
     pub(super) fn new(path: Path, before: Json, after: Json) -> Self {
-        Self { path, before, after, is_unknown: false, is_secret: false, is_set: false, parts: Vec::new() }
+        Self {
+            path,
+            before,
+            after,
+            is_unknown: false,
+            is_secret: false,
+            is_set: false,
+            parts: Vec::new(),
+            elements: Vec::new(),
+        }
     }
 
     /// Whether it only replaces null or empty values with others, at any depth.
@@ -52,6 +64,11 @@ impl Change {
             }
         }
         !self.is_unknown && !same(&self.before, &self.after) && is_alike(&self.before, &self.after)
+    }
+
+    /// The change as it is reported to the host, followed by the parts of a list that is partly known.
+    pub(super) fn shown_in_parts(&self) -> impl Iterator<Item = PropertyChange> {
+        std::iter::once(self.shown()).chain(self.elements.iter().map(Part::shown))
     }
 
     /// The change as it is reported to the host.
@@ -100,7 +117,7 @@ impl Values<'_> {
 }
 
 /// The keys of some objects.
-fn keys<const N: usize>(objects: [&Json; N]) -> BTreeSet<&str> {
+pub(super) fn keys<const N: usize>(objects: [&Json; N]) -> BTreeSet<&str> {
     objects
         .into_iter()
         .filter_map(Json::as_object)
@@ -141,6 +158,19 @@ fn differences(path: Path, values: Values<'_>, found: &mut Vec<Change>) {
         }
         (before, Json::Array(items)) if matches!(&items[..], [Json::Object(_)]) && before[1].is_null() => {
             differences(path.index(0), values.below(0), found);
+        }
+        (before, Json::Array(_)) if values.is_unknown() => {
+            let mut whole = values.change(path.clone(), false);
+            // The differences of an attribute with a secret are never shown.
+            let list = MarkedValue {
+                value: values.after,
+                unknown: values.unknown,
+                sensitive: &Json::Null,
+                secrets: &Secrets::default(),
+                keeps_blanks: !is_blank(before),
+            };
+            list.split(path, &mut whole.elements);
+            found.push(whole);
         }
         _ => found.push(values.change(path, false)),
     }
@@ -474,6 +504,14 @@ mod tests {
         assert_eq!(refusal(1, 1), None);
         assert_eq!(refusal(1, 0).as_deref(), Some("invoke `action.a_run.wipe (after_create of a_b.c)`"));
         assert!(refusal(2, 1).is_some());
+    }
+
+    #[test]
+    fn an_unknown_element_does_not_hide_the_rest_of_its_list() {
+        let after = json!({ "sources": ["0.0.0.0/0", null] });
+        let changes = planned(&["create"], &Json::Null, &after, &json!({ "sources": [false, true] }));
+        let shown: Json = changes[1].shown_in_parts().map(|change| change.after).collect();
+        assert_eq!(shown, json!([null, "0.0.0.0/0", null]));
     }
 
     #[test]

@@ -248,9 +248,11 @@ impl Runner {
         // Only a create may come without approved changes, since it can only add objects. For an update a missing list
         // approves nothing.
         let approved = approved.or_else(|| (request.operation != Operation::Create).then(Vec::new));
-        if let Some(change) =
-            approved.and_then(|approved| changes::unapproved(&planned.objects, &approved, &resolved.adopted))
-        {
+        let unapproved = approved.and_then(|approved| {
+            changes::unapproved(&planned.objects, &approved, &resolved.adopted)
+                .or_else(|| super::deferred::unapproved(&planned.deferred_reads, &approved))
+        });
+        if let Some(change) = unapproved {
             return Err(Failure::rejected(format!(
                 "the module would now {change}, which the plan did not show. None of its objects was touched. Plan again"
             )));

@@ -14,6 +14,7 @@
 mod adoption;
 mod call;
 mod changes;
+mod deferred;
 pub mod description;
 mod edits;
 pub(crate) mod exported;
@@ -26,6 +27,7 @@ pub mod manifest;
 mod on_destroy;
 mod outside;
 mod parcel;
+mod parts;
 mod plugin;
 mod program;
 pub(crate) mod providers;

@@ -7,6 +7,7 @@ use super::changes::{self, Change};
 use super::edits::EditRequest;
 use super::jobs::Request;
 use super::journal::Journal;
+use super::parts::Part;
 use super::proxy::{self, Sharing};
 use super::runner::{LONGEST_CALL, ModulePlan, Runner};
 use super::stored::CallState;
@@ -92,7 +93,11 @@ impl Runner {
             all.push(Change::new(Path::of([UNSAVED]), true.into(), Json::Null));
         }
         let mut opinion = Opinion::default();
-        opinion.changes = all.iter().map(Change::shown).collect();
+        opinion.changes = all.iter().flat_map(Change::shown_in_parts).collect();
+        // A read alone is no reason for a run: that of a `check` block is in every plan.
+        if !all.is_empty() && context.operation.is_none() {
+            opinion.changes.extend(planned.deferred_reads.iter().map(Part::shown));
+        }
         // An operation has the reads already.
         if let Some(reads) = &planned.reads
             && !all.is_empty()

@@ -321,6 +321,13 @@ impl Providers {
         (!is_built_in).then(|| self.by_address(address).ok()?.block_of(provider_type)).flatten()
     }
 
+    /// The schema of a data source, if its provider is installed.
+    pub(super) fn data_block_of(&self, address: &str, provider_type: &str) -> Option<Block> {
+        let provider = self.by_address(address).ok()?;
+        let entry = provider.installed.provider_entry(TypeKind::DataSource, provider_type)?;
+        Some(provider.installed.type_schema(entry).ok()?.block)
+    }
+
     /// The configurations in a call's target. Relative paths in them start at `directory`.
     pub(super) fn configured(
         &self,

@@ -8,6 +8,7 @@ use super::jobs::Jobs;
 use super::journal::Journal;
 use super::on_destroy::OnDestroy;
 use super::outside;
+use super::parts::Part;
 use super::program::{Invocation, Program, Report};
 use super::providers::{ConfiguredProvider, OfferedProvider, Providers, key, short};
 use super::proxy::{Lifetime, Proxies, REQUEST, Sharing};
@@ -95,6 +96,8 @@ pub(super) struct ModulePlan {
     pub(super) file: Vec<u8>,
     pub(super) state: String,
     pub(super) objects: Vec<Change>,
+    /// The data sources that are read during the apply, with their arguments.
+    pub(super) deferred_reads: Vec<Part>,
     /// The outputs that will be known, and how all change.
     pub(super) outputs: BTreeMap<String, Output>,
     pub(super) output_changes: Vec<Change>,
@@ -508,6 +511,9 @@ impl Runner {
         let output_types = typed.map(|(name, output)| (name.clone(), output["type"].clone())).collect();
         Ok(ModulePlan {
             objects,
+            deferred_reads: super::deferred::of_plan(&plan, &root.secrets, |address, kind| {
+                providers.data_block_of(address, kind)
+            }),
             output_types,
             reads: root.recorder.as_deref().map(Recorder::reads),
             is_deferred,

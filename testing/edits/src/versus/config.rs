@@ -17,6 +17,9 @@ pub(super) enum Kind {
     Object,
     /// The older type for the same S3 object.
     BucketObject,
+    /// The data sources. Each belongs to the resource that has its result as a [value](Value::Read).
+    FileData,
+    PolicyDocument,
 }
 
 impl Kind {
@@ -26,7 +29,8 @@ impl Kind {
 
     pub(super) fn type_name(self) -> &'static str {
         match self {
-            Self::File => "local_file",
+            Self::File | Self::FileData => "local_file",
+            Self::PolicyDocument => "aws_iam_policy_document",
             Self::SensitiveFile => "local_sensitive_file",
             Self::RandomId => "random_id",
             Self::Password => "random_password",
@@ -36,6 +40,10 @@ impl Kind {
             Self::Object => "aws_s3_object",
             Self::BucketObject => "aws_s3_bucket_object",
         }
+    }
+
+    pub(super) fn is_data_source(self) -> bool {
+        matches!(self, Self::FileData | Self::PolicyDocument)
     }
 
     /// The attribute with the value that its provider generates. That exists only in a state, so a file shows it.
@@ -75,6 +83,8 @@ impl Kind {
             Self::PrivateKey => "ecdsa_curve",
             Self::Parameter => "value",
             Self::Topic => "display_name",
+            Self::FileData => "filename",
+            Self::PolicyDocument => "json",
         }
     }
 }
@@ -96,6 +106,21 @@ pub(super) enum Value {
     OwnName,
     /// An attribute of the resource with this id.
     Reference(u32),
+    /// The result of a data source that depends on the resource with this id, and has the number in its arguments.
+    Read {
+        id: u32,
+        number: u32,
+    },
+}
+
+impl Value {
+    /// The id of the resource that it depends on.
+    pub(super) fn dependency(self) -> Option<u32> {
+        match self {
+            Self::Reference(id) | Self::Read { id, .. } => Some(id),
+            Self::Literal(_) | Self::Secret(_) | Self::OwnName => None,
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -133,10 +158,11 @@ pub(super) struct Block {
     pub(super) label: String,
     pub(super) attributes: Vec<(&'static str, Expression)>,
     pub(super) options: Options,
-    /// The attribute that [`Options::ignores_value`] means.
+    /// The attribute that [`Options::ignores_value`] means, or the result of a data source.
     pub(super) value_attribute: &'static str,
 }
 
+#[derive(PartialEq)]
 pub(super) enum Expression {
     /// A string, perhaps followed by the numeric variable.
     Text {
@@ -148,6 +174,13 @@ pub(super) enum Expression {
     Number(u32),
     /// A map with this one entry.
     Keepers(u32),
+    /// A policy's statement that allows the action with this number on a resource.
+    Statement(u32, Box<Self>),
+    /// A list of this one dependency.
+    Dependency {
+        kind: Kind,
+        label: String,
+    },
     Reference {
         kind: Kind,
         label: String,
@@ -178,6 +211,9 @@ impl Config {
         let mut blocks = Vec::new();
         for resource in &self.resources {
             let Resource { kind, label, options, .. } = resource;
+            if let Value::Read { id, number } = resource.value {
+                blocks.push(self.data_source(resource, id, number));
+            }
             blocks.push(Block {
                 kind: *kind,
                 label: label.clone(),
@@ -210,6 +246,7 @@ impl Config {
             Kind::Password => vec![("length", Expression::Number(20))],
             Kind::PrivateKey => vec![("algorithm", Expression::text("ECDSA"))],
             Kind::Parameter => vec![("name", name_in("/", resource)), ("type", Expression::text("String"))],
+            Kind::FileData | Kind::PolicyDocument => unreachable!("a data source is no resource"),
             Kind::Topic => vec![("name", name_in("", resource))],
             Kind::Object | Kind::BucketObject => {
                 vec![("bucket", Expression::text(BUCKET)), ("key", name_in("", resource))]
@@ -219,7 +256,7 @@ impl Config {
         attributes
     }
 
-    fn value(&self, resource: &Resource) -> Expression {
+    pub(super) fn value(&self, resource: &Resource) -> Expression {
         match (resource.kind, resource.value) {
             (Kind::RandomId | Kind::Password, Value::Literal(number)) => Expression::Keepers(number),
             (Kind::PrivateKey, Value::Literal(number)) => {
@@ -228,11 +265,43 @@ impl Config {
             (_, Value::Literal(number)) => Expression::text(format!("value-{number}")),
             (_, Value::Secret(number)) => Expression::Secret(number),
             (_, Value::OwnName) => name_in("", resource),
-            (_, Value::Reference(id)) => {
-                let Resource { kind, label, .. } = self.get(id).expect("an edit keeps what is referred to");
-                let attribute = kind.referable_attribute().expect("an edit refers only to such kinds");
-                Expression::Reference { kind: *kind, label: label.clone(), attribute }
+            (_, Value::Reference(id)) => self.reference(id),
+            (_, Value::Read { id, number }) => {
+                let Block { kind, label, value_attribute, .. } = self.data_source(resource, id, number);
+                Expression::Reference { kind, label, attribute: value_attribute }
             }
+        }
+    }
+
+    fn reference(&self, id: u32) -> Expression {
+        let Resource { kind, label, .. } = self.get(id).expect("an edit keeps what is referred to");
+        let attribute = kind.referable_attribute().expect("an edit refers only to such kinds");
+        Expression::Reference { kind: *kind, label: label.clone(), attribute }
+    }
+
+    /// The data source of a resource's value. It is read during any apply that changes the resource with this id.
+    fn data_source(&self, user: &Resource, id: u32, number: u32) -> Block {
+        let Resource { kind, label, .. } = self.get(id).expect("an edit keeps what is referred to");
+        let (kind, attributes) = if Kind::OF_AWS.contains(kind) {
+            (
+                Kind::PolicyDocument,
+                vec![("statement", Expression::Statement(number, self.reference(id).into()))],
+            )
+        } else {
+            // A managed file may hold the secret, so the arguments differ only in their spelling of an empty one.
+            let filename = Expression::text(format!("/dev/{}null", "./".repeat(number as usize % 5)));
+            let dependency = Expression::Dependency { kind: *kind, label: label.clone() };
+            (Kind::FileData, vec![("filename", filename), ("depends_on", dependency)])
+        };
+        // The id is unknown until the read, and then always the same.
+        let uses_id = kind == Kind::FileData && number.is_multiple_of(4);
+        let value_attribute = if uses_id { "id" } else { kind.value_attribute() };
+        Block {
+            kind,
+            label: format!("{}_data", user.label),
+            attributes,
+            options: Options::default(),
+            value_attribute,
         }
     }
 }

@@ -158,7 +158,7 @@ impl Editor {
                 Edit::ToggleIgnoring => applied == Some(resource),
                 Edit::Drop => {
                     resources.len() > 2
-                        && resources.iter().all(|other| other.value != Value::Reference(resource.id))
+                        && resources.iter().all(|other| other.value.dependency() != Some(resource.id))
                 }
                 _ => true,
             }
@@ -180,7 +180,7 @@ impl Editor {
     fn shift(&mut self, index: usize) {
         let mut slots = self.siblings(index);
         // A reference in another slot could lead to itself.
-        slots.retain(|slot| !matches!(self.config.resources[*slot].value, Value::Reference(_)));
+        slots.retain(|slot| self.config.resources[*slot].value.dependency().is_none());
         let number = self.number();
         self.declare(self.config.resources[index].kind, Value::Literal(number));
         let resources = &mut self.config.resources;
@@ -227,10 +227,14 @@ impl Editor {
         match self.dice.between(1, 6) {
             1 => Value::Secret(number),
             2 => Value::OwnName,
-            3 | 4 => {
+            3..=5 => {
                 let earlier = self.config.resources[..index].iter();
                 let referable = earlier.filter(|other| other.kind.referable_attribute().is_some());
-                self.dice.pick(referable).map_or(Value::Literal(number), |other| Value::Reference(other.id))
+                match self.dice.pick(referable) {
+                    None => Value::Literal(number),
+                    Some(other) if self.dice.one_in(2) => Value::Read { id: other.id, number },
+                    Some(other) => Value::Reference(other.id),
+                }
             }
             _ => Value::Literal(number),
         }

@@ -25,8 +25,12 @@ pub(super) fn render(config: &Config, root: &str, uses_aws: bool) -> String {
 fn block(block: &Block) -> String {
     let Block { kind, label, attributes, options, value_attribute } = block;
     let type_name = kind.type_name();
-    let mut lines = vec![format!(r#"resource "{type_name}" "{label}" {{"#)];
-    lines.extend(attributes.iter().map(|(name, value)| format!("  {name} = {}", expression(value))));
+    let keyword = if kind.is_data_source() { "data" } else { "resource" };
+    let mut lines = vec![format!(r#"{keyword} "{type_name}" "{label}" {{"#)];
+    for (name, value) in attributes {
+        let sign = if matches!(value, Expression::Statement(..)) { "" } else { "= " };
+        lines.push(format!("  {name} {sign}{}", expression(value)));
+    }
     lines.push("  lifecycle {".to_owned());
     if options.is_protected {
         lines.push("    prevent_destroy = true".to_owned());
@@ -44,15 +48,23 @@ fn block(block: &Block) -> String {
     lines.join("\n")
 }
 
-fn expression(expression: &Expression) -> String {
-    match expression {
+fn expression(value: &Expression) -> String {
+    match value {
         Expression::Text { text, ends_with_generation: false } => format!(r#""{text}""#),
         Expression::Text { text, ends_with_generation: true } => format!(r#""{text}${{var.generation}}""#),
         Expression::Secret(number) => format!(r#""${{var.token}}{number}""#),
         Expression::Number(number) => number.to_string(),
         Expression::Keepers(number) => format!(r#"{{ value = "{number}" }}"#),
+        Expression::Statement(number, resource) => {
+            format!(
+                "{{\n    actions = [\"sns:Action{number}\"]\n    resources = [{}]\n  }}",
+                expression(resource)
+            )
+        }
+        Expression::Dependency { kind, label } => format!("[{}.{label}]", kind.type_name()),
         Expression::Reference { kind, label, attribute } => {
-            format!("{}.{label}.{attribute}", kind.type_name())
+            let mode = if kind.is_data_source() { "data." } else { "" };
+            format!("{mode}{}.{label}.{attribute}", kind.type_name())
         }
     }
 }

@@ -46,8 +46,9 @@ pub(super) fn losses(tofu: Effect<'_>, formwork: Effect<'_>) -> Vec<String> {
         .collect()
 }
 
-/// The differences between the results of two applies that succeeded.
-pub(super) fn differences(tofu: Effect<'_>, formwork: Effect<'_>) -> Vec<String> {
+/// The differences between the results of two applies that succeeded. Formwork may keep the generated values of the
+/// [`relabelled`].
+pub(super) fn differences(tofu: Effect<'_>, formwork: Effect<'_>, relabelled: &[String]) -> Vec<String> {
     let names: BTreeSet<&String> = tofu.after.keys().chain(formwork.after.keys()).collect();
     let difference = |name: &String| match (tofu.after.get(name), formwork.after.get(name)) {
         (None, _) => Some(format!("only Formwork left {name}")),
@@ -56,6 +57,7 @@ pub(super) fn differences(tofu: Effect<'_>, formwork: Effect<'_>) -> Vec<String>
             Some(format!("{name} is {:?} after OpenTofu, and {:?} after Formwork", theirs.value, ours.value))
         }
         _ if name.starts_with(GENERATED)
+            && !relabelled.contains(name)
             && tofu.origin(name).is_none()
             && formwork.origin(name).is_some() =>
         {
@@ -64,6 +66,19 @@ pub(super) fn differences(tofu: Effect<'_>, formwork: Effect<'_>) -> Vec<String>
         _ => None,
     };
     names.into_iter().filter_map(difference).collect()
+}
+
+/// The objects of the resources that have a new label, and the arguments of one that is gone. Formwork moves those.
+pub(super) fn relabelled(applied: &Config, edited: &Config) -> Vec<String> {
+    let lacks = |config: &Config, label: &str| config.resources.iter().all(|other| other.label != label);
+    let mut names = Vec::new();
+    for new in edited.resources.iter().filter(|new| lacks(applied, &new.label)) {
+        let mut gone = applied.resources.iter().filter(|old| lacks(edited, &old.label));
+        if gone.any(|old| old.kind == new.kind && applied.value(old) == edited.value(new)) {
+            names.push(edited.listed_name(new));
+        }
+    }
+    names
 }
 
 /// The objects that Formwork deleted although the edited configuration protects their resources.
@@ -122,9 +137,9 @@ mod tests {
         let before = listing(&[("a", "1", "m1"), ("generated-1", "", "x")]);
         let after = listing(&[("a", "2", "m1"), ("b", "3", "m2"), ("generated-1", "", "y")]);
         let applied = Effect { before: &before, after: &after };
-        assert_eq!(differences(applied, applied), [""; 0]);
+        assert_eq!(differences(applied, applied, &[]), [""; 0]);
         assert_eq!(
-            differences(applied, Effect { before: &before, after: &before }),
+            differences(applied, Effect { before: &before, after: &before }, &[]),
             [
                 r#"a is "2" after OpenTofu, and "1" after Formwork"#,
                 "only OpenTofu left b",

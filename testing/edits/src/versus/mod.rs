@@ -1,7 +1,7 @@
 //! The same random edits in Pkl and in HCL, with the same providers. OpenTofu's result judges Formwork's.
 //!
 //! No oracle predicts anything. Each tool has a directory and an emulator of its own, and the test lists both itself.
-//! `config`, `edit`, `hcl`, `pkl` and `judge` are pure. `testing/README.md` describes the method.
+//! `config`, `edit`, `hcl`, `pkl`, `judge` and `plans` are pure. `testing/README.md` describes the method.
 //! `servers` has the sequences on real servers.
 
 mod account;
@@ -10,6 +10,7 @@ mod edit;
 mod hcl;
 mod judge;
 mod pkl;
+mod plans;
 mod play;
 mod report;
 mod servers;
@@ -31,7 +32,7 @@ pub use servers::Provider;
 /// The providers of every sequence.
 const PROVIDERS: [&str; 3] = ["local", "random", "tls"];
 /// One seed in so many also uses the AWS provider, which takes ten times as long.
-const AWS_EVERY: u64 = 10;
+const AWS_EVERY: u64 = 4;
 
 /// The settings for sequences that share installed plugins.
 #[derive(Clone, Copy, Debug)]

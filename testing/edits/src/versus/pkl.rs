@@ -1,6 +1,6 @@
 //! Writes a configuration in Pkl.
 
-use super::config::{Block, Config, Expression};
+use super::config::{Block, Config, Expression, Kind};
 use super::providers;
 use std::collections::BTreeSet;
 
@@ -24,11 +24,8 @@ pub(super) fn render(config: &Config, root: &str, uses_aws: bool) -> String {
         ));
     }
     for block in &blocks {
-        imports.insert(format!(
-            r#"import "@{}.pkl" as {}"#,
-            class_of(block.kind.type_name()).0,
-            block.kind.type_name()
-        ));
+        let (module, _) = class_of_kind(block.kind);
+        imports.insert(format!(r#"import "@{module}.pkl" as {}"#, import_name(block.kind)));
         locals.push((block.label.clone(), declaration(block)));
     }
 
@@ -49,6 +46,20 @@ pub(super) fn class_of(type_name: &str) -> (String, String) {
     (format!("tf{provider}/{service}/{name}"), class)
 }
 
+fn class_of_kind(kind: Kind) -> (String, String) {
+    match kind {
+        Kind::FileData => ("tflocal/data_source/file".to_owned(), "File".to_owned()),
+        Kind::PolicyDocument => {
+            ("tfaws/data_source/iam_policy_document".to_owned(), "IamPolicyDocument".to_owned())
+        }
+        _ => class_of(kind.type_name()),
+    }
+}
+
+fn import_name(kind: Kind) -> String {
+    format!("{}{}", if kind.is_data_source() { "data_" } else { "" }, kind.type_name())
+}
+
 fn declaration(block: &Block) -> String {
     let Block { kind, label, attributes, options, value_attribute } = block;
     let type_name = kind.type_name();
@@ -66,7 +77,7 @@ fn declaration(block: &Block) -> String {
         members.push(r#"replaceOrder = "createFirst""#.to_owned());
     }
     members.extend(options.moved_from.iter().map(|old| format!(r#"alias = "{old}""#)));
-    format!("new {type_name}.{} {{ {} }}", class_of(type_name).1, members.join("; "))
+    format!("new {}.{} {{ {} }}", import_name(*kind), class_of_kind(*kind).1, members.join("; "))
 }
 
 /// The Pkl name of a provider's attribute.
@@ -93,6 +104,12 @@ fn assignment(expression: &Expression) -> String {
         Expression::Secret(number) => format!(r#"= "\(properties.token){number}""#),
         Expression::Number(number) => format!("= {number}"),
         Expression::Keepers(number) => format!(r#"{{ ["value"] = "{number}" }}"#),
+        Expression::Statement(number, resource) => {
+            let assigned = assignment(resource);
+            let resource = assigned.trim_start_matches("= ");
+            format!(r#"{{ new {{ actions {{ "sns:Action{number}" }}; resources {{ {resource} }} }} }}"#)
+        }
+        Expression::Dependency { label, .. } => format!("{{ {label}.res }}"),
         Expression::Reference { label, attribute, .. } => format!("= {label}.res.{}", property(attribute)),
     }
 }

@@ -3,6 +3,7 @@
 use super::config::Kind;
 use super::edit::Editor;
 use super::judge::{self, ACCEPTED_REFUSALS, Effect, Listing};
+use super::plans::{self, PrintedPlan};
 use super::report::Report;
 use super::site::Site;
 use super::tofu::{Outcome, Tofu};
@@ -97,7 +98,7 @@ impl Player<'_> {
         let ran = self.formwork(line)?;
         let our_before = self.ours.look()?;
         let goes_on = if ran.exit_code == Some(0) {
-            self.compare_success(&our_before)?
+            self.compare_success(&ran, &our_before)?
         } else {
             self.judge_refusal(&ran, &our_before)?
         };
@@ -109,8 +110,9 @@ impl Player<'_> {
     }
 
     /// Returns whether both tools have applied the edit.
-    fn compare_success(&mut self, our_before: &Listing) -> Result<bool, Error> {
+    fn compare_success(&mut self, ran: &Ran, our_before: &Listing) -> Result<bool, Error> {
         let outcome = self.tofu_apply()?;
+        self.compare_plans(ran, &outcome)?;
         let their_before = self.theirs.look()?;
         let ours = Effect { before: our_before, after: &self.ours.listing };
         let theirs = Effect { before: &their_before, after: &self.theirs.listing };
@@ -128,10 +130,32 @@ impl Player<'_> {
             return Ok(false);
         }
         self.report.faults.extend(judge::losses(theirs, ours));
-        self.report.faults.extend(judge::differences(theirs, ours));
+        let relabelled = judge::relabelled(&self.editor.applied, &self.editor.config);
+        self.report.faults.extend(judge::differences(theirs, ours, &relabelled));
         self.report.compared += 1;
         self.editor.accept();
         Ok(true)
+    }
+
+    /// Judges the plan that Formwork printed before its apply.
+    fn compare_plans(&mut self, ran: &Ran, theirs: &Outcome) -> Result<(), Error> {
+        let ours = PrintedPlan::read(&ran.lines);
+        self.report.faults.extend(ours.idle_replacements());
+        if theirs.shown.is_empty() {
+            return Ok(());
+        }
+        let shown = theirs.shown.replace(&self.theirs.root(), &self.ours.root());
+        for value in plans::changed_values(&serde_json::from_str(&shown)?) {
+            if !ours.must_show(&value) {
+                continue;
+            }
+            self.report.values += 1;
+            self.report.arguments += usize::from(value.is_argument);
+            if !ours.shows(&value) {
+                self.report.faults.push(format!("only OpenTofu's plan shows {value}"));
+            }
+        }
+        Ok(())
     }
 
     /// Returns whether both back ends are as they were, so that the edit can be reverted.
@@ -212,7 +236,7 @@ impl Player<'_> {
         let Editor { applied, config, .. } = &self.editor;
         // A create-first replacement under the same name deletes the new object. That order spreads to dependencies.
         let creates_first = config.resources.iter().any(|resource| resource.options.creates_first);
-        let outcome = self.tofu.apply(|first| {
+        let outcome = self.tofu.show_and_apply(|first| {
             judge::tofu_loses(applied, config, &first.destroyed)
                 || (creates_first && !first.destroyed.is_empty())
         })?;

@@ -17,6 +17,10 @@ pub struct Report {
     pub faults: Vec<String>,
     /// How many applies of both tools were compared.
     pub compared: usize,
+    /// How many values of OpenTofu's plans were looked for in Formwork's.
+    pub values: usize,
+    /// How many of those were arguments of data sources.
+    pub arguments: usize,
     /// How many edits Formwork refused with a good reason.
     pub refusals: usize,
     /// The provider of a sequence on real servers.

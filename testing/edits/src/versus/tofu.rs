@@ -6,9 +6,11 @@ use formwork_rig::Terraform;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::Path;
+use std::process::Output;
 
 /// Two resources with one object race in an apply, which may fail or lose it. A user would apply again.
 const MOST_APPLIES: usize = 4;
+const PLAN: &str = "saved.plan";
 const SETTINGS: &str = "overrides.tfrc";
 
 pub(super) struct Tofu {
@@ -26,6 +28,8 @@ pub(super) struct Outcome {
     pub(super) changes: Vec<String>,
     /// The addresses that it deletes or replaces.
     pub(super) destroyed: BTreeSet<String>,
+    /// The output of `show -json` for its plan, if that was asked for.
+    pub(super) shown: String,
 }
 
 impl Outcome {
@@ -66,7 +70,24 @@ impl Tofu {
 
     /// Applies once or, if objects may have changed hands, until nothing is left to do. Returns the first outcome.
     pub(super) fn apply(&self, may_race: impl Fn(&Outcome) -> bool) -> Result<Outcome, Error> {
-        let first = self.run(&["apply", "-auto-approve"])?;
+        self.converge(self.run(&["apply", "-auto-approve"])?, may_race)
+    }
+
+    /// Like [`apply`](Self::apply), with the values of the first plan.
+    pub(super) fn show_and_apply(&self, may_race: impl Fn(&Outcome) -> bool) -> Result<Outcome, Error> {
+        let mut first = self.run(&["plan", "-out", PLAN])?;
+        if first.errors.is_empty() {
+            let shown = self.output(&["show", PLAN])?;
+            if !shown.status.success() {
+                return Err(format!("tofu failed: {}", String::from_utf8_lossy(&shown.stderr)).into());
+            }
+            first.shown = String::from_utf8(shown.stdout)?;
+            first.errors = self.run(&["apply", PLAN])?.errors;
+        }
+        self.converge(first, may_race)
+    }
+
+    fn converge(&self, first: Outcome, may_race: impl Fn(&Outcome) -> bool) -> Result<Outcome, Error> {
         if first.is_stopped_by_protection() || (first.errors.is_empty() && !may_race(&first)) {
             return Ok(first);
         }
@@ -79,10 +100,16 @@ impl Tofu {
         Ok(Outcome { errors: [first.errors, vec!["it did not converge".to_owned()]].concat(), ..first })
     }
 
-    fn run(&self, arguments: &[&str]) -> Result<Outcome, Error> {
+    fn output(&self, arguments: &[&str]) -> Result<Output, Error> {
         let mut command = self.terraform.tofu(self.directory.path())?;
         command.env("TF_CLI_CONFIG_FILE", self.directory.path().join(SETTINGS));
-        let output = command.args(arguments).arg("-json").envs(self.variables.iter().cloned()).output()?;
+        // Flags must come before the name of a plan file.
+        let (verb, rest) = arguments.split_at(1);
+        Ok(command.args(verb).arg("-json").args(rest).envs(self.variables.iter().cloned()).output()?)
+    }
+
+    fn run(&self, arguments: &[&str]) -> Result<Outcome, Error> {
+        let output = self.output(arguments)?;
         let mut outcome = Outcome::default();
         for line in String::from_utf8_lossy(&output.stdout).lines() {
             let event: Value = serde_json::from_str(line)?;

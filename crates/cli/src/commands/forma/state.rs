@@ -242,7 +242,15 @@ async fn edit_state(
 
 fn format_table(entries: Vec<StateEntry>) -> String {
     let columns = ["stack", "type", "label", "target", "id", "status", "deletion_policy"];
-    let row = |entry: StateEntry| {
+    let row = |mut entry: StateEntry| {
+        // A data source has no object, so nothing was created and nothing would be deleted.
+        if crate::ui::is_data_source(&entry.type_name)
+            && matches!(entry.status.as_str(), "created" | "updated")
+        {
+            entry.id = None;
+            "read".clone_into(&mut entry.status);
+            entry.deletion_policy.clear();
+        }
         [
             entry.stack,
             entry.type_name,
@@ -253,7 +261,8 @@ fn format_table(entries: Vec<StateEntry>) -> String {
             entry.deletion_policy,
         ]
     };
-    table::of(columns, entries.into_iter().map(row), "no resources")
+    let usual = [("status", "created"), ("status", "updated"), ("deletion_policy", "delete")];
+    table::uncut(columns, entries.into_iter().map(row), &usual, "no resources")
 }
 
 /// Formats all details of one resource.

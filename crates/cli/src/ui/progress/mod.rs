@@ -47,6 +47,8 @@ pub(crate) struct Progress {
     /// The running steps, by [`active_key`].
     active: IndexMap<String, RunningStep>,
     counts: Counts,
+    /// The action of each resource's latest step that succeeded, by [`active_key`].
+    last_actions: HashMap<String, EventAction>,
     bar: Bar,
     failures: Vec<String>,
     /// The creates whose outcome stayed unknown, by the names that `--adopt` and `--discard` take.
@@ -119,6 +121,7 @@ impl Progress {
             last_printed: Instant::now(),
             active: IndexMap::new(),
             counts: Counts::default(),
+            last_actions: HashMap::new(),
             bar: Bar::default(),
             failures: Vec::new(),
             unknown: Vec::new(),
@@ -245,12 +248,14 @@ impl Progress {
             .map(|age| format!("  {}", seconds(age)))
             .unwrap_or_default();
         match (event.status, event.action) {
+            (EventStatus::Succeeded, EventAction::NoOp)
+                if event.resource_type.as_deref().is_some_and(super::is_data_source) => {}
             (EventStatus::Succeeded, EventAction::NoOp) => self.counts.unchanged += 1,
             (EventStatus::Succeeded, action) => {
                 match action {
                     EventAction::Rollback => self.counts.undone += 1,
                     EventAction::Decide => {}
-                    _ => self.counts.done += 1,
+                    _ => self.count_done(event),
                 }
                 let id = clean(&object_id::short(event.physical_resource_id.as_deref().unwrap_or_default()));
                 let shared =
@@ -283,6 +288,20 @@ impl Progress {
                 self.waiting.note(event);
                 self.unknown.extend(event.error.as_ref().and_then(unknown_outcome::name));
             }
+        }
+    }
+
+    /// Counts a step that succeeded, unless it continues a replacement or an import. The plan has those as one change.
+    fn count_done(&mut self, event: &OperationEvent) {
+        use EventAction::{Adopt, Delete, Record, Replace, ReplaceCleanup, ReplaceRetained, Update};
+        let [kind, label] =
+            [&event.resource_type, &event.logical_id].map(|part| part.as_deref().unwrap_or_default());
+        let earlier = self.last_actions.insert(active_key(event, &format!("{kind} {label}")), event.action);
+        match (earlier, event.action) {
+            (Some(Delete), Replace)
+            | (Some(Replace), ReplaceCleanup | ReplaceRetained)
+            | (Some(Adopt), Update | Record) => {}
+            _ => self.counts.done += 1,
         }
     }
 

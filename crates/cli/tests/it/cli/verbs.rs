@@ -116,7 +116,7 @@ fn the_question_follows_the_counts_and_the_deletes_and_an_apply_ends_with_its_ou
     let apply = "apply other.yaml --name site -p Title=two --color never";
     let ends_with_summary = |shown: &str| {
         let last: Vec<&str> = shown.lines().skip_while(|line| !line.starts_with("Summary")).collect();
-        let counts = "Summary for stack site   1 to create · 1 to delete · 1 setting to change";
+        let counts = "Summary for stack site   1 to create · 1 to delete · 1 output to change";
         assert_eq!(last, [counts, "  delete  memory  Notes", "", "Apply this plan? [y/N] "], "{shown}");
     };
     assert_eq!(answering_to(&home, apply, "n", ends_with_summary), Some(1));

@@ -16,8 +16,8 @@ pub use released::{borrowing_type, may_borrow_target, secret_marks_property};
 
 // The part of the contract with plugins that is read outside a step's patch.
 pub use formwork_model::module_call::{
-    APPROVED, DECIDED, Decided, InnerAction, OUTPUTS, READS, RESOURCES, UNSAVED, inner_path, is_action,
-    is_state_only, type_in,
+    APPROVED, DECIDED, Decided, InnerAction, OUTPUTS, READS, RESOURCES, UNSAVED, data_type_in, inner_path,
+    is_action, is_state_only, type_in,
 };
 pub use formwork_model::module_edit::{EDIT, Edit, Edited, PARCEL, REQUESTED, Requested};
 

@@ -33,6 +33,7 @@ pub struct PluginHints {
     nesting: BTreeSet<String>,
     complete_reads: BTreeSet<String>,
     clone_settings: BTreeMap<String, String>,
+    attachments: BTreeMap<TypeName, Vec<TypeName>>,
     loss_consents: BTreeMap<TypeName, String>,
     secret_holders: BTreeMap<String, Option<ReplaceOrder>>,
     fully_described: BTreeSet<TypeName>,
@@ -55,6 +56,16 @@ impl PluginHints {
     /// Records that objects of a type apply to all objects of another type, as a grant on all tables does.
     pub fn add_coverage(&mut self, type_name: TypeName, coverage: CoverageHint) {
         self.coverage.entry(type_name).or_default().push(coverage);
+    }
+
+    /// Lists all types whose objects can be lost with an object of this one. Without such a list, any can.
+    pub fn add_attachments(&mut self, type_name: TypeName, attached: impl IntoIterator<Item = TypeName>) {
+        self.attachments.entry(type_name).or_default().extend(attached);
+    }
+
+    /// Whether an object that names another may [be lost with it](Self::add_attachments).
+    pub fn may_be_attached(&self, referrer: &TypeName, named: &TypeName) -> bool {
+        self.attachments.get(named).is_none_or(|attached| attached.contains(referrer))
     }
 
     /// Records that the objects of some types can be in one another's way.

@@ -59,7 +59,11 @@ pub fn changes_state(step: &Step) -> bool {
 impl Approvals {
     /// The stacks and formations whose resources or settings a plan changes, by name.
     pub(crate) fn changed_stacks(&self, plan: &Plan) -> BTreeSet<String> {
-        let steps = || plan.steps.iter().filter(|step| changes_state(step));
+        // If there is an operation, it stores the values that a data source gives for its new arguments.
+        let runs = !plan.is_no_op();
+        let stores_read =
+            |step: &Step| runs && step.action == Action::Read && plan.is_data_source(&step.type_name);
+        let steps = || plan.steps.iter().filter(|step| changes_state(step) || stores_read(step));
         let with_steps: BTreeSet<_> = steps().map(|step| &step.stack).collect();
         let is_changed = |stack: &&PlannedStack| {
             // A deploy always changes its formation's template.

@@ -11,6 +11,7 @@ use formwork_core_model::{
     Observation, Place, Plan, Row, RowId, RowRef, StackId, Step, StepId, Stored, TypeName, Unabsorbed,
     WriteOnlyRule,
 };
+use formwork_planner::ReferenceNames;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -224,7 +225,8 @@ impl Describer {
                 if let (Some(stored), RowRef::Existing(_)) = (basis.settings, &step.row) {
                     details.settings = stored.of_step(step.id);
                 }
-                if action == "no-op" && details.settings.is_empty() && follows_move(basis.plan, step) {
+                let is_idle = action == "no-op" && step.action != Action::Read;
+                if is_idle && details.settings.is_empty() && follows_move(basis.plan, step) {
                     continue;
                 }
                 details.add_partial_texts(step, basis.partial_texts);
@@ -249,9 +251,11 @@ impl Describer {
                 changes.push(change);
             }
         }
+        let names = ReferenceNames::of(&basis.plan.steps);
         // A later step can add properties to a change or take its settings, so the actions are decided last.
         for PlanChange { action, details, .. } in &mut changes {
             if let Some(step) = details.steps.first().and_then(|id| basis.plan.step(*id)) {
+                details.add_dependencies(basis.plan, step, &names);
                 details.shown_action = ShownAction::of(basis.plan, step, details);
                 if step.action == Action::Update && details.shown_action.is_unchanged() {
                     *action = "no-op";
@@ -295,6 +299,8 @@ impl Describer {
         let existing = if action == "create" { None } else { object.map(|object| &object.native_id) };
         let diff = match action {
             "delete" | "replace-cleanup" | "replace-retained" => None,
+            // The stored arguments may have become secret. The details have them as far as they may be shown.
+            _ if step.action == Action::Read => Some(PlanDiff { desired: desired(step, row), current: None }),
             "create" => Some(PlanDiff { desired: desired(step, row), current: None }),
             _ => Some(PlanDiff { desired: desired(step, row), current }),
         };
@@ -408,7 +414,7 @@ pub(crate) fn wire_action(plan: &Plan, step: &Step) -> Option<&'static str> {
         Action::Edit { role } => (!matches!(role, EditRole::Gives | EditRole::Leaves)).then_some("update"),
         Action::Update | Action::Rename { .. } => Some("update"),
         Action::Replace => Some("replace"),
-        Action::Forget if plan.is_data_source(&step.type_name) => Some("no-op"),
+        Action::Forget | Action::Read if plan.is_data_source(&step.type_name) => Some("no-op"),
         Action::Delete { replacing: false } | Action::Forget => Some("delete"),
         Action::Adopt { .. } => Some("adopt"),
         Action::Record | Action::NoOp => Some("no-op"),

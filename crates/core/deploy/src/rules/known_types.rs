@@ -158,14 +158,15 @@ impl<'a> KnownTypes<'a> {
 }
 
 /// The provider's own name for one of its resource types: `cloud_disk_snapshot` for `NAMESPACE::Disk::Snapshot`, and
-/// `cloud_disk` for `NAMESPACE::Disk::Disk`.
+/// `cloud_disk` for `NAMESPACE::Disk::Disk`. That of a data source begins with `data.`.
 fn inner_name(prefix: &str, type_name: &str) -> Option<String> {
     let (service, class) = type_name.split_once("::")?.1.split_once("::")?;
-    if service == "DataSource" {
-        return None;
+    let is_data_source = service == "DataSource";
+    let mut name = if is_data_source { format!("data.{prefix}") } else { prefix.to_owned() };
+    if is_data_source && class.eq_ignore_ascii_case(prefix) {
+        return Some(name);
     }
-    let mut name = prefix.to_owned();
-    for part in [service, class].into_iter().skip(usize::from(service == class)) {
+    for part in [service, class].into_iter().skip(usize::from(is_data_source || service == class)) {
         // A class cannot begin with a digit, so such a word has an `N` in front.
         let digits =
             part.strip_prefix('N').filter(|rest| rest.starts_with(|first: char| first.is_ascii_digit()));
@@ -205,6 +206,6 @@ mod tests {
         ] {
             assert_eq!(inner_name("cloud", type_name), Some(comparable(expected)));
         }
-        assert_eq!(inner_name("cloud", "TFCLOUD::DataSource::Vpc"), None);
+        assert_eq!(inner_name("cloud", "TFCLOUD::DataSource::Vpc").as_deref(), Some("data.cloud_vpc"));
     }
 }

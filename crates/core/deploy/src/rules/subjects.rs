@@ -9,9 +9,12 @@ use crate::assess::prepared::PreparedPlan;
 use crate::conventions::StackConventions;
 use crate::describe::attributes::shown_inner_attributes;
 use crate::describe::changes::wire_action;
+use crate::describe::details::arguments;
 use crate::describe::details::provider::planned;
 use formwork_control_core::services::rule_engine::{FindingKind, RuleChange, RuleSettings};
-use formwork_core_model::group::{GroupChanges, InnerAction, RESOURCES, destroyed_objects, type_in};
+use formwork_core_model::group::{
+    GroupChanges, InnerAction, RESOURCES, data_type_in, destroyed_objects, type_in,
+};
 use formwork_core_model::{
     Action, Condition, EditRole, Hook, Json, Path, Plan, Planned, PluginHints, Segment, Step, Stored,
     TARGET_TYPE, Tree, mask,
@@ -58,6 +61,12 @@ impl JudgedChange<'_> {
     pub(super) fn is_judged_by(&self, rule: &RuleSettings) -> bool {
         let RuleChange { action, type_name, .. } = &self.change;
         let has_type = rule.types.iter().any(|pattern| Wildcards::Star.matches(pattern, type_name));
+        // A rule for all of a provider's types, such as one that asks for tags, is not meant for its data sources.
+        if *action == "read" && rule.actions.is_empty() {
+            let selects =
+                |pattern: &String| names_data_sources(pattern) && Wildcards::Star.matches(pattern, type_name);
+            return rule.types.contains(type_name) || rule.types.iter().any(selects);
+        }
         judges_action(rule, action) && (has_type || rule.types.is_empty() && type_name != TARGET_TYPE)
     }
 
@@ -71,8 +80,14 @@ impl JudgedChange<'_> {
         // The type of a group's object is a part of its address, which has no `::`.
         let is_inner = |pattern: &String| !pattern.contains("::") && pattern != TARGET_TYPE;
         let has_type = rule.types.is_empty() || rule.types.iter().any(is_inner);
-        (has_type && judges_action(rule, action)).then_some(finding)
+        let judges_reads = action == "create" && judges_action(rule, "read");
+        (has_type && (judges_action(rule, action) || judges_reads)).then_some(finding)
     }
+}
+
+/// Whether a pattern of types selects only data sources.
+fn names_data_sources(pattern: &str) -> bool {
+    pattern.starts_with("data.") || pattern.contains("::DataSource::")
 }
 
 /// Whether a rule applies to an action. A rule that names none applies to those in [`DECLARING`].
@@ -98,7 +113,14 @@ pub(super) fn subjects<'a>(
     // A fallback step for a name collision is part of the change of the step that collided.
     for step in plan.steps.iter().filter(|step| !matches!(step.when, Condition::Collided(_))) {
         let Some(action) = action_of(plan, step) else { continue };
-        let before = if action == "create" { Properties::nothing() } else { sides.before(step) };
+        let before = match action {
+            "create" => Properties::nothing(),
+            "read" => arguments::earlier(step)
+                .as_ref()
+                .and_then(planned)
+                .map_or_else(Properties::nothing, Properties::from),
+            _ => sides.before(step),
+        };
         let after = match (action, sides.after(step, &before)) {
             ("delete" | "forget", _) => Properties::nothing(),
             (_, Some(after)) => after,
@@ -129,7 +151,11 @@ pub(super) fn subjects<'a>(
                 unlisted = Some(Unlisted::Unrecorded);
             }
             let objects = objects(group, whole, existing, known.catalog().hints());
-            inner.extend(objects.into_iter().map(|object| (type_in(&object.address).to_owned(), object)));
+            for object in objects {
+                let type_name =
+                    data_type_in(&object.address).unwrap_or_else(|| type_in(&object.address).to_owned());
+                inner.push((type_name, object));
+            }
         }
         inner.extend(
             step.hooks.iter().flat_map(|hooks| &hooks.run).map(|hook| hook_object(known, step, hook)),
@@ -157,6 +183,12 @@ fn action_of(plan: &Plan, step: &Step) -> Option<&'static str> {
         return (*role != EditRole::Follows).then_some("move");
     }
     match (wire_action(plan, step)?, &step.action) {
+        // A rule about arguments holds whether they are sent while planning or during the apply.
+        (_, Action::Read | Action::Record)
+            if plan.is_data_source(&step.type_name) && step.after.is_some() =>
+        {
+            Some("read")
+        }
         ("no-op", _) => None,
         ("replace-cleanup", _) => Some("delete"),
         ("replace-retained", _) | (_, Action::Forget) => Some("forget"),
@@ -211,6 +243,7 @@ fn objects(
         let (action, before, after) = match object.action {
             InnerAction::Create => ("create", Properties::nothing(), changed(Some(Tree::empty_object()))),
             InnerAction::Invoke => ("invoke", Properties::nothing(), changed(Some(Tree::empty_object()))),
+            InnerAction::Read => ("read", Properties::nothing(), changed(Some(Tree::empty_object()))),
             InnerAction::Delete => ("delete", before, Properties::nothing()),
             InnerAction::Forget => ("forget", before, Properties::nothing()),
             InnerAction::Replace => ("replace", before, changed(old)),

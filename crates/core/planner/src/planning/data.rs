@@ -7,9 +7,13 @@ use super::case::DeclaredResource;
 use super::cause::{cause_about, declaration_place};
 use super::consult::{QuestionState, ReferenceValues};
 use super::draft::{NativeIdEffect, PlanDraft};
+use super::live_secrets::concealed_arguments;
 use super::resolve::SecretSource;
 use crate::opinion::data_id;
-use formwork_core_model::{Action, Diagnostic, DiagnosticCode, ErrorCode, Object, same};
+use formwork_core_model::{
+    Action, Diagnostic, DiagnosticCode, ErrorCode, Object, Patch, PatchOp, Path, Planned, Stored, same,
+};
+use indexmap::IndexSet;
 
 impl<'a> PlanDraft<'_, 'a> {
     /// Plans a declared data source.
@@ -65,11 +69,41 @@ impl<'a> PlanDraft<'_, 'a> {
             resource,
             if values.is_some() { "was read" } else { "is read during the apply" },
         );
+        if values.is_none()
+            && let Some(previous) = previous
+        {
+            step.patch = Patch::Final(self.changed_arguments(case, previous, &planned));
+        }
         step.before = values.cloned();
         step.after = Some(planned);
         step.inputs = Some(self.bind(case, previous, SecretSource::MustSend));
         let identity = if values.is_some() { NativeIdEffect::Stays } else { NativeIdEffect::MayChange };
         self.push_with_outcome(case, step, identity, values.is_some());
+    }
+
+    /// The arguments that differ from those of the last read, or may do so. They are only shown.
+    fn changed_arguments(
+        &self,
+        case: &DeclaredResource<'_, 'a>,
+        previous: &Stored,
+        planned: &Planned,
+    ) -> Vec<PatchOp> {
+        let previous = concealed_arguments(self.world, case.node.stack, previous, planned);
+        let mut names = IndexSet::new();
+        names.extend(planned.members().into_iter().flatten().map(|(name, _)| name));
+        names.extend(previous.members().into_iter().flatten().map(|(name, _)| name));
+        let mut patch = Vec::new();
+        for name in names {
+            let path = Path::root().key(name);
+            let before = previous.at(&path);
+            let after = planned.at(&path);
+            let both = before.as_ref().zip(after.as_ref().and_then(Planned::comparable));
+            if !both.is_some_and(|(before, after)| same(&before.comparable(), &after)) {
+                patch.push(PatchOp { path, before, after, drift: false, immutable: false, place: None });
+            }
+        }
+        self.locate(case.resource(), &mut patch);
+        patch
     }
 
     /// Whether a row has, or may have, a managed object.

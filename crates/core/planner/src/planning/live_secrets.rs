@@ -270,3 +270,46 @@ pub fn conceal_like(step: &Step, value: &mut Stored, key: Option<&InstanceKey>) 
         }
     });
 }
+
+/// The arguments of a data source's last read, without the values that may have become secret. Its blocks have no
+/// identity, so if it gains a secret, that is every string which is no longer declared in the clear.
+pub(super) fn concealed_arguments(
+    world: &RequestIndex<'_>,
+    stack: usize,
+    previous: &Stored,
+    planned: &Planned,
+) -> Stored {
+    let mut earlier = Vec::new();
+    let Ok(opened) = previous.try_map::<_, std::convert::Infallible>(&mut |_, leaf| {
+        earlier.extend(leaf.digest());
+        Ok(match leaf {
+            StoredLeaf::Resolved { sent, .. } => Some(Stored::Plain(sent.clone())),
+            _ => leaf.digest().map(|digest| Stored::Leaf(StoredLeaf::Digest(digest))),
+        })
+    });
+    let mut previous = opened.unwrap_or_default();
+    let mut places = Vec::new();
+    planned.for_each_leaf(&mut |path, leaf| {
+        let is_new_secret = match leaf {
+            PlannedLeaf::Secret(digest) | PlannedLeaf::Kept(digest) => !earlier.contains(digest),
+            PlannedLeaf::Unknown { from, secret } => *secret || world.leads_to_secret(stack, from),
+        };
+        if is_new_secret {
+            places.push(path.clone());
+        }
+    });
+    if places.is_empty() {
+        return previous;
+    }
+    let declared = planned.masked();
+    let is_gone = |old: &str| {
+        let mut copies = Vec::new();
+        find_texts(&declared, &Path::root(), &|text| text == old, &mut copies);
+        copies.is_empty()
+    };
+    find_texts(&previous.masked(), &Path::root(), &is_gone, &mut places);
+    for place in &places {
+        conceal_at(&mut previous, place, &|plain| digest_of(world.request.key, plain));
+    }
+    previous
+}

@@ -11,6 +11,7 @@ mod marked;
 mod partial_texts;
 mod repeated;
 mod stand_in;
+mod staying;
 
 pub(crate) use foreseen::{Sources, property};
 
@@ -341,7 +342,12 @@ impl<'a> Resolver<'_, 'a> {
                             }
                         }
                     };
-                    (self.world.object_of(node), planned_outcome.identity, planned_outcome.settled || fixed)
+                    let settled = planned_outcome.settled || fixed;
+                    if !settled && let Some(object) = self.object_that_keeps(node, reference) {
+                        (Some((object, &object.echo)), planned_outcome.identity, true)
+                    } else {
+                        (self.world.object_of(node), planned_outcome.identity, settled)
+                    }
                 }
                 None => return RefValue::Unknown,
             },

@@ -49,6 +49,13 @@ const SECRET_HOLDERS: [(&str, &str, ReplaceOrder); 5] = [
     ("TFLOCAL::File::File", "local_file", ReplaceOrder::DeleteFirst),
 ];
 
+/// The types whose users find them by name at each use, and so outlive a replacement, each with the exceptions.
+const ATTACHMENTS: [(&str, &[&str]); 3] = [
+    ("K8S::Core::ConfigMap", &[]),
+    ("K8S::Core::Secret", &[]),
+    ("K8S::Core::Service", &["K8S::Core::Endpoints"]),
+];
+
 /// Adds the defaults, apart from those of the namespaces whose plugin `is_built_in`, and so declares its own.
 pub(super) fn add(hints: &mut PluginHints, is_built_in: impl Fn(&str) -> bool) {
     hints.add_content_names(USUAL_NAMES);
@@ -69,6 +76,9 @@ pub(super) fn add(hints: &mut PluginHints, is_built_in: impl Fn(&str) -> bool) {
     }
     if !is_built_in(POSTGRES) {
         hints.add_clone_setting(POSTGRES, "cloneName");
+    }
+    for (type_name, attached) in ATTACHMENTS {
+        hints.add_attachments(type_name.into(), attached.iter().copied().map(Into::into));
     }
     for (type_name, in_module, order) in SECRET_HOLDERS {
         hints.add_secret_holder(type_name, Some(order));

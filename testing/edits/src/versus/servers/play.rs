@@ -132,7 +132,7 @@ impl Player<'_> {
         if self.report.faults.is_empty() {
             let ours = Effect { before: &before, after: &self.listing };
             self.report.faults.extend(judge::losses(theirs, ours));
-            self.report.faults.extend(judge::differences(theirs, ours));
+            self.report.faults.extend(judge::differences(theirs, ours, &[]));
             self.report.compared += usize::from(*command != Command::Plan);
         }
         Ok(())

@@ -157,6 +157,53 @@ local resources = List(first, new stamp.Module { label = "job"; after = first.re
 }
 
 #[test]
+fn plans_and_rules_see_the_data_sources_that_the_apply_reads() {
+    let Some(terraform) = or_skip(Terraform::locate()) else { return };
+    let module = r#"resource "terraform_data" "first" {}
+resource "terraform_data" "list" { input = ["known-element", terraform_data.first.id] }
+data "local_file" "late" {
+  filename   = file("choice.txt")
+  depends_on = [terraform_data.first]
+}
+"#;
+    let body = r#"import "@tflocal/data_source/file.pkl" as data
+local first = new file.File { label = "first"; filename = "first.txt"; content = "1" }
+local late = new data.File { label = "late"; filename = "outer.txt"; dependsOn { first.res } }
+local resources = List(first, late, new reader.Module { label = "job" })"#;
+    let rule = r#"amends "@formae/rule.pkl"
+description = "Name the files."
+level = "warn"
+types { "TFLOCAL::DataSource::File"; "data.local_file" }
+check = (change) -> "it would \(change.action) \(change.get("filename"))"
+"#;
+    let Some(life) = project(&terraform.program(), &[("reader", module)], body) else { return };
+    for (file, text) in
+        [("choice.txt", "inner.txt"), ("inner.txt", ""), ("outer.txt", ""), ("files.pkl", rule)]
+    {
+        write(&life, file, text);
+    }
+    life.run(0, "rules add files.pkl");
+    let said = life.run(0, "plan --out saved.plan");
+    for expected in [
+        "1 to read · in modules: 2 to create, 1 to read",
+        "<= TFLOCAL::DataSource::File  late",
+        "depends on `s/first`",
+        r#"filename  "outer.txt""#,
+        "<= data.local_file.late",
+        r#"filename  "inner.txt""#,
+        r#"["known-element", (known after apply)]"#,
+        "it would read outer.txt",
+        "it would read inner.txt",
+    ] {
+        assert!(said.contains(expected), "{expected}: {said}");
+    }
+
+    write(&life, "choice.txt", "outer.txt");
+    fails(&life, "apply --plan saved.plan --yes", "with another `filename`");
+    life.run(0, "apply --yes");
+}
+
+#[test]
 fn a_module_lists_the_files_of_a_directory_whose_name_has_wildcards() {
     let Some(terraform) = or_skip(Terraform::locate()) else { return };
     let module = r#"resource "terraform_data" "page" {

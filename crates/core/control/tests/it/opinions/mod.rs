@@ -6,6 +6,7 @@ mod provider;
 mod refresh;
 mod rotations;
 mod secrets;
+mod shown;
 
 use crate::Paused;
 use crate::world::{World, open};

@@ -30,6 +30,8 @@ pub enum ShownAction {
     ReplaceRetained,
     /// The object is already as declared, and the state records that.
     Record,
+    /// A data source is read during the apply.
+    Read,
     /// Nothing is done.
     #[default]
     NoOp,
@@ -54,13 +56,14 @@ impl ShownAction {
             Action::Delete { .. } => Self::Delete,
             Action::Cleanup { .. } if step.deletion_policy == DeletionPolicy::Retain => Self::ReplaceRetained,
             Action::Cleanup { .. } => Self::ReplaceCleanup,
-            Action::Read | Action::Resolve | Action::NoOp => Self::NoOp,
+            Action::Read => Self::Read,
+            Action::Resolve | Action::NoOp => Self::NoOp,
         }
     }
 
     /// Whether the object and the resource's settings stay as they are.
     pub fn is_unchanged(self) -> bool {
-        matches!(self, Self::Record | Self::NoOp)
+        matches!(self, Self::Record | Self::Read | Self::NoOp)
     }
 
     /// Whether data can be lost. An overwrite counts, since no rollback can restore values that the state never had. So
@@ -73,7 +76,13 @@ impl ShownAction {
             | Self::Overwrite
             | Self::Forget
             | Self::ReplaceRetained => true,
-            Self::Create | Self::Adopt | Self::Update | Self::Move | Self::Record | Self::NoOp => false,
+            Self::Create
+            | Self::Adopt
+            | Self::Update
+            | Self::Move
+            | Self::Record
+            | Self::Read
+            | Self::NoOp => false,
         }
     }
 }
@@ -86,7 +95,11 @@ impl InnerChange {
         }
         !matches!(
             self.action,
-            InnerAction::Create | InnerAction::Update | InnerAction::Move | InnerAction::Invoke
+            InnerAction::Create
+                | InnerAction::Update
+                | InnerAction::Move
+                | InnerAction::Invoke
+                | InnerAction::Read
         )
     }
 }

@@ -40,7 +40,8 @@ impl InnerChange {
                 properties.push(property);
             }
             let Some(property) = properties.last_mut() else { continue };
-            if change.before.is_some() {
+            // A group reports no earlier arguments of a data source. A secret one has only a placeholder there.
+            if change.before.is_some() && object.action != InnerAction::Read {
                 property.before = put(property.before.take(), within, change.before.cloned());
             }
             property.after = put(property.after.take(), within, change.after.cloned());

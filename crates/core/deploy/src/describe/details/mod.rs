@@ -1,5 +1,6 @@
 //! The details of a change: the properties and settings that differ, the target, and plugin warnings.
 
+pub(crate) mod arguments;
 pub(super) mod checkout;
 mod effect;
 mod inner;
@@ -12,18 +13,22 @@ pub use properties::PropertyChange;
 
 use crate::conventions::StackConventions;
 use formwork_core_model::{
-    Action, Catalog, DeletionPolicy, Json, Metadata, Observation, Path, Plan, PluginHints, Row, RowRef,
-    Segment, Step, StepId, TargetName, mask,
+    Action, Catalog, Condition, DeletionPolicy, InputLeaf, Json, Metadata, Observation, Path, Plan,
+    PluginHints, Ref, RefPath, ResourceKind, Row, RowRef, Segment, Step, StepId, TargetName, mask,
 };
-use formwork_planner::{PartialText, ProviderValue};
+use formwork_planner::{PartialText, ProviderValue, ReferenceNames};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The name of the setting, as it is shown and as the history stores it.
 const DELETION_POLICY: &str = "deletion policy";
 
+/// The property in which the types of providers have their explicit dependencies.
+const DEPENDS_ON: &str = "depends_on";
+
 /// The details of one change.
 #[derive(Clone, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts, not states")]
 pub struct ChangeDetails {
     /// The steps that the change consists of.
     pub steps: Vec<StepId>,
@@ -54,6 +59,10 @@ pub struct ChangeDetails {
     pub inner_changes: Vec<InnerChange>,
     /// Whether it overwrites drift that the plan of a forma reports.
     pub overwrites_drift: bool,
+    /// Whether it is made only if an unknown value turns out to differ.
+    pub is_conditional: bool,
+    /// The resources whose ids the property `depends_on` has.
+    pub depends_on: Vec<String>,
 }
 
 impl ChangeDetails {
@@ -92,6 +101,8 @@ impl ChangeDetails {
             warnings: inner::warning(plan, step).into_iter().chain(skipped_hooks).collect(),
             inner_changes: inner::changes(plan, step, row, observed),
             overwrites_drift: false,
+            is_conditional: matches!(step.when, Condition::RefChanged(_)),
+            depends_on: Vec::new(),
         }
     }
 
@@ -105,6 +116,23 @@ impl ChangeDetails {
             self.outputs.retain(|name| declared(name).is_none());
         }
         self
+    }
+
+    /// Names the explicit dependencies of a provider's resource or data source.
+    pub(crate) fn add_dependencies(&mut self, plan: &Plan, step: &Step, names: &ReferenceNames<'_>) {
+        if !matches!(plan.kind_of(&step.type_name), ResourceKind::ProviderPlanned | ResourceKind::DataSource)
+        {
+            return;
+        }
+        let Some(listed) = step.inputs.as_ref().and_then(|inputs| inputs.at(&Path::of([DEPENDS_ON]))) else {
+            return;
+        };
+        listed.for_each_leaf(&mut |_, leaf| {
+            if let InputLeaf::Ref(bound) = leaf {
+                self.depends_on
+                    .push(names.name(&Ref { path: RefPath::NativeId, ..Ref::clone(&bound.reference) }));
+            }
+        });
     }
 
     /// Adds the ids of the objects that it deletes in a group.

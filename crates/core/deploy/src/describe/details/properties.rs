@@ -67,6 +67,7 @@ pub(super) fn changes(
             };
             Some(by_property(plan, step, object, &patch(plan, step, object, observed)))
         }
+        Action::Read => Some(super::arguments::of(step)),
         Action::Rename { .. } | Action::Edit { .. } | Action::Adopt { .. } => Some(Vec::new()),
         _ => None,
     }

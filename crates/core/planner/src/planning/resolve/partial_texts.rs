@@ -4,15 +4,15 @@
 //! text may be the secret itself: a forma can declare a whole string secret, and that leaves no trace in its parts. A
 //! template cannot, so the text of its `sub` is shown unless the property is secret.
 
-use super::{RefValue, Resolver, SecretSource};
+use super::{RefValue, Resolver, SecretSource, property};
 use crate::planning::case::DeclaredResource;
 use crate::planning::consult::ReferenceValues;
 use crate::planning::draft::PlanDraft;
-use crate::planning::request_index::ReadResult;
-use crate::{PartialText, TextPart};
+use crate::planning::request_index::{ReadResult, Referent};
+use crate::{PartialText, ReferenceNames, TextPart};
 use formwork_core_model::{
-    Diagnostics, Formula, InputLeaf, InputPart, Matching, Operand, Path, Planned, PlannedLeaf, Ref, Step,
-    Visibility, as_text,
+    Diagnostics, Expr, ExprLeaf, Formula, InputLeaf, InputPart, Json, Matching, Operand, Path, Planned,
+    PlannedLeaf, Ref, Step, Visibility, as_text,
 };
 use std::cell::RefCell;
 
@@ -23,9 +23,10 @@ impl PlanDraft<'_, '_> {
     /// The partly known strings of all declared resources, in the order of their rows.
     pub(crate) fn partial_texts(&self) -> Vec<PartialText> {
         let mut texts = Vec::new();
+        let names = ReferenceNames::of(&self.steps);
         for (outcome, index) in self.planned_outcomes.iter().zip(0..) {
             if let Some(step) = outcome.and_then(|outcome| self.steps.get(outcome.step.index())) {
-                self.add_partial_texts(index, step, &mut texts);
+                self.add_partial_texts(index, step, &names, &mut texts);
             }
         }
         texts.sort_by(|left, right| left.row.cmp(&right.row));
@@ -33,7 +34,13 @@ impl PlanDraft<'_, '_> {
     }
 
     /// Appends the partly known strings among the inputs of one resource's step.
-    fn add_partial_texts(&self, index: u32, step: &Step, texts: &mut Vec<PartialText>) {
+    fn add_partial_texts(
+        &self,
+        index: u32,
+        step: &Step,
+        names: &ReferenceNames<'_>,
+        texts: &mut Vec<PartialText>,
+    ) {
         let Some(inputs) = &step.inputs else { return };
         let Some(after) = &step.after else { return };
         let node = self.world.node(index);
@@ -66,20 +73,74 @@ impl PlanDraft<'_, '_> {
             found: &mut Diagnostics::default(),
         };
         inputs.for_each_leaf(&mut |path, leaf| {
-            if matches!(leaf, InputLeaf::Template(_) | InputLeaf::Formula(..))
-                && let Some(Planned::Leaf(planned)) = after.at(path)
-                && let Some(parts) =
-                    resolver.shown_parts(leaf, &planned, path).or_else(|| whole_secret(&planned))
-            {
-                texts.push(PartialText { row: step.row.clone(), path: path.clone(), parts });
-            }
+            let Some(Planned::Leaf(planned)) = after.at(path) else { return };
+            let parts = match leaf {
+                InputLeaf::Ref(bound) => resolver.shown_reference(&bound.reference, &planned, names),
+                InputLeaf::Template(_) | InputLeaf::Formula(..) => {
+                    resolver.shown_parts(leaf, &planned, path, names).or_else(|| whole_secret(&planned))
+                }
+                InputLeaf::Secret { .. } | InputLeaf::Kept(_) => None,
+            };
+            texts.extend(parts.map(|parts| PartialText { row: step.row.clone(), path: path.clone(), parts }));
         });
     }
 }
 
 impl Resolver<'_, '_> {
+    /// The one part of an unknown reference, if more can be shown than its usual name.
+    fn shown_reference(
+        &self,
+        reference: &Ref,
+        planned: &PlannedLeaf,
+        names: &ReferenceNames<'_>,
+    ) -> Option<Vec<TextPart>> {
+        let PlannedLeaf::Unknown { secret, .. } = planned else { return None };
+        if !secret && let Some(Json::String(text)) = self.expected(reference) {
+            return Some(vec![TextPart::Text(text)]);
+        }
+        let name = names.name(reference);
+        (name != reference.to_string()).then(|| vec![TextPart::Unknown(name)])
+    }
+
+    /// The declared value behind an unknown reference to a provider's new object or data source. The steps treat it as
+    /// unknown, since that is how an attachment follows a replaced object of the same name.
+    fn expected(&self, reference: &Ref) -> Option<Json> {
+        let mut stack = self.stack;
+        let mut reference = reference.clone();
+        // The declared value may be a reference itself. References have no cycles.
+        loop {
+            let Referent::Node(index) = self.world.find(stack, &reference.to) else { return None };
+            let node = self.world.node(index);
+            let step = self.steps.get(self.planned_outcomes[index as usize]?.step.index())?;
+            let repeats_inputs = node.abilities.plans || node.abilities.data_source;
+            if !repeats_inputs || reference.json.is_some() {
+                return None;
+            }
+            let path = property(&reference)?;
+            match (step.after.as_ref()?.at(&path)?, node.resource.properties.at(&path)?) {
+                (Planned::Plain(value @ (Json::String(_) | Json::Number(_) | Json::Bool(_))), _) => {
+                    return Some(value);
+                }
+                (
+                    Planned::Leaf(PlannedLeaf::Unknown { secret: false, .. }),
+                    Expr::Leaf(ExprLeaf::Ref(next)),
+                ) => {
+                    stack = node.stack;
+                    reference = next;
+                }
+                _ => return None,
+            }
+        }
+    }
+
     /// The parts of a string as they may be shown; `None` if nothing may.
-    fn shown_parts(&self, leaf: &InputLeaf, planned: &PlannedLeaf, path: &Path) -> Option<Vec<TextPart>> {
+    fn shown_parts(
+        &self,
+        leaf: &InputLeaf,
+        planned: &PlannedLeaf,
+        path: &Path,
+        names: &ReferenceNames<'_>,
+    ) -> Option<Vec<TextPart>> {
         let (awaited, is_secret): (&[Ref], bool) = match planned {
             PlannedLeaf::Unknown { from, secret } => (from, *secret),
             PlannedLeaf::Secret(_) => (&[], true),
@@ -88,7 +149,7 @@ impl Resolver<'_, '_> {
         let parts = match leaf {
             InputLeaf::Template(parts) => parts,
             InputLeaf::Formula(formula, operands) if !is_secret => {
-                return self.previewed(formula, operands, awaited);
+                return self.previewed(formula, operands, awaited, names);
             }
             _ => return None,
         };
@@ -96,34 +157,45 @@ impl Resolver<'_, '_> {
         if is_secret && (!is_template || self.secrecy.hides_strings(path)) {
             return None;
         }
-        let shown = joined(parts.iter().map(|part| self.shown_part(part, awaited)));
+        let shown = joined(parts.iter().map(|part| self.shown_part(part, awaited, names)));
         // If no part is secret, the string is secret for another reason, such as the form that it is stored in.
         (!is_secret || shown.iter().any(|part| matches!(part, TextPart::Secret(_)))).then_some(shown)
     }
 
     /// One part of a string for display: its text, or the reference that gives an unknown or secret value.
-    fn shown_part(&self, part: &InputPart, awaited: &[Ref]) -> TextPart {
+    fn shown_part(&self, part: &InputPart, awaited: &[Ref], names: &ReferenceNames<'_>) -> TextPart {
         let reference: &Ref = match part {
             InputPart::Text(text) => return TextPart::Text(text.to_string()),
             InputPart::Secret { .. } => return TextPart::Secret(String::new()),
             InputPart::Ref(bound) => &bound.reference,
         };
         match (reference.visibility, self.known(reference)) {
-            (Visibility::Opaque, _) | (_, RefValue::Secret(_)) => TextPart::Secret(reference.to_string()),
+            (Visibility::Opaque, _) | (_, RefValue::Secret(_)) => TextPart::Secret(names.name(reference)),
             (_, RefValue::Value(value)) if !awaited.contains(reference) => TextPart::Text(as_text(&value)),
-            _ => TextPart::Unknown(reference.to_string()),
+            _ => match self.expected(reference) {
+                Some(value) => TextPart::Text(as_text(&value)),
+                None => TextPart::Unknown(names.name(reference)),
+            },
         }
     }
 
     /// The parts of the result of a formula that has no secret; `None` if that is not a string.
-    fn previewed(&self, formula: &Formula, parts: &[InputPart], awaited: &[Ref]) -> Option<Vec<TextPart>> {
+    fn previewed(
+        &self,
+        formula: &Formula,
+        parts: &[InputPart],
+        awaited: &[Ref],
+        names: &ReferenceNames<'_>,
+    ) -> Option<Vec<TextPart>> {
         let references = parts.iter().map(|part| match part {
             InputPart::Ref(bound) => Some(&*bound.reference),
             InputPart::Text(_) | InputPart::Secret { .. } => None,
         });
         let references: Vec<&Ref> = references.collect::<Option<_>>()?;
         let operand = |reference: &&Ref| match self.known(reference).or_else(|| self.null_output(reference)) {
-            _ if awaited.contains(*reference) => Operand::Pending,
+            _ if awaited.contains(*reference) => {
+                self.expected(reference).map_or(Operand::Pending, Operand::Known)
+            }
             RefValue::Value(value) => Operand::Known(value),
             RefValue::Secret(_) => Operand::Pending,
             RefValue::Unknown => Operand::Missing,
@@ -137,7 +209,7 @@ impl Resolver<'_, '_> {
             gaps.push(TextPart::Unknown(description.to_owned()));
             format!("{GAP}{}{GAP}", gaps.len() - 1)
         };
-        let name = |at: usize| references.get(at).map(ToString::to_string).unwrap_or_default();
+        let name = |at: usize| references.get(at).map(|reference| names.name(reference)).unwrap_or_default();
         let preview = formula.preview(&operands, &name, &mark);
         let pieces = preview.as_str()?.split(GAP);
         let gaps = gaps.into_inner();

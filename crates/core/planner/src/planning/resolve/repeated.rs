@@ -1,12 +1,12 @@
 //! Resolves a reference to a declared value that the creation of a new object repeats.
 //!
-//! A provider that plans returns the values that it was given, unless it normalises them. So a resource that only
+//! A provider returns the values that it was given, unless it normalises them. So a resource that only
 //! copies such a value need not follow its source, and must not be replaced with it.
 
 use super::foreseen::property;
 use super::{Resolver, descend};
 use crate::change::View;
-use formwork_core_model::{Action, Json, Path, Ref, Segment, digest_of};
+use formwork_core_model::{Action, Json, Path, Ref, RefPath, Segment, digest_of};
 use formwork_rules::{is_in_id, without_id_suffix};
 
 /// The properties that name an object even if its id is generated, as that of a database instance is.
@@ -16,7 +16,8 @@ impl Resolver<'_, '_> {
     /// The referenced value of a resource's new object, if it is declared and the provider has returned it before.
     pub(super) fn repeated_value(&self, node: u32, reference: &Ref) -> Option<Json> {
         let value = self.declared_value(node, reference)?;
-        (self.was_returned(node, reference, &value) || self.was_copied(&value)).then_some(value)
+        let plans = self.world.node(node).abilities.plans;
+        (self.was_returned(node, reference, &value) || plans && self.was_copied(&value)).then_some(value)
     }
 
     /// Whether the referenced resource's old object has a value.
@@ -38,17 +39,31 @@ impl Resolver<'_, '_> {
     /// The referenced value as its resource's step sends it. `None` for the name of a replaced object, since an object
     /// that names it may lie inside it.
     fn declared_value(&self, node: u32, reference: &Ref) -> Option<Json> {
-        if !self.world.node(node).abilities.plans {
-            return None;
-        }
         let step = self.steps.get(self.planned_outcomes[node as usize]?.step.index())?;
         let path = property(reference)?;
         let value = step.after.as_ref()?.at(&path)?.into_plain()?;
         match step.action {
-            Action::Create => Some(value),
-            Action::Replace if !self.is_name(node, &path, &value) => Some(value),
+            Action::Create if self.world.node(node).abilities.plans => Some(value),
+            Action::Replace if !self.may_attach_by(node, &path, &value) => Some(value),
             _ => None,
         }
+    }
+
+    /// Whether the referring object may lie in a resource's old object, or be attached to it, by this value.
+    fn may_attach_by(&self, node: u32, path: &Path, value: &Json) -> bool {
+        let named = self.world.node(node);
+        if !self.world.request.hints.may_be_attached(&self.resource.type_name, &named.resource.type_name) {
+            return false;
+        }
+        if self.is_name(node, path, value) {
+            return true;
+        }
+        if named.abilities.plans {
+            return false;
+        }
+        // A plugin's names follow no convention, so only a top-level value that an update can change is surely none.
+        let asked = RefPath::Property(path.clone());
+        path.segments().len() > 1 || value.is_object() || self.is_fixed(node, &asked)
     }
 
     /// Whether other objects may address a resource's old object by this value of a property.
