@@ -3,8 +3,9 @@
 use super::provider::{THING, TRIED};
 use super::{Scene, forma, to};
 use crate::world::World;
-use formwork_control::{PlanChange, PlannedForma, ShownAction};
+use formwork_control::{PlanChange, PlannedForma, Requirement, ShownAction};
 use formwork_core_model::{Json, Planned, Stored};
+use formwork_deploy::approval::first_difference;
 use serde_json::json;
 
 fn change<'a>(planned: &'a PlannedForma, label: &str) -> &'a PlanChange {
@@ -86,4 +87,32 @@ async fn a_reference_to_a_new_object_shows_its_declared_value_or_an_unambiguous_
     let referrer = change(&planned, "b");
     assert_eq!(shown(referrer, "value")[2], json!([{ "text": "logs" }]));
     assert_eq!(shown(referrer, "zone")[2], json!([{ "unknown": format!("s/{THING}/a.id") }]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_approved_plan_does_not_match_one_that_reads_with_other_arguments() {
+    let scene = Scene::with(&json!({ "d": { "value": "get" } })).await;
+    let plan = async |value: &str| {
+        scene.plan(&json!({ "a": {}, "d": { "value": value, "zone": to("a", "id") } })).await.unwrap().plan
+    };
+    let approved = plan("get").await;
+    let other = plan("pass").await;
+    assert_ne!(approved.hash(), other.hash());
+    assert_eq!(first_difference(&approved, &other).as_deref(), Some("it changes `d` in another way"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_deferred_read_needs_the_approval_of_its_own_stack() {
+    let scene = Scene::with(&json!({ "d": { "value": "get" } })).await;
+    scene.control.reviews().require(&scene.admin, None, "s", Requirement::default()).await.unwrap();
+    let mut elsewhere = to("a", "id");
+    elsewhere["$stack"] = json!("open");
+    let mut declared = forma(&json!({ "a": {}, "d": { "value": elsewhere } }));
+    declared["Stacks"] = json!([{ "Label": "s" }, { "Label": "open" }]);
+    declared["Resources"][0]["Stack"] = json!("open");
+    let request =
+        World::reconciling(formwork_forma_model::wire::from_json(declared, &scene.project).unwrap());
+    let refused = scene.control.formae().apply(&scene.admin, request).await.unwrap_err();
+    assert!(refused.message.starts_with("Approval is required to change `s`"), "{refused:?}");
+    assert_eq!(scene.writes(), [""; 0]);
 }
