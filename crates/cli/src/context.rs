@@ -22,6 +22,11 @@ static CONTEXT: LazyLock<Mutex<Context>> = LazyLock::new(|| {
     context
         .exporter
         .replace(|stack| formwork_plugin_terraform::export::export(stack, &built_in::installations()?));
+    #[cfg(feature = "terraform")]
+    {
+        context.check_package = Some(formwork_module_install::check_packed);
+        context.install_edited = Some(crate::modules::install_edited);
+    }
     Mutex::new(context)
 });
 

@@ -27,6 +27,8 @@ mod error;
 mod exit;
 mod interrupt;
 mod log;
+#[cfg(feature = "terraform")]
+mod modules;
 mod parameters;
 mod rollback_policy;
 mod session;

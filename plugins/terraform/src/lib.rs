@@ -17,6 +17,7 @@
 
 mod bridge;
 mod calls;
+mod confinement;
 mod containers;
 mod declared;
 mod directory;

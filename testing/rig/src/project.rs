@@ -1,5 +1,6 @@
 //! A Formwork project with providers, in a home of its own and a closed environment.
 
+use crate::project_server::{CONFINED, ProjectServer, is_confined};
 use crate::{RigError, Terraform, close_environment, copy_provider};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -60,8 +61,26 @@ impl Project {
     pub fn command(&self, line: &str) -> Command {
         let mut command = Command::new(&self.formwork);
         close_environment(&mut command, self.home()).envs(self.variables.iter().cloned());
+        if is_confined() {
+            command.envs([(CONFINED, "1"), ("FORMWORK_CONFINEMENT", "required")]);
+        }
         command.args(line.split(' ')).current_dir(self.directory()).stdin(Stdio::null());
         command
+    }
+
+    /// Starts a server if tests are [confined](CONFINED), the command calls providers, and nothing else is running.
+    pub(crate) fn server_for(&self, line: &str) -> Result<Option<ProjectServer>, RigError> {
+        let calls_providers = ["apply", "destroy", "drift", "plan", "rollback", "rotate", "state", "sync"];
+        if !is_confined() || !calls_providers.iter().any(|verb| line.starts_with(verb)) || self.is_in_use() {
+            return Ok(None);
+        }
+        ProjectServer::start(&mut self.command("server start")).map(Some)
+    }
+
+    /// Whether a server or a command has the data directory.
+    fn is_in_use(&self) -> bool {
+        let lock = std::fs::File::open(self.home().join(".local/share/formwork/agent.lock"));
+        lock.is_ok_and(|lock| lock.try_lock().is_err())
     }
 
     /// Runs a command that must succeed, and returns all that it printed.
@@ -71,7 +90,12 @@ impl Project {
 
     /// Runs a command that must end with this exit code, and returns all that it printed.
     pub fn run_to(&self, code: i32, line: &str) -> Result<String, RigError> {
-        let ran = self.command(line).output()?;
+        let mut command = self.command(line);
+        let server = self.server_for(line)?;
+        if server.as_ref().is_some_and(ProjectServer::has_resumed) {
+            command.args(["--lock-timeout", "5m"]);
+        }
+        let ran = command.output()?;
         let output = String::from_utf8_lossy(&[ran.stdout, ran.stderr].concat()).into_owned();
         if ran.status.code() == Some(code) {
             return Ok(output);

@@ -9,7 +9,7 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::io::{BufRead as _, BufReader};
 use std::num::NonZeroU16;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 const FORMA: &str = include_str!("sweep.pkl");
@@ -74,7 +74,7 @@ pub fn sweep_bridge(formwork: &Path, sweep: BridgeSweep, report: &dyn Fn(&str)) 
             } else {
                 Moment { lines: roll % (each * 6), requests: 0, pause: pause(150) }
             };
-            if let Some(in_flight) = kill(project.command(&apply), &delay, moment)? {
+            if let Some(in_flight) = kill(&project, &apply, &delay, moment)? {
                 killed += 1;
                 most_in_flight = most_in_flight.max(in_flight);
             }
@@ -112,9 +112,15 @@ struct Moment {
     pause: Duration,
 }
 
-/// Kills an apply. Returns the requests in flight, if it was still running.
-fn kill(mut apply: Command, delay: &Delay, moment: Moment) -> Result<Option<usize>, RigError> {
-    let mut child = apply.stdout(Stdio::null()).stderr(Stdio::piped()).spawn()?;
+/// Kills an apply, and its server if it has one. Returns the requests in flight, if it was still running.
+fn kill(project: &Project, apply: &str, delay: &Delay, moment: Moment) -> Result<Option<usize>, RigError> {
+    let mut server = project.server_for(apply)?;
+    if let Some(recovering) = server.take_if(|server| server.has_resumed()) {
+        std::thread::sleep(moment.pause);
+        let in_flight = delay.in_flight();
+        return recovering.kill().map(|()| Some(in_flight));
+    }
+    let mut child = project.command(apply).stdout(Stdio::null()).stderr(Stdio::piped()).spawn()?;
     let mut printed = child.stderr.take().into_iter().flat_map(|stderr| BufReader::new(stderr).lines());
     let mut said = String::new();
     let lines = printed.by_ref().map_while(Result::ok).inspect(|line| said.extend([line, "\n"]));
@@ -128,6 +134,9 @@ fn kill(mut apply: Command, delay: &Delay, moment: Moment) -> Result<Option<usiz
     std::thread::sleep(moment.pause);
     let in_flight = delay.in_flight();
     child.kill()?;
+    if let Some(server) = server {
+        server.kill()?;
+    }
     match child.wait()?.code() {
         None => Ok(Some(in_flight)),
         Some(0) => Ok(None),

@@ -10,6 +10,7 @@ use crate::interrupt::StopRequest;
 use crate::ui::server_name::SERVER;
 use crate::ui::{machine, say};
 use formwork_client::error::SessionError;
+use formwork_client::session::sandbox::ConfinementStatus;
 use formwork_client::session::{
     Holder, Host, Role, current, destination, open_console, restored, running_command,
 };
@@ -57,6 +58,7 @@ fn listener(
 async fn start(mut settings: Settings, arguments: &AgentStart) -> Result<Exit, CommandError> {
     // Plugins are denied access to the TLS key in the settings, so the flag's key must be recorded there too.
     settings.tls_key = arguments.tls_key.clone().or(settings.tls_key);
+    settings.tls_cert = arguments.tls_cert.clone().or(settings.tls_cert);
     let listen = listener(&settings, arguments)?;
     let mut stop = StopRequest::listen();
     let host = match occupy(&settings, listen.as_ref(), Role::Server, &mut stop).await? {
@@ -74,9 +76,28 @@ async fn start(mut settings: Settings, arguments: &AgentStart) -> Result<Exit, C
     if is_exposed && settings.trusted_proxies.is_empty() {
         say(format_args!("warning: tokens cross the network unencrypted: pass `--tls-cert` and `--tls-key`"));
     }
+    if let Some(confinement) = ConfinementStatus::of_server(&settings, std::process::id()) {
+        announce(&confinement);
+    }
     host.serve_until(&settings, Box::pin(stop.wait())).await;
     say(format_args!("{SERVER}: stopped"));
     Ok(Exit::Done)
+}
+
+/// Says how far providers and modules are confined.
+fn announce(confinement: &ConfinementStatus) {
+    if confinement.active {
+        say(format_args!(
+            "{SERVER}: providers and modules are confined, but {}",
+            confinement.not_enforced.join("; ")
+        ));
+    }
+    if confinement.sent_code {
+        say(format_args!("{SERVER}: permitted callers can send the code of modules"));
+    }
+    for warning in &confinement.warnings {
+        say(format_args!("warning: {warning}"));
+    }
 }
 
 /// The outcome of trying to become the agent.
@@ -144,6 +165,9 @@ async fn status(settings: &Settings, output: &FormaOutput) -> Result<Exit, Comma
     });
     if let Some(count) = restored::count_of_agent(settings).await {
         status["paused_since_restore"] = count.into();
+    }
+    if let Some(confinement) = ConfinementStatus::of_server(settings, holder.pid) {
+        status["confinement"] = json!(confinement);
     }
     print(status)?;
     Ok(Exit::Done)

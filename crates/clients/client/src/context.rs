@@ -23,6 +23,9 @@ pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 /// Creates the expander for one forma, given its project's directory and the command that evaluates it.
 pub type NewExpander = fn(&Context, &Path, &str) -> Arc<dyn Expander>;
 
+/// Installs a local module as its files are now, given its project's directory and its name there. Returns its checksum.
+pub type InstallEdited = fn(&Path, &str) -> Result<String, Box<dyn std::error::Error + Send + Sync>>;
+
 /// The choices of the calling program. All other configuration comes from the process's environment.
 ///
 /// A context and its clones share a CI job's login and the schemas that they download. A program that runs for long should
@@ -51,6 +54,10 @@ pub struct Context {
     pub console: Option<formwork_server::ConsoleFiles>,
     /// Writes a stack as a Terraform configuration, for a server in this process.
     pub exporter: Option<formwork_server::Exporter>,
+    /// Checks the modules that callers send to a server in this process. Without it, the server takes none.
+    pub check_package: Option<formwork_control::CheckPackage>,
+    /// Installs an edited local module. Without it, such a module is an error.
+    pub install_edited: Option<InstallEdited>,
     pub(crate) observer: Arc<dyn Observer>,
     /// The complete schemas that were downloaded, by plugin and requested version. One is often needed twice, and a
     /// provider's is large.
@@ -75,6 +82,8 @@ impl Context {
             sources: None,
             console: None,
             exporter: None,
+            check_package: None,
+            install_edited: None,
             observer,
             downloaded: Arc::default(),
             job_logins: crate::job_logins::JobLogins::default(),

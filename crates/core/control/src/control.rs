@@ -35,7 +35,7 @@ use formwork_control_core::types::generator_type::{self, GeneratorPlugin};
 use formwork_control_core::types::target_type::TargetPlugin;
 use formwork_core_model::{Catalog, InstanceKey, TARGET_TYPE, TypeName};
 use formwork_deploy::host::HostGuard;
-use formwork_deploy::stages::Pipeline;
+use formwork_deploy::stages::{Pipeline, SentCode};
 use formwork_engine::{Clock, Engine, EngineOptions, Registry};
 use formwork_formation::Limits;
 use formwork_handler::CustomTypes;
@@ -79,6 +79,7 @@ pub struct Control {
     reviews: Arc<Reviews>,
     rotation_schedules: RotationSchedules,
     rules: Rules,
+    sent_code: Arc<SentCode>,
     templates: Arc<Templates>,
     formation_views: Arc<FormationViews>,
     formations: Arc<Formations>,
@@ -261,6 +262,7 @@ impl Control {
             overview: Overview::new(services, &stacks, &operations, pipeline),
             rotation_schedules: RotationSchedules::new(services, &projects, &stacks, &formae, &reviews),
             reviews,
+            sent_code: pipeline.sent_code.clone(),
             rules: Rules::new(services, &authoriser, pipeline),
             sync: Syncer::new(services, &projects, &authoriser, &stacks, &health, &watched, pipeline),
             discovery: Discovery::new(services, &projects, &authoriser, &health, pipeline),
@@ -395,6 +397,11 @@ impl Control {
     /// Stores and tests the rules that judge plans.
     pub fn rules(&self) -> &Rules {
         &self.rules
+    }
+
+    /// Stores, reads and prunes the code that callers send.
+    pub fn sent_code(&self) -> &Arc<SentCode> {
+        &self.sent_code
     }
 
     /// Checks and lowers templates, independently of any formation.

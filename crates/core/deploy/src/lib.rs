@@ -54,6 +54,7 @@ pub mod refresh;
 mod rehearsal;
 pub mod restore;
 pub mod secrets;
+pub mod sent_code;
 
 pub mod guards;
 pub mod rules;

@@ -5,7 +5,7 @@ use crate::conventions::StackConventions;
 use crate::handler_limits::HandlerLimits;
 use crate::rules::RuleRunner;
 use crate::versions::VersionKeeper;
-use formwork_control_core::host::host_access::HostAccess;
+use formwork_control_core::host::host_access::{HostAccess, SentCodeAccess};
 use formwork_control_core::services::Services;
 use formwork_control_core::services::notifier::Notifier;
 use formwork_control_core::types::catalog::TypeCatalog;
@@ -74,8 +74,29 @@ pub struct Observer {
     pub(crate) handler_limits: Arc<HandlerLimits>,
 }
 
+/// Finds the stacks that a change affects, and the approvals that they require.
+pub struct Approvals {
+    pub(crate) authenticator: Arc<Authenticator>,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) locator: Arc<Locator>,
+    pub(crate) reader: Arc<dyn Reader>,
+    pub(crate) conventions: &'static dyn StackConventions,
+}
+
+/// Stores the code that callers send, and decides who may run it.
+pub struct SentCode {
+    pub(crate) access: Option<SentCodeAccess>,
+    pub(crate) approvals: Arc<Approvals>,
+    pub(crate) store: Arc<dyn Store>,
+    pub(crate) reader: Arc<dyn Reader>,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) key: InstanceKey,
+    pub(crate) conventions: &'static dyn StackConventions,
+}
+
 /// Reads the existing objects that a request imports.
 pub struct Importer {
+    pub(crate) sent_code: Arc<SentCode>,
     pub(crate) host: Arc<HostChecker>,
     pub(crate) locator: Arc<Locator>,
     pub(crate) observer: Arc<Observer>,
@@ -89,6 +110,7 @@ pub struct Importer {
 
 /// Asks plugins to validate declarations and to take part in planning.
 pub struct Consultant {
+    pub(crate) sent_code: Arc<SentCode>,
     pub(crate) versions: Arc<VersionKeeper>,
     pub(crate) host: Arc<HostChecker>,
     pub(crate) engine: Arc<Engine>,
@@ -99,17 +121,9 @@ pub struct Consultant {
     pub(crate) shown_reads: ShownReads,
 }
 
-/// Finds the stacks that a change affects, and the approvals that they require.
-pub struct Approvals {
-    pub(crate) authenticator: Arc<Authenticator>,
-    pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) locator: Arc<Locator>,
-    pub(crate) reader: Arc<dyn Reader>,
-    pub(crate) conventions: &'static dyn StackConventions,
-}
-
 /// Judges prepared plans, with the guards of `guards/`.
 pub struct Assessor {
+    pub(crate) sent_code: Arc<SentCode>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) versions: Arc<VersionKeeper>,
     pub(crate) store: Arc<dyn Store>,
@@ -152,6 +166,7 @@ pub struct Pipeline {
     pub locator: Arc<Locator>,
     pub describer: Arc<Describer>,
     pub observer: Arc<Observer>,
+    pub sent_code: Arc<SentCode>,
     pub importer: Arc<Importer>,
     pub consultant: Arc<Consultant>,
     pub rules: Arc<RuleRunner>,
@@ -215,7 +230,24 @@ impl Pipeline {
             key: services.key.clone(),
             handler_limits: handler_limits.clone(),
         });
+        let approvals = Arc::new(Approvals {
+            authenticator: services.authenticator.clone(),
+            clock: services.clock.clone(),
+            locator: locator.clone(),
+            reader: services.reader.clone(),
+            conventions,
+        });
+        let sent_code = Arc::new(SentCode {
+            access: services.host.as_ref().and_then(|host| host.sent_code.clone()),
+            approvals: approvals.clone(),
+            store: services.store.clone(),
+            reader: services.reader.clone(),
+            clock: services.clock.clone(),
+            key: services.key.clone(),
+            conventions,
+        });
         let importer = Arc::new(Importer {
+            sent_code: sent_code.clone(),
             host: host.clone(),
             locator: locator.clone(),
             observer: observer.clone(),
@@ -227,6 +259,7 @@ impl Pipeline {
             handler_limits: handler_limits.clone(),
         });
         let consultant = Arc::new(Consultant {
+            sent_code: sent_code.clone(),
             versions: versions.clone(),
             host: host.clone(),
             engine: engine.clone(),
@@ -237,14 +270,8 @@ impl Pipeline {
             shown_reads: ShownReads::default(),
         });
         let rules = Arc::new(RuleRunner::new(services, conventions));
-        let approvals = Arc::new(Approvals {
-            authenticator: services.authenticator.clone(),
-            clock: services.clock.clone(),
-            locator: locator.clone(),
-            reader: services.reader.clone(),
-            conventions,
-        });
         let assessor = Arc::new(Assessor {
+            sent_code: sent_code.clone(),
             clock: services.clock.clone(),
             versions: versions.clone(),
             store: services.store.clone(),
@@ -283,6 +310,7 @@ impl Pipeline {
             locator,
             describer,
             observer,
+            sent_code,
             importer,
             consultant,
             rules,

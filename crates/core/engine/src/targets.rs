@@ -31,6 +31,10 @@ const RENEW_AFTER: Duration = Duration::from_secs(300);
 const PARALLELISM: &str = "$parallelism";
 /// The member that tells one request from another. Only the calls of one request share a provider's login.
 const REQUEST: &str = "$request";
+/// The member with the target's label, by which the operator grants variables and files to code that was sent.
+const TARGET: &str = "$target";
+/// The member in which the plugin host delivers such code.
+const CODE: &str = "$code";
 /// The member with the chosen versions of providers, by the names of their plugins.
 const PROVIDERS: &str = "$providers";
 
@@ -124,7 +128,7 @@ impl TargetLocation {
                 let properties = stored.filled(&config)?;
                 Ok(Config {
                     is_renewed: !renewed.is_empty(),
-                    ..Config::new(properties.into_exposed(), config.secrets)
+                    ..Config::new(&stored.name, properties.into_exposed(), config.secrets)
                 })
             }
         }
@@ -149,6 +153,8 @@ struct ConfigSecrets {
 #[derive(Clone, Debug)]
 pub(crate) struct Config {
     value: Secret<Json>,
+    /// The target's label; empty without a target.
+    name: TargetName,
     /// The target's namespace; empty without a target.
     namespace: Arc<str>,
     /// The secrets in it.
@@ -161,8 +167,9 @@ pub(crate) struct Config {
 
 impl Config {
     /// The configuration among a target's properties.
-    pub(crate) fn new(mut properties: Json, secrets: SecretSlots) -> Self {
+    pub(crate) fn new(name: &TargetName, mut properties: Json, secrets: SecretSlots) -> Self {
         Self {
+            name: name.clone(),
             namespace: properties[PLUGIN_NAMESPACE].as_str().unwrap_or_default().into(),
             value: Secret::new(properties.get_mut(CONFIG).map(Json::take).unwrap_or_default()),
             redactor: Arc::new(OperationRedactor::new(&secrets)),
@@ -193,7 +200,7 @@ impl Config {
         if let Some(members) = config.as_object_mut() {
             // Only the engine may set these, and no declaration.
             members.retain(|name, _| {
-                ![EDIT, PARCEL, REQUESTED, StepHooks::LEAVES_OBJECTS].contains(&name.as_str())
+                ![CODE, TARGET, EDIT, PARCEL, REQUESTED, StepHooks::LEAVES_OBJECTS].contains(&name.as_str())
             });
         }
         // A module's run makes calls of its own, so it is told the request, its `--parallelism` and its provider
@@ -201,6 +208,7 @@ impl Config {
         if config["Targets"].is_object() && runs_modules() {
             let requester = Requester::current();
             config[REQUEST] = requester.id().into();
+            config[TARGET] = self.name.as_str().into();
             if let Some(calls) = requester.parallelism().filter(|calls| calls.get() < CALLS_OF_GROUP) {
                 config[PARALLELISM] = calls.get().into();
             }
@@ -216,7 +224,7 @@ impl Config {
 impl Default for Config {
     /// The empty configuration, for types that have no targets.
     fn default() -> Self {
-        Self::new(serde_json::json!({ "config": {} }), SecretSlots::new())
+        Self::new(&"".into(), serde_json::json!({ "config": {} }), SecretSlots::new())
     }
 }
 

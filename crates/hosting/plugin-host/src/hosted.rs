@@ -16,6 +16,7 @@ use crate::launch::{Client, chain};
 use crate::native_id::Identifiers;
 use crate::process::{KillReason, Running};
 use crate::receipts::ReceiptsDirectory;
+use crate::sent_code::{self, CodeSupply, NamedIn};
 use crate::supervise::Supervisor;
 use async_trait::async_trait;
 use formwork_core_model::{
@@ -32,7 +33,7 @@ use formwork_plugin::{
     UpdateRequest, ValidateRequest, WithPrivate,
 };
 use prost::Message;
-use std::sync::{Arc, LazyLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::{Duration, SystemTime};
 use tonic::{Code, Request, Response, Status};
 
@@ -72,6 +73,8 @@ pub(crate) struct Hosted {
     /// Derives the native ids that the plugin leaves out of its results.
     identifiers: Identifiers,
     omitted: checks::UnsupportedCalls,
+    /// Set for the plugin that runs modules, on a server.
+    pub(crate) code: OnceLock<Arc<dyn CodeSupply>>,
 }
 
 impl Hosted {
@@ -90,6 +93,7 @@ impl Hosted {
             rate_limit,
             identifiers,
             omitted: checks::UnsupportedCalls::default(),
+            code: OnceLock::new(),
         }
     }
 
@@ -107,6 +111,18 @@ impl Hosted {
     /// [`Plugins::keep_receipts_in`](crate::Plugins::keep_receipts_in).
     pub(crate) fn keep_receipts_in(&self, directory: &std::path::Path, key: &InstanceKey) {
         self.receipts.set(directory, self.supervisor.name(), key);
+    }
+
+    /// [Attaches](sent_code::attach) the sent code that a request needs, if any.
+    async fn attach_code(
+        &self,
+        context: &CallContext,
+        named_in: NamedIn<'_>,
+        config: &mut Secret<Json>,
+    ) -> Result<Option<tempfile::NamedTempFile>, PluginError> {
+        let Some(supply) = self.code.get() else { return Ok(None) };
+        let attached = sent_code::attach(&**supply, &context.project, named_in, config).await;
+        attached.map_err(|reason| self.unavailable(reason).into_error())
     }
 
     /// Reads a part of the plugin's announcement, if there is one.
@@ -513,8 +529,10 @@ impl ResourcePlugin for Hosted {
     async fn create_with_private(
         &self,
         context: &CallContext,
-        request: CreateRequest,
+        mut request: CreateRequest,
     ) -> Result<WithPrivate<ProgressResult>, PluginError> {
+        let named_in = NamedIn::Properties(request.properties.expose());
+        let _code = self.attach_code(context, named_in, &mut request.target_config).await?;
         if !self.abilities(&request.resource_type).keeps_private() {
             return self.create(context, request).await.map(WithPrivate::from);
         }
@@ -525,9 +543,11 @@ impl ResourcePlugin for Hosted {
     async fn read_with_private(
         &self,
         context: &CallContext,
-        request: ReadRequest,
+        mut request: ReadRequest,
         private: Option<Private>,
     ) -> Result<WithPrivate<ReadResult>, PluginError> {
+        let named_in = NamedIn::State(private.as_ref());
+        let _code = self.attach_code(context, named_in, &mut request.target_config).await?;
         if !self.abilities(&request.resource_type).keeps_private() {
             return self.read(context, request).await.map(WithPrivate::from);
         }
@@ -537,9 +557,11 @@ impl ResourcePlugin for Hosted {
     async fn update_with_private(
         &self,
         context: &CallContext,
-        request: UpdateRequest,
+        mut request: UpdateRequest,
         private: Option<Private>,
     ) -> Result<WithPrivate<ProgressResult>, PluginError> {
+        let named_in = NamedIn::Properties(request.desired_properties.expose());
+        let _code = self.attach_code(context, named_in, &mut request.target_config).await?;
         if !self.abilities(&request.resource_type).keeps_private() {
             return self.update(context, request).await.map(WithPrivate::from);
         }
@@ -550,9 +572,11 @@ impl ResourcePlugin for Hosted {
     async fn delete_with_private(
         &self,
         context: &CallContext,
-        request: DeleteRequest,
+        mut request: DeleteRequest,
         private: Option<Private>,
     ) -> Result<WithPrivate<ProgressResult>, PluginError> {
+        let named_in = NamedIn::State(private.as_ref());
+        let _code = self.attach_code(context, named_in, &mut request.target_config).await?;
         if !self.abilities(&request.resource_type).keeps_private() {
             return self.delete(context, request).await.map(WithPrivate::from);
         }
@@ -574,8 +598,10 @@ impl ResourcePlugin for Hosted {
     async fn plan_change(
         &self,
         context: &CallContext,
-        request: PlanChangeRequest,
+        mut request: PlanChangeRequest,
     ) -> Result<Opinion, PluginError> {
+        let named_in = NamedIn::Properties(request.properties.expose());
+        let _code = self.attach_code(context, named_in, &mut request.target_config).await?;
         self.supervisor.log_redactor().learn_at(&request.secret_paths, request.properties.expose());
         let message = pb::PlanChangeRequest::from((context, request));
         let answered =
@@ -587,8 +613,10 @@ impl ResourcePlugin for Hosted {
     async fn import(
         &self,
         context: &CallContext,
-        request: ImportRequest,
+        mut request: ImportRequest,
     ) -> Result<Option<Imported>, PluginError> {
+        let named_in = NamedIn::import(&request.source);
+        let _code = self.attach_code(context, named_in, &mut request.target_config).await?;
         let message = pb::ImportRequest::from((context, request));
         let answered =
             self.call(context, message, async |mut client, request| client.import(request).await).await;

@@ -47,6 +47,7 @@ mod process;
 mod receipts;
 mod redact;
 mod schemas;
+mod sent_code;
 mod staged;
 mod supervise;
 mod tree;
@@ -63,6 +64,7 @@ pub use options::{ChosenVersions, Hearing, HostLimits, HostOptions, Overhear, Pl
 pub use packages::PackageSource;
 pub use plugins::{IndexedVersion, Plugin, Plugins};
 pub use schemas::{InstalledSchema, SchemaDiffError, SchemaPackages, schema_diff};
+pub use sent_code::{CodeRequest, CodeSupply, Delivery, DeliveryFuture};
 pub use staged::{StageError, Staged};
 pub use types::PluginTypeRules;
 pub use verify::{Mistake, Verified, VerifyError, verify};

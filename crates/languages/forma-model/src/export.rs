@@ -29,6 +29,8 @@ pub struct StackSnapshot {
     pub failures: Vec<String>,
     /// Whether its forma took values from lookups.
     pub has_lookups: bool,
+    /// The packages of its modules that were sent to the server, by checksum.
+    pub sent_code: BTreeMap<String, Secret<Vec<u8>>>,
 }
 
 /// One resource of a snapshot.

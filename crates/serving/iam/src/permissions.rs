@@ -80,7 +80,7 @@ const CATALOGUE: &[(&str, &str)] = &[
     ("stack-policies", "ChangeStackPolicy"),
     ("stack-secrets", "ReadStackSecrets"),
     ("stacks", "PlanStack ApplyStack DestroyStack ListStacks ApprovePlan EmergencyApply"),
-    ("targets", "UseTarget ChangeTarget"),
+    ("targets", "UseTarget ChangeTarget SendCode SendCodeToGuardedTarget"),
     ("tasks", "CreateTask ListTasks GetTask UpdateTask TransitionTask DeleteTask"),
     ("tools", "CreateTool ListTools GetTool UpdateTool DeleteTool CallTool"),
     ("traces", "ListTraces GetTrace GetTraceTree PurgeTraceContent"),
@@ -110,7 +110,8 @@ const CATALOGUE: &[(&str, &str)] = &[
 ];
 
 /// The actions that only a statement which spells them out allows. No wildcard and no admin role does.
-pub(crate) const EXPLICIT_ACTIONS: [&str; 1] = ["stacks:EmergencyApply"];
+pub(crate) const EXPLICIT_ACTIONS: [&str; 3] =
+    ["stacks:EmergencyApply", "targets:SendCode", "targets:SendCodeToGuardedTarget"];
 
 /// Every action, `module:Operation`, in the order of the catalogue.
 pub fn actions() -> impl Iterator<Item = String> {

@@ -31,6 +31,7 @@ const EXEMPT_ROUTES: &[&str] = &[
     "checkTtl",
     "reconcileStack",
     "reapTargets",
+    "sendModuleCode",
     // They are the way to an approval. Weakening a requirement is refused by its use case.
     "submitReview",
     "approveReview",

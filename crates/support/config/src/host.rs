@@ -50,13 +50,16 @@ impl AllowedOnHost {
 }
 
 /// The comma-separated entries of a variable.
-fn entries<'e>(environment: &'e Environment, name: &'static str) -> Result<Vec<&'e str>, ConfigError> {
+pub(crate) fn entries<'e>(
+    environment: &'e Environment,
+    name: &'static str,
+) -> Result<Vec<&'e str>, ConfigError> {
     let text = environment.text(name)?.unwrap_or_default();
     Ok(text.split(',').map(str::trim).filter(|entry| !entry.is_empty()).collect())
 }
 
 /// Reads a variable's entries as absolute paths without `..`. The keywords in `words` are accepted too.
-fn paths(
+pub(crate) fn paths(
     environment: &Environment,
     name: &'static str,
     words: &[&str],
@@ -94,6 +97,7 @@ impl Settings {
         paths.extend(
             environment.path(name::PLUGIN_CONFIG).or_else(|| crate::plugins::default_file(environment)),
         );
+        paths.extend(self.confinement.private_paths.iter().cloned());
         paths.extend(Profiles::files(environment));
         paths.extend(crate::ConfirmedDatabases::file(environment));
         paths.iter().filter_map(|path| std::path::absolute(path).ok()).collect()

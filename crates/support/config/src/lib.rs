@@ -21,6 +21,7 @@
 //! `charts`.
 
 mod admin_token;
+mod confinement;
 mod connection;
 mod data_dir;
 mod database;
@@ -40,6 +41,7 @@ mod settings;
 mod shared_database;
 mod variables;
 
+pub use confinement::{ConfinementMode, ConfinementSettings, TargetGrant};
 pub use connection::{Connection, ConnectionRequest};
 pub use data_dir::DataDir;
 pub use database::Database;

@@ -3,6 +3,7 @@
 //! The file is `{"<name>": {"enabled": …, "environment": ["VARIABLE", …], "rateLimit": …, …}}`. A plugin's process has
 //! the variables that are named for it, and a few that every program needs; never one of Formwork's own.
 
+use crate::confinement::TargetGrant;
 use crate::{ConfigError, DataDir, Environment, VARIABLES, discovery, json_file, name};
 use formwork_model::Suggest;
 use formwork_plugin::{LabelConfig, MatchFilter};
@@ -18,7 +19,7 @@ use std::time::Duration;
 const INHERITED_VARIABLES: [&str; 4] = ["PATH", "HOME", "TMPDIR", "LANG"];
 
 /// The settings of a plugin, as the file spells them.
-pub(crate) const KEYS: [&str; 11] = [
+pub(crate) const KEYS: [&str; 12] = [
     "enabled",
     "environment",
     "rateLimit",
@@ -30,6 +31,7 @@ pub(crate) const KEYS: [&str; 11] = [
     "callTimeout",
     "pollTimeout",
     "maxAttempts",
+    "grants",
 ];
 
 /// The largest `settings` object, in bytes of JSON: it must fit into one environment variable.
@@ -79,6 +81,8 @@ pub struct PluginEntry {
     pub poll_timeout: Option<Duration>,
     /// How many times a call is attempted.
     pub max_attempts: Option<u32>,
+    /// The grants to code that was sent, by target. Only the plugin that runs modules uses them.
+    pub grants: BTreeMap<String, TargetGrant>,
 }
 
 impl PluginSettings {
@@ -168,6 +172,7 @@ fn parse_entry(
         };
         match key.as_str() {
             "discoveryFilters" => parsed.discovery_filters = discovery::filters(value).map_err(wrong)?,
+            "grants" => parsed.grants = TargetGrant::parse_all(value, environment).map_err(wrong)?,
             "labelConfig" => parsed.label_config = discovery::labels(value).map_err(wrong)?,
             "resourceTypesToDiscover" => {
                 parsed.types_to_discover = serde_json::from_value(value).map_err(wrong)?;
@@ -229,7 +234,7 @@ fn parse_entry(
 }
 
 /// The variables that a name, or a prefix followed by `*`, stands for. None is Formwork's own.
-fn matching(pattern: &str, environment: &Environment) -> Vec<(String, Secret<String>)> {
+pub(crate) fn matching(pattern: &str, environment: &Environment) -> Vec<(String, Secret<String>)> {
     let names = environment.names().filter(|name| Wildcards::TrailingStar.matches(pattern, name));
     let passed = names.filter(|name| !is_private_variable(name));
     passed.filter_map(|name| Some((name.to_owned(), environment.secret(name)?))).collect()

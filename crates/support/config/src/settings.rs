@@ -2,6 +2,7 @@
 //!
 //! The *agent* is the long-running server of a data directory. The *instance key* encrypts the secrets in its database.
 
+use crate::confinement::ConfinementSettings;
 use crate::{AllowedOnHost, ConfigError, DataDir, Database, Environment, SyncIntervals, intervals, name};
 use formwork_secret::Secret;
 use ipnet::IpNet;
@@ -46,6 +47,8 @@ pub struct Settings {
     pub resource_types: Option<PathBuf>,
     /// The parts of this machine that callers who are not admins may name in a target.
     pub allowed_on_host: AllowedOnHost,
+    /// How it confines providers and modules, as a server.
+    pub confinement: ConfinementSettings,
     /// How often it reads objects to detect drift, as a server.
     pub sync: SyncIntervals,
     /// How often it scans for unmanaged objects, as a server; `None` means never.
@@ -119,6 +122,7 @@ impl Settings {
             password_login: environment.text(name::PASSWORD_LOGIN)?.map_or(Ok(true), parse_password_login)?,
             resource_types: environment.path(name::RESOURCE_TYPES),
             allowed_on_host: AllowedOnHost::read(environment)?,
+            confinement: ConfinementSettings::read(environment)?,
             sync: environment
                 .text(name::SYNC_INTERVAL)?
                 .map_or(Ok(SyncIntervals::default()), SyncIntervals::parse)?,

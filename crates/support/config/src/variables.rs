@@ -119,7 +119,15 @@ variables! {
     ALLOWED_POSTGRES_SOCKETS = "FORMWORK_ALLOWED_POSTGRES_SOCKETS", default "none", Public,
         "The directories of Unix sockets that such callers may use as the host of a POSTGRES target.";
     ALLOWED_PROVIDERS = "FORMWORK_ALLOWED_PROVIDERS", default "none", Public,
-        "The namespaces of the providers and installed plugins for which such callers may configure targets, such as `TFAWS, TFRANDOM`, or `*`. Whoever may use one that runs programs or reads files has the server's rights.";
+        "The namespaces of the providers and installed plugins for which such callers may configure targets, such as `TFAWS, TFRANDOM`, or `*`.";
+    CONFINEMENT = "FORMWORK_CONFINEMENT", default "`auto`", Public,
+        "Whether a server confines providers and modules: `auto` where the kernel can, `required` or `off`.";
+    PRIVATE_PATHS = "FORMWORK_PRIVATE_PATHS", default "none", Public,
+        "Further files and directories, separated by commas, that count as Formwork's own, such as that of backups.";
+    SENT_CODE = "FORMWORK_SENT_CODE", default "`off`", Public,
+        "Whether permitted callers can send the code of modules to a server: `on` or `off`.";
+    ACCEPTED_RISKS = "FORMWORK_ACCEPTED_RISKS", default "none", Public,
+        "`unreviewed-code` lets them do so although a stack requires approval.";
     TERRAFORM = "FORMWORK_TERRAFORM", default "`tofu`, or else `terraform`, on the `PATH`", Public,
         "The program that [runs Terraform modules](terraform-modules.md).";
     NETRC = "NETRC", default "`~/.netrc`", Public,

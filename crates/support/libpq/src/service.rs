@@ -4,7 +4,7 @@ use crate::conninfo::Parameters;
 use crate::keywords::keyword;
 use crate::surroundings::read;
 use crate::{SettingsError, Surroundings};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// Fills in the parameters of a service from the first file that has it.
 pub(crate) fn fill(
@@ -12,10 +12,7 @@ pub(crate) fn fill(
     service: &str,
     surroundings: &Surroundings,
 ) -> Result<(), SettingsError> {
-    let own = surroundings.file(surroundings.variable("PGSERVICEFILE"), ".pg_service.conf");
-    let system =
-        surroundings.variable("PGSYSCONFDIR").map(|directory| Path::new(directory).join("pg_service.conf"));
-    for path in own.into_iter().chain(system) {
+    for path in files(surroundings) {
         let Some(text) = read(&path)? else { continue };
         match fill_from(parameters, service, text.expose()) {
             Ok(true) => return Ok(()),
@@ -42,6 +39,13 @@ fn fill_from(parameters: &mut Parameters, service: &str, text: &str) -> Result<b
     Ok(true)
 }
 
+/// The service files, in the order in which they are searched.
+pub(crate) fn files(surroundings: &Surroundings) -> impl Iterator<Item = PathBuf> {
+    let own = surroundings.file(surroundings.variable("PGSERVICEFILE"), ".pg_service.conf");
+    let system =
+        surroundings.variable("PGSYSCONFDIR").map(|directory| Path::new(directory).join("pg_service.conf"));
+    own.into_iter().chain(system)
+}
 #[cfg(test)]
 mod tests {
     use super::*;

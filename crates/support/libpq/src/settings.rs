@@ -96,6 +96,25 @@ impl Settings {
         })
     }
 
+    /// The files that may hold its credentials. They need not exist.
+    pub fn credential_files(&self, surroundings: &Surroundings) -> Vec<PathBuf> {
+        self.passfile.iter().chain(&self.tls.key).cloned().chain(service::files(surroundings)).collect()
+    }
+
+    /// Whether it logs in with this password, other than from a password file.
+    pub fn has_password(&self, password: &Secret<String>) -> bool {
+        self.password.as_ref().is_some_and(|own| own.same_as(password))
+    }
+
+    /// The same settings with neither a password nor a client certificate.
+    #[must_use]
+    pub fn without_credentials(mut self) -> Self {
+        self.password = None;
+        self.passfile = None;
+        self.tls.certificate = None;
+        self
+    }
+
     /// How long one address may take until its session answers; `None` is for ever.
     pub fn connect_timeout(&self) -> Option<Duration> {
         self.timeout

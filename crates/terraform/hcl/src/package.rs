@@ -2,16 +2,20 @@
 
 use crate::{Configuration, Dialect, HclError};
 use formwork_model::sha256_hex;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-use std::fs;
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 /// The most files and directories of a package.
 const MAX_ENTRIES: usize = 20_000;
 /// The most bytes of a package.
 const MAX_BYTES: u64 = 256 << 20;
+const TOO_LARGE: &str = "it has more than 20,000 files or 256 MiB";
+/// The most bytes of a path on Linux.
+const LONGEST_PATH: usize = 4096;
 /// The names that tools leave in a module's directory.
 const LEFTOVERS: [&str; 8] = [
     ".git",
@@ -85,7 +89,7 @@ impl Package {
                 entries += 1;
                 bytes = bytes.saturating_add(if found.is_file() { found.len() } else { 0 });
                 if entries > MAX_ENTRIES || bytes > MAX_BYTES {
-                    return Err(failed(directory, "it has more than 20,000 files or 256 MiB"));
+                    return Err(failed(directory, TOO_LARGE));
                 } else if found.is_file() {
                     let content = fs::read(&path).map_err(|error| failed(&path, &error))?;
                     this.files
@@ -97,6 +101,59 @@ impl Package {
             }
         }
         Ok(this)
+    }
+
+    /// Checks that a package from elsewhere could have been [read](Self::read) from a directory.
+    ///
+    /// # Errors
+    /// The reason why not, as a clause.
+    pub fn check(&self) -> Result<(), &'static str> {
+        let is_name = |name: &str| {
+            !matches!(name, "" | "." | "..") && !name.contains(char::is_control) && !is_leftover(name)
+        };
+        let mut directories = BTreeSet::new();
+        let mut bytes = 0;
+        for (path, file) in &self.files {
+            if path.len() > LONGEST_PATH || !path.split('/').all(is_name) {
+                return Err("a file's path is not a plain relative one");
+            }
+            directories.extend(path.match_indices('/').map(|(end, _)| &path[..end]));
+            bytes += file.content.len() as u64;
+            if self.files.len() + directories.len() > MAX_ENTRIES || bytes > MAX_BYTES {
+                return Err(TOO_LARGE);
+            }
+        }
+        if directories.iter().any(|directory| self.files.contains_key(*directory)) {
+            return Err("a path is both a file and a directory");
+        }
+        Ok(())
+    }
+
+    /// Writes the files below a new directory.
+    ///
+    /// # Errors
+    /// A file exists already, or cannot be written.
+    pub fn write(&self, directory: &Path) -> io::Result<()> {
+        for (name, file) in &self.files {
+            let path = directory.join(name);
+            fs::create_dir_all(path.parent().unwrap_or(directory))?;
+            let mode = if file.is_program { 0o755 } else { 0o644 };
+            let mut written = fs::File::options().write(true).create_new(true).mode(mode).open(path)?;
+            io::Write::write_all(&mut written, &file.content)?;
+        }
+        Ok(())
+    }
+
+    /// The package below one of its directories.
+    #[must_use]
+    pub fn below(&self, directory: &str) -> Self {
+        let prefix = format!("{directory}/");
+        let files = self.files.range(prefix.clone()..);
+        Self {
+            files: files
+                .map_while(|(path, file)| Some((path.strip_prefix(&prefix)?.to_owned(), file.clone())))
+                .collect(),
+        }
     }
 
     /// The SHA-256 of the files' paths, contents and kinds, in hex. Lock files depend on it, so it must never change.

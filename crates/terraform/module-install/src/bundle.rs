@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::Path;
 
 /// The directory of the module's own package. Those of the modules that it calls are numbered.
-const MAIN: &str = "main";
+pub(crate) const MAIN: &str = "main";
 const PREVENT_DESTROY: &str = "prevent_destroy";
 /// The most calls at any depth.
 const MAX_CALLS: usize = 5_000;
@@ -103,11 +103,9 @@ fn pin_key(source: &str, version: Option<&str>) -> String {
 }
 
 impl Bundle {
-    /// The name of the installed module. It covers the source and the version, since the generated class has them.
+    /// The name of the installed module.
     pub fn checksum(&self) -> String {
-        let Manifest { source, version, directory, .. } = &self.manifest;
-        let identity = serde_json::json!([source, version, directory, self.files.checksum()]);
-        formwork_model::sha256_hex(identity.to_string().as_bytes())
+        self.manifest.checksum(&self.files)
     }
 
     /// Reads the variables and outputs from the files. They are those that either program finds.
@@ -240,33 +238,43 @@ impl Fetcher {
         version: Option<&'a str>,
     ) -> BoxFuture<'a, Result<Bundle, ModuleError>> {
         Box::pin(async move {
-            let mut bundle = Bundle::default();
             let (fetched, local) = self.fetch_root(project, source, version).await?;
-            let is_on_this_machine = fetched.is_on_this_machine;
-            bundle.local = local;
-            bundle.manifest.format = manifest::FORMAT;
-            source.clone_into(&mut bundle.manifest.source);
-            bundle.manifest.version = fetched.version.clone().or_else(|| version.map(str::to_owned));
-            let directory = bundle.add(MAIN, pin_key(source, version), fetched);
-            bundle.manifest.directory.clone_from(&directory);
-            let root = PendingModule {
-                key: Vec::new(),
-                shown: source.to_owned(),
-                directory,
-                is_on_this_machine,
-                passed: Vec::new(),
-                inputs: Inputs::new(),
-                dialect: Dialect::OpenTofu,
-            };
-            let mut remote = RemoteModules::new();
-            self.follow(&mut bundle, root.clone(), &mut remote).await?;
-            if bundle.has_tofu_files() {
-                let root = PendingModule { dialect: Dialect::Terraform, ..root };
-                bundle.manifest.terraform = Some(self.follow_in_terraform(&mut bundle, root, remote).await?);
-            }
-            bundle.read_interface()?;
-            Ok(bundle)
+            Ok(Bundle { local, ..self.gather(fetched, source, version).await? })
         })
+    }
+
+    /// Bundles a module's own package with those that it calls.
+    pub(crate) async fn gather(
+        &self,
+        fetched: Fetched,
+        source: &str,
+        version: Option<&str>,
+    ) -> Result<Bundle, ModuleError> {
+        let mut bundle = Bundle::default();
+        let is_on_this_machine = fetched.is_on_this_machine;
+        bundle.manifest.format = manifest::FORMAT;
+        source.clone_into(&mut bundle.manifest.source);
+        bundle.manifest.version = fetched.version.clone().or_else(|| version.map(str::to_owned));
+        let directory = bundle.add(MAIN, pin_key(source, version), fetched);
+        bundle.manifest.directory.clone_from(&directory);
+
+        let root = PendingModule {
+            key: Vec::new(),
+            shown: source.to_owned(),
+            directory,
+            is_on_this_machine,
+            passed: Vec::new(),
+            inputs: Inputs::new(),
+            dialect: Dialect::OpenTofu,
+        };
+        let mut remote = RemoteModules::new();
+        self.follow(&mut bundle, root.clone(), &mut remote).await?;
+        if bundle.has_tofu_files() {
+            let root = PendingModule { dialect: Dialect::Terraform, ..root };
+            bundle.manifest.terraform = Some(self.follow_in_terraform(&mut bundle, root, remote).await?);
+        }
+        bundle.read_interface()?;
+        Ok(bundle)
     }
 
     /// Fetches or reads the package of the module itself.
@@ -443,7 +451,13 @@ impl Fetcher {
             return Err(invalid_call(visit, call, "is an absolute path on this machine"));
         }
         let constraint = module_constraint(call.version.as_deref().unwrap_or_default())?;
-        self.fetch(&call.source, &source, &constraint, key).await
+        match &self.offline {
+            Some(donor) => {
+                let names = [&visit.key[..], std::slice::from_ref(&call.name)].concat().join(".");
+                self.reuse(donor, &call.source, &names, key)
+            }
+            None => self.fetch(&call.source, &source, &constraint, key).await,
+        }
     }
 }
 

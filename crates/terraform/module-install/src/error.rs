@@ -27,6 +27,8 @@ pub enum ModuleError {
     /// The server of an archive wants other credentials. A registry's token would not help.
     #[error(transparent)]
     Denied(InstallError),
+    #[error("it calls `{address}`, which is not locked or not installed. Run `formwork module update`")]
+    NotAtHand { address: String },
     #[error("cannot run `git`")]
     NoGit(#[source] io::Error),
     #[error("cannot fetch `{url}` with git: {output}")]

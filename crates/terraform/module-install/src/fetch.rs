@@ -30,6 +30,8 @@ pub struct Fetcher {
     pub checksums: Pins,
     /// The [checksum](crate::Bundle::checksum) of the whole module, if it is locked.
     pub locked: Option<String>,
+    /// If set, nothing is downloaded: remote packages come from this bundle.
+    pub offline: Option<crate::Bundle>,
 }
 
 /// A package that was fetched.

@@ -16,6 +16,7 @@ mod error;
 mod fetch;
 mod git;
 mod local;
+mod offline;
 mod source;
 mod store;
 
@@ -23,5 +24,6 @@ pub use bundle::{Bundle, module_constraint, terraform_constraint};
 pub use error::ModuleError;
 pub use fetch::{Fetcher, Pins};
 pub use local::{LocalFiles, relative_source};
+pub use offline::check_packed;
 pub use source::{Origin, Source, split_version};
 pub use store::Store;

@@ -1,13 +1,13 @@
 //! The installed modules. Each has a directory that is named by its checksum, and appears whole or not at all.
 
+use crate::fetch::Pins;
 use crate::{Bundle, ModuleError};
 use formwork_files::{Flush, Mode};
 use formwork_hcl::{Links, Package};
 use formwork_plugin_terraform::generate::module::class;
 use formwork_plugin_terraform::module::manifest::{FILES, MANIFEST_FILE, Manifest};
-use std::fs::{self, OpenOptions};
-use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 
 /// The directory of installed modules.
@@ -46,6 +46,26 @@ impl Store {
         let files = Package::read(&self.directory.join(checksum).join(FILES), Links::Inside).ok()?;
         let mut bundle = Bundle { manifest, files, ..Bundle::default() };
         (bundle.checksum() == checksum && bundle.read_interface().is_ok()).then_some(bundle)
+    }
+
+    /// An installed version of the module at a source that has the most of these remote packages, given by their
+    /// checksums.
+    pub fn with_packages(&self, source: &str, checksums: &Pins) -> Bundle {
+        let mut best = (0, Bundle::default());
+        if checksums.is_empty() {
+            return best.1;
+        }
+        let versions = self.list().into_iter().filter(|(_, manifest)| manifest.source == source);
+        for bundle in versions.filter_map(|(checksum, _)| self.intact(&checksum)) {
+            let held = bundle.package_checksums();
+            let count = checksums.values().filter(|checksum| held.contains(*checksum)).count();
+            if count == checksums.len() {
+                return bundle;
+            } else if count > best.0 {
+                best = (count, bundle);
+            }
+        }
+        best.1
     }
 
     /// Installs a module, or repairs it. Returns whether its files had to be written.
@@ -93,13 +113,7 @@ impl Store {
     fn write(&self, bundle: &Bundle, checksum: &str, path: &Path) -> io::Result<()> {
         let draft = self.draft()?;
         let new = draft.path().join("new");
-        for (name, file) in &bundle.files.files {
-            let path = new.join(FILES).join(name);
-            fs::create_dir_all(path.parent().unwrap_or(&new))?;
-            let mode = if file.is_program { 0o755 } else { 0o644 };
-            let mut written = OpenOptions::new().write(true).create_new(true).mode(mode).open(path)?;
-            written.write_all(&file.content)?;
-        }
+        bundle.files.write(&new.join(FILES))?;
         self.write_class_and_manifest(bundle, checksum, &new)?;
         // A configuration file that is empty or missing after a power failure would plan to delete its resources.
         formwork_files::flush_tree(&new)?;

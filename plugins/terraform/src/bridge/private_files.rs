@@ -1,7 +1,6 @@
 //! Refuses declarations that name one of Formwork's own files in an attribute that holds a path.
 //!
-//! This catches mistakes and the obvious ways, such as `local_file`. It confines nothing: a provider is a program that
-//! runs as the server's user.
+//! This catches mistakes early, and also without a server. It confines nothing; [a server does](crate::confinement).
 
 use crate::failure::Failure;
 use formwork_model::{Json, Path};

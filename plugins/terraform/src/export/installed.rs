@@ -67,7 +67,8 @@ impl Catalog {
         for resource in stack.resources.iter().filter(|resource| resource.type_name == MODULE_TYPE) {
             let Some(checksum) = text_at(&resource.declaration, "checksum") else { continue };
             if let Entry::Vacant(place) = catalog.modules.entry(checksum) {
-                let module = module(installations, place.key()).ok_or_else(|| {
+                let found = module(installations, place.key()).or_else(|| sent_module(stack, place.key()));
+                let module = found.ok_or_else(|| {
                     format!(
                         "The module of `{}` is not installed in the version that was applied. Run `formwork module install`, \
                          and apply the stack.",
@@ -164,4 +165,11 @@ fn module(installations: &Installations, checksum: &str) -> Option<Module> {
     let directory = installations.modules.join(checksum);
     let manifest = serde_json::from_slice(&std::fs::read(directory.join(MANIFEST_FILE)).ok()?).ok()?;
     Some(Module { manifest, package: Package::read(&directory.join(FILES), Links::Inside).ok()? })
+}
+
+/// Unpacks the module with this checksum, if it was sent to the server.
+fn sent_module(stack: &StackSnapshot, checksum: &str) -> Option<Module> {
+    let (manifest, package) =
+        crate::module::packed::unpack(stack.sent_code.get(checksum)?.expose(), checksum).ok()?;
+    Some(Module { manifest, package })
 }

@@ -11,8 +11,8 @@ use super::on_destroy::OnDestroy;
 use super::parcel::{Origin, Parcel, PlainResource};
 use super::providers::{ConfiguredProvider, Providers, key, short};
 use super::proxy::Sharing;
-use super::root::{Module, working_directory};
-use super::runner::Runner;
+use super::root::working_directory;
+use super::runner::{ResolvedCall, Runner};
 use super::stored::{CallState, contains_secret};
 use super::unsaved;
 use crate::directory::Directory;
@@ -82,11 +82,11 @@ impl Runner {
 
     /// A change that forces the first run of a call which a move has created, if its destroy depends on its module's
     /// code. Only a run stores which module the call has.
-    pub(super) fn first_run(&self, stored: &CallState, call: &Call) -> Option<Change> {
-        if stored.edited.is_empty() {
+    pub(super) fn first_run(&self, resolved: &ResolvedCall, call: &Call) -> Option<Change> {
+        if resolved.stored.edited.is_empty() {
             return None;
         }
-        let module = Module::open(&self.0.modules, call).ok()?;
+        let module = self.module(resolved, call).ok()?;
         let on_destroy = OnDestroy::of(&module);
         let matters =
             module.mentions(&["provisioner"]) || on_destroy.needs_code() || !on_destroy.kept.is_empty();
@@ -267,7 +267,7 @@ impl Runner {
         let targets = self.0.providers.configured(request.config.expose(), &self.0.directory)?;
         self.choose_providers(&mut parcel, &targets).await?;
         if let Some(before) = &parcel.directory {
-            let directory = Directory::of(&working_directory(&self.0.directory, &targets));
+            let directory = Directory::of(&working_directory(&self.0.directory, &targets, None));
             directory.check_since(before, &parcel.attributes())?;
         }
         Ok(EditOutcome { parcel: Some(instance.to_string()), ..EditOutcome::default() })

@@ -14,7 +14,7 @@ use super::journal::{Journal, Lock, Record};
 use super::on_destroy::{OnDestroy, SetAside};
 use super::program::Invocation;
 use super::proxy::Sharing;
-use super::root::{Module, Root};
+use super::root::Root;
 use super::runner::{QUIET, ResolvedCall, Runner};
 use super::stored::CallState;
 use super::unsaved::{self, Creates};
@@ -257,7 +257,7 @@ impl Runner {
                 "the module would now {change}, which the plan did not show. None of its objects was touched. Plan again"
             )));
         }
-        let mut root = self.root(&resolved, Some((Module::open(&self.0.modules, &call)?, &call))).await?;
+        let mut root = self.root(&resolved, Some((self.module(&resolved, &call)?, &call))).await?;
         changes::add_secrets(&planned.objects, &mut root.secrets);
         if let Some(reads) = &planned.reads {
             root.plan_time.clone_from(&reads.time);
@@ -265,6 +265,7 @@ impl Runner {
         let creates = Creates::new(&resolved.stored, changes::created(&planned.objects), resolved.adopted);
         let workspace = Workspace::new(self.journal()?.directory(), &root, &planned.state, &planned.file)?;
         let mut stored = resolved.stored;
+        stored.has_attempted_sent_code |= root.sent.is_some();
         stored.kept_on_destroy.extend(root.module.iter().flat_map(|module| OnDestroy::of(module).kept));
         // The state may get these secrets even if the run fails, so they are recorded before it starts.
         let mut sent = stored.sent_secrets();
@@ -291,11 +292,8 @@ impl Runner {
     /// The module's code matters to a destroy only for provisioners, `prevent_destroy` and its `lifecycle` settings. As in
     /// Terraform, they lapse once it is gone.
     async fn prepare_destroy(&self, request: &Request<'_>, resolved: ResolvedCall) -> Result<Job, Failure> {
-        let called = resolved
-            .stored
-            .call
-            .as_ref()
-            .and_then(|call| Some((Module::open(&self.0.modules, call).ok()?, call)));
+        let called =
+            resolved.stored.call.as_ref().and_then(|call| Some((self.module(&resolved, call).ok()?, call)));
         let on_destroy = self.on_destroy(&resolved.stored);
         let called = called.filter(|(module, _)| {
             module.mentions(&["provisioner", "prevent_destroy"]) || on_destroy.needs_code()
@@ -337,6 +335,10 @@ impl Runner {
                 record.stored.call = Some(call);
                 record.stored.attempted_secrets.clear();
                 record.stored.edited.clear();
+                record.stored.has_attempted_sent_code = false;
+                record.stored.files = super::edited_files::digests(&module);
+                // The outcome is polled when the files of sent code are gone.
+                self.traits(&record.stored, root.sent.as_ref());
                 record.stored.kept_on_destroy = OnDestroy::of(&module).kept;
                 record.stored.read_outputs(&module.manifest, &self.0.providers);
             }
@@ -351,7 +353,7 @@ impl Runner {
             tracing::error!("cannot save the state of a module, and will try again: {failure}");
             sleep(STATUS_WAIT).await;
         }
-        drop((workspace, held));
+        drop((workspace, root.sent, held));
         lock(&self.0.jobs.running).remove(&record.stored.run);
         drop(orders);
     }
@@ -364,7 +366,7 @@ impl Runner {
         mut orders: watch::Receiver<RunSignal>,
     ) -> Result<(), Failure> {
         let Job { id, record, root, workspace, arguments, creates, set_aside, .. } = job;
-        let program = self.program(&root.directory).await?;
+        let program = self.program(&root.directory, root.sent.as_ref()).await?;
         let tally = journal.tally(id);
         let workspace = &*workspace;
         let creates = &*creates;

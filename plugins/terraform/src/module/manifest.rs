@@ -1,5 +1,6 @@
 //! An installed module: `modules/CHECKSUM/` in the data directory has its manifest and its files.
 
+use formwork_hcl::Package;
 use serde::{Deserialize, Serialize};
 
 /// The directory of installed modules, in the data directory.
@@ -34,6 +35,14 @@ pub struct Manifest {
     /// The module without its `.tofu` files, if it has any. The other members describe it as OpenTofu reads it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub terraform: Option<InTerraform>,
+}
+
+impl Manifest {
+    /// The name of the module with these files. It covers the source and the version, since the generated class has them.
+    pub fn checksum(&self, files: &Package) -> String {
+        let identity = serde_json::json!([self.source, self.version, self.directory, files.checksum()]);
+        formwork_model::sha256_hex(identity.to_string().as_bytes())
+    }
 }
 
 /// A module as Terraform reads it.

@@ -9,9 +9,10 @@ use super::jobs::Request;
 use super::journal::Journal;
 use super::parts::Part;
 use super::proxy::{self, Sharing};
-use super::runner::{LONGEST_CALL, ModulePlan, Runner};
+use super::root::Module;
+use super::runner::{LONGEST_CALL, ModulePlan, ResolvedCall, Runner};
 use super::stored::CallState;
-use super::{LONGEST_RUN, TYPE, identity, workspace};
+use super::{LONGEST_RUN, TYPE, edited_files, identity, workspace};
 use crate::failure::Failure;
 use crate::provider::orphans;
 use async_trait::async_trait;
@@ -78,7 +79,7 @@ impl Runner {
         let mut all = match (&request.native_id, &resolved.stored.call) {
             (None, _) => vec![Change::new(Path::of([PLANNED]), Json::Null, true.into())],
             (Some(_), Some(old)) => changes::of_declaration(old, &call),
-            (Some(_), None) => Vec::from_iter(self.first_run(&resolved.stored, &call)),
+            (Some(_), None) => Vec::from_iter(self.first_run(&resolved, &call)),
         };
         all.extend(planned.objects.iter().cloned());
         // A provider's first read turns many a null into `{}`, and an output that repeats it is no reason for a run.
@@ -114,9 +115,27 @@ impl Runner {
         }
         // A module's deprecations are not the user's to fix, so an empty plan stays quiet.
         if !all.is_empty() {
+            opinion.warnings.extend(self.edited_files(&resolved, &call));
             opinion.warnings.extend(planned.warnings.iter().cloned());
         }
         Ok(opinion)
+    }
+
+    /// Names the files that have changed since a call last ran.
+    fn edited_files(&self, resolved: &ResolvedCall, call: &Call) -> Option<String> {
+        let mut before = resolved.stored.files.clone();
+        if let Some(old) = &resolved.stored.call {
+            if old.checksum().ok() == call.checksum().ok() {
+                return None;
+            }
+            // Earlier releases stored no digests.
+            if before.is_empty()
+                && let Ok(module) = Module::open(&self.0.modules, None, old)
+            {
+                before = edited_files::digests(&module);
+            }
+        }
+        edited_files::describe(&self.module(resolved, call).ok()?, &before)
     }
 
     /// A call's state after its objects were read. Its secret outputs need no read: they change only with an apply.

@@ -6,13 +6,14 @@ use super::root::Root;
 use super::watchdog::Watchdog;
 use super::workspace::Workspace;
 use super::{CALL, inner_address};
+use crate::confinement;
 use crate::failure::Failure;
-use crate::provider::printable;
+use crate::provider::{SocketDirectory, printable};
 use formwork_model::Json;
 use rustix::process::{Pid, Signal, kill_process};
 use std::ffi::{OsStr, OsString};
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, BufReader};
@@ -101,7 +102,7 @@ impl Program {
         for path in candidates {
             let mut command = Command::new(path);
             command.arg("version").env("CHECKPOINT_DISABLE", "1").current_dir(directory).stdin(Stdio::null());
-            match command.kill_on_drop(true).output().await {
+            match output_of(command, path).await {
                 Ok(output) if output.status.success() => {
                     return Self::of(path, &String::from_utf8_lossy(&output.stdout));
                 }
@@ -203,13 +204,23 @@ impl Program {
         let watchdog = Watchdog::start()?;
         let mut directory = OsString::from("-chdir=");
         directory.push(workspace.path());
-        let mut command = Command::new(&self.path);
+        // Code that was sent has another `PATH`.
+        let file = if workspace.sandbox.is_some() { located(&self.path) } else { PathBuf::from(&self.path) };
+        let mut command = Command::new(&file);
         command.arg(directory).args(invocation.arguments).current_dir(&workspace.working_directory);
         command.env_clear().envs(workspace.environment.iter().cloned()).process_group(watchdog.group);
+        let mut sandbox = workspace.sandbox.clone();
         if let Some(proxy) = invocation.proxy {
-            command.env("TF_REATTACH_PROVIDERS", &proxy.reattach);
+            command.env("TF_REATTACH_PROVIDERS", proxy.reattach(watchdog.group));
+            sandbox = sandbox.map(|sandbox| sandbox.writing(proxy.sockets.path()));
         }
-        let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
+        let temporary =
+            sandbox.as_ref().map(|_| SocketDirectory::create(Some(&workspace.records))).transpose()?;
+        let sandbox = sandbox
+            .zip(temporary.as_ref())
+            .map(|(sandbox, own)| own.give_to(&mut command, sandbox).reading(&file));
+        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        let mut child = confinement::spawn(&mut command, sandbox.as_ref(), &workspace.open)?;
         let id = child.id().and_then(|id| Pid::from_raw(i32::try_from(id).ok()?));
         let (stdout, mut stderr) =
             child.stdout.take().zip(child.stderr.take()).ok_or(io::ErrorKind::BrokenPipe)?;
@@ -246,14 +257,28 @@ impl Program {
             () = stop => return Err(io::Error::other("it did not stop when it was asked to, and was killed")),
         };
         // A program that was killed leaves its providers behind. Otherwise, the processes that a provisioner started
-        // may go on.
-        if matches!(status.code(), Some(0 | 1)) {
+        // may go on, unless its code was sent.
+        if matches!(status.code(), Some(0 | 1)) && !sandbox.is_some_and(|sandbox| sandbox.is_strict()) {
             watchdog.release().await;
         } else {
             watchdog.kill().await;
         }
         Ok((status, printed))
     }
+}
+
+/// The file of a program that is given by its path, or by its name on the `PATH`.
+fn located(program: &OsStr) -> PathBuf {
+    let search_path = std::env::var_os("PATH").unwrap_or_default();
+    let mut files = std::env::split_paths(&search_path).map(|directory| directory.join(program));
+    files.find(|file| file.is_absolute() && file.is_file()).unwrap_or_else(|| program.into())
+}
+
+/// Runs a short command of the program. A version manager follows the files in its directory, so it is confined too.
+async fn output_of(mut command: Command, program: &OsStr) -> io::Result<std::process::Output> {
+    command.kill_on_drop(true).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let sandbox = confinement::sandbox().map(|sandbox| sandbox.reading(&located(program)));
+    confinement::spawn(&mut command, sandbox.as_ref(), &[])?.wait_with_output().await
 }
 
 /// The program's output after a shell has tallied it. The shell is in a group of its own, and ends when the program has.
@@ -297,6 +322,7 @@ fn described(diagnostic: &Json, root: &Root) -> String {
         .module
         .as_ref()
         .and_then(|module| module.location(range["filename"].as_str()?, range["start"]["line"].as_u64()?));
+    let text = confinement::explained(text, root.sent.is_some());
     let text = text.trim_end_matches('.');
     location.map_or_else(|| text.to_owned(), |location| format!("{text} ({})", printable(&location)))
 }

@@ -6,6 +6,7 @@ use super::outside::is_in_name;
 use super::providers::{ConfiguredProvider, HOSTS, Provider, Providers, short};
 use super::reads::{self, Recorder};
 use super::rewrite::Rewritten;
+use super::sent::SentCode;
 use super::stored::CallState;
 use super::{CALL, workspace};
 use crate::failure::Failure;
@@ -14,6 +15,7 @@ use crate::schema::{Block, Nesting};
 use crate::secrets::Secrets;
 use crate::value::Value;
 use formwork_model::Json;
+use formwork_sandbox::Sandbox;
 use serde_json::{Map, json};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
@@ -27,13 +29,15 @@ pub(super) const IS_SECRET: &str = "secret_";
 /// The resource in a root module that stands for a call's dependencies while they have changes to make.
 pub(super) const PENDING: &str = "terraform_data.pending";
 
-/// An installed module.
+/// A module that is installed, or was sent.
 pub(super) struct Module {
     pub(super) checksum: String,
     pub(super) files: PathBuf,
     pub(super) manifest: Manifest,
     /// Its configuration files, and those of the modules that it calls.
     pub(super) sources: Vec<Source>,
+    /// Set if it came with code that was sent, whose files it keeps.
+    pub(super) sent: Option<Arc<SentCode>>,
 }
 
 /// A configuration file of a module, or of one that it calls.
@@ -73,16 +77,16 @@ impl Source {
 }
 
 impl Module {
-    /// The module that a call names, in the directory of installed modules.
-    pub(super) fn open(modules: &Path, call: &Call) -> Result<Self, Failure> {
+    /// The module that a call names: the one that was sent, or else one in the directory of installed modules.
+    pub(super) fn open(modules: &Path, sent: Option<&Arc<SentCode>>, call: &Call) -> Result<Self, Failure> {
         let checksum = call.checksum()?.to_owned();
-        let directory = modules.join(&checksum);
+        let directory = sent.and_then(|sent| sent.modules()).unwrap_or(modules).join(&checksum);
         let manifest = std::fs::read(directory.join(MANIFEST_FILE)).ok();
         let manifest = manifest.and_then(|bytes| serde_json::from_slice::<Manifest>(&bytes).ok());
         let manifest = manifest.filter(|manifest| manifest.format == FORMAT).ok_or_else(|| {
             Failure::rejected(format!(
                 "the module `{}` is not installed in this version. Run `formwork module install` in the project; a server \
-                 runs only the modules that its operator has installed in that way",
+                 runs only the modules that its operator has installed in that way, unless it has `FORMWORK_SENT_CODE=on`",
                 call.properties["source"].as_str().unwrap_or_default()
             ))
         })?;
@@ -90,7 +94,7 @@ impl Module {
         let sources = Source::read_all(&files, &manifest).map_err(|error| {
             Failure::Unavailable(format!("cannot read the module's files in `{}`: {error}", files.display()))
         })?;
-        Ok(Self { checksum, files, manifest, sources })
+        Ok(Self { checksum, files, manifest, sources, sent: sent.cloned() })
     }
 
     /// The module as it is read by the program with this default registry.
@@ -204,6 +208,8 @@ pub(super) struct Root {
     pub(super) plan_time: String,
     /// Set for a plan whose reads may have to be repeated.
     pub(super) recorder: Option<Arc<Recorder>>,
+    /// Set if it runs code that was sent, or reads a state that such code wrote.
+    pub(super) sent: Option<Arc<SentCode>>,
     /// The types of the state's resources.
     stored_types: HashSet<String>,
 }
@@ -217,13 +223,25 @@ pub(super) struct RootInputs<'a> {
     /// The directory in which Formwork was started.
     pub(super) directory: &'a Path,
     pub(super) stored: &'a CallState,
+    pub(super) sent: Option<&'a Arc<SentCode>>,
 }
 
 /// The directory at which a call's relative paths start, given the one in which Formwork was started.
-pub(super) fn working_directory(started: &Path, targets: &[ConfiguredProvider]) -> PathBuf {
-    std::iter::once(started)
-        .chain(targets.iter().find_map(|configured| configured.target.directory.as_deref()))
-        .collect()
+pub(super) fn working_directory(
+    started: &Path,
+    targets: &[ConfiguredProvider],
+    sent: Option<&Arc<SentCode>>,
+) -> PathBuf {
+    let declared = targets.iter().find_map(|configured| configured.target.directory.as_deref());
+    permitted(std::iter::once(started).chain(declared).collect(), sent)
+}
+
+/// A working directory, or the one that sent code gets in its place.
+fn permitted(directory: PathBuf, sent: Option<&Arc<SentCode>>) -> PathBuf {
+    match sent {
+        Some(sent) => sent.working_directory(directory),
+        None => directory,
+    }
 }
 
 impl Root {
@@ -232,16 +250,22 @@ impl Root {
         let mut root = Self {
             module: None,
             providers: Vec::new(),
-            directory: working_directory(parts.directory, parts.targets),
+            directory: working_directory(parts.directory, parts.targets, parts.sent),
             secrets: parts.stored.secrets(parts.providers),
             configuration: json!({}),
             parallelism: None,
             plan_time: reads::now(),
             recorder: None,
+            sent: parts.sent.cloned(),
             stored_types: parts.stored.types(),
         };
         for secret in parts.targets.iter().flat_map(|configured| configured.target.secrets.texts()) {
             root.secrets.add(secret);
+        }
+        if let Some(sent) = parts.sent {
+            for secret in Secrets::of_environment(&sent.environment).texts() {
+                root.secrets.add(secret);
+            }
         }
         if let Some((module, call)) = called {
             let module = module.read_by(parts.host)?;
@@ -262,6 +286,11 @@ impl Root {
             root.configuration["provider"][&needed.name] = needed.blocks.values().cloned().collect();
         }
         Ok(root)
+    }
+
+    /// The sandbox of the program and its providers.
+    pub(super) fn sandbox(&self) -> Option<Sandbox> {
+        self.sent.as_ref().map(|sent| sent.sandbox.clone()).or_else(crate::confinement::sandbox)
     }
 
     /// Adds the `module` block, its providers, and two root outputs for each of the module's.
@@ -349,7 +378,7 @@ impl Root {
             let is_taken = self.providers.iter().any(|needed| needed.name == name);
             let own = target
                 .and_then(|target| target.directory.as_deref())
-                .map(|relative| parts.directory.join(relative));
+                .map(|relative| permitted(parts.directory.join(relative), parts.sent));
             self.providers.push(NeededProvider {
                 provider,
                 address,

@@ -15,6 +15,7 @@ use super::proxy::{Lifetime, Proxies, REQUEST, Sharing};
 use super::reads::{Reads, Recorder};
 use super::requests::Requests;
 use super::root::{Module, PENDING, Root, RootInputs, working_directory};
+use super::sent::{CODE, SentCode};
 use super::stored::{CallState, Output};
 use super::workspace::{PLAN, Workspace};
 use crate::bridge::private_files;
@@ -85,7 +86,7 @@ pub(super) struct Shared {
 }
 
 /// The facts about a module that a read reports.
-struct ModuleTraits {
+pub(super) struct ModuleTraits {
     is_self_contained: bool,
     on_destroy: OnDestroy,
 }
@@ -114,6 +115,7 @@ pub(super) struct ModulePlan {
 pub(super) struct ResolvedCall {
     pub(super) stored: CallState,
     pub(super) targets: Vec<ConfiguredProvider>,
+    pub(super) sent: Option<Arc<SentCode>>,
     config: Secret<Json>,
     sharing: Sharing,
     /// The ids of the unsaved objects to import, by address.
@@ -128,6 +130,10 @@ pub(super) struct ResolvedCall {
 fn check_plan(plan: &Json, root: &Root) -> Result<(), Failure> {
     if !plan["format_version"].as_str().is_some_and(|version| version.starts_with("1.")) {
         return Err(Failure::Broken("cannot read the module's plan: it has an unknown format".to_owned()));
+    }
+    // Code that was sent works inside the data directory, and its sandbox has nothing else of that.
+    if root.sent.is_some() {
+        return Ok(());
     }
     let host = HostPaths::of_this_process();
     for planned in plan["resource_changes"].as_array().into_iter().flatten() {
@@ -171,10 +177,15 @@ impl Runner {
             .ok_or_else(|| Failure::Unavailable("the host gave the plugin no directory".to_owned()))
     }
 
-    /// The program as it runs in a working directory.
-    pub(super) async fn program(&self, directory: &Path) -> Result<Arc<Program>, Failure> {
+    /// The program as it runs in a working directory. The files that sent code writes there must not choose it.
+    pub(super) async fn program(
+        &self,
+        directory: &Path,
+        sent: Option<&Arc<SentCode>>,
+    ) -> Result<Arc<Program>, Failure> {
         // The workspace reports a missing directory.
-        let directory = if directory.is_dir() { directory } else { self.0.directory.as_path() };
+        let directory =
+            if directory.is_dir() && sent.is_none() { directory } else { self.0.directory.as_path() };
         let mut programs = self.0.programs.lock().await;
         if let Some(known) = programs.get(directory) {
             return Ok(Arc::clone(known));
@@ -186,7 +197,22 @@ impl Runner {
 
     /// The default registry of the program that runs a call.
     pub(super) async fn host(&self, resolved: &ResolvedCall) -> Result<&'static str, Failure> {
-        Ok(self.program(&working_directory(&self.0.directory, &resolved.targets)).await?.host)
+        let sent = resolved.sent.as_ref();
+        Ok(self.program(&working_directory(&self.0.directory, &resolved.targets, sent), sent).await?.host)
+    }
+
+    /// The module that a call names.
+    pub(super) fn module(&self, resolved: &ResolvedCall, call: &Call) -> Result<Module, Failure> {
+        Module::open(&self.0.modules, resolved.sent.as_ref(), call)
+    }
+
+    /// Takes the code that comes with a call's target, and notes the traits of the stored call while its files are there.
+    fn receive(&self, config: &Secret<Json>, stored: &CallState) -> Result<Option<Arc<SentCode>>, Failure> {
+        let sent = SentCode::receive(config.expose(), self.journal()?.directory())?;
+        if sent.is_some() {
+            self.traits(stored, sent.as_ref());
+        }
+        Ok(sent)
     }
 
     /// The latest state of a call: the stored one, or a later one that has not reached the store.
@@ -206,7 +232,7 @@ impl Runner {
     /// A call's properties, with the mark by which a plan may skip it if its module is self-contained, and with the effects of
     /// its destroy.
     pub(super) fn marked(&self, stored: &CallState, mut properties: Json) -> Json {
-        if self.traits(stored).is_some_and(|traits| traits.is_self_contained) {
+        if self.traits(stored, None).is_some_and(|traits| traits.is_self_contained) {
             properties[SELF_CONTAINED] = true.into();
         }
         let addresses = properties[RESOURCES].as_object().into_iter().flat_map(serde_json::Map::keys);
@@ -219,19 +245,24 @@ impl Runner {
 
     /// The settings that a call's destroy follows: the stored ones, and those of its module if that is installed.
     pub(super) fn on_destroy(&self, stored: &CallState) -> OnDestroy {
-        let mut settings = self.traits(stored).map(|traits| traits.on_destroy.clone()).unwrap_or_default();
+        let mut settings =
+            self.traits(stored, None).map(|traits| traits.on_destroy.clone()).unwrap_or_default();
         settings.kept.extend(stored.kept_on_destroy.iter().cloned());
         settings
     }
 
     /// The traits of a call's module; `None` if it is not installed.
-    fn traits(&self, stored: &CallState) -> Option<Arc<ModuleTraits>> {
+    pub(super) fn traits(
+        &self,
+        stored: &CallState,
+        sent: Option<&Arc<SentCode>>,
+    ) -> Option<Arc<ModuleTraits>> {
         let call = stored.call.as_ref()?;
         let checksum = call.checksum().ok()?;
         if let Some(known) = lock(&self.0.traits).get(checksum) {
             return Some(Arc::clone(known));
         }
-        let module = Module::open(&self.0.modules, call).ok()?;
+        let module = Module::open(&self.0.modules, sent, call).ok()?;
         let is_self_contained = outside::is_self_contained(&module);
         let found = Arc::new(ModuleTraits { is_self_contained, on_destroy: OnDestroy::of(&module) });
         lock(&self.0.traits).insert(checksum.to_owned(), Arc::clone(&found));
@@ -274,9 +305,12 @@ impl Runner {
             }
         }
         stored.places = places;
-        let directory = Directory::of(&working_directory(&self.0.directory, &targets));
+        let sent = self.receive(config, &stored)?;
+        let directory = Directory::of(&working_directory(&self.0.directory, &targets, sent.as_ref()));
         if let Some(before) = stored.directory.as_ref().filter(|before| **before != directory) {
-            directory.check_since(before, &stored.attributes())?;
+            directory.check_since(before, &stored.attributes()).map_err(|failure| match sent {
+ Some(_) => Failure::rejected(format!("{failure}. Code that was sent works there only if the operator grants its target `write` on that directory")),
+ None => failure, })?;
         }
         stored.directory = Some(directory);
         // The configuration is part of a cached plan's key. An operation reuses the plan of another request, so the
@@ -285,12 +319,16 @@ impl Runner {
         let mut shown_reads = None;
         if let Some(members) = config.as_object_mut() {
             members.shift_remove(REQUEST);
+            if let Some(sent) = &sent {
+                members.insert(CODE.to_owned(), sent.own_directory().to_string_lossy().into());
+            }
             providers.name_all_in(members);
             shown_reads = members.shift_remove(READS).and_then(|reads| serde_json::from_value(reads).ok());
         }
         Ok(ResolvedCall {
             stored,
             targets,
+            sent,
             config: Secret::new(config),
             sharing,
             has_pending_dependencies: false,
@@ -312,6 +350,7 @@ impl Runner {
             targets: &resolved.targets,
             directory: &self.0.directory,
             stored: &resolved.stored,
+            sent: resolved.sent.as_ref(),
         };
         let mut root = Root::new(&parts, called)?;
         root.parallelism = resolved.config.expose()[PARALLELISM].as_u64();
@@ -330,7 +369,7 @@ impl Runner {
         arguments: &[&str],
         mut on_document: impl FnMut(Json) + Send,
     ) -> Result<Vec<String>, Failure> {
-        let program = self.program(&root.directory).await?;
+        let program = self.program(&root.directory, root.sent.as_ref()).await?;
         let directory = self.journal()?.directory();
         let run = async {
             let _turn = self.0.turns.acquire().await;
@@ -446,7 +485,7 @@ impl Runner {
         mode: &str,
     ) -> Result<ModulePlan, Failure> {
         let stored = &resolved.stored;
-        let module = Module::open(&self.0.modules, call)?.read_by(self.host(resolved).await?)?;
+        let module = self.module(resolved, call)?.read_by(self.host(resolved).await?)?;
         let manifest = module.manifest.clone();
         let has_data_sources = outside::has_data_sources(&module);
         let makes_reads = has_data_sources || module.mentions(&["plantimestamp"]);
@@ -538,9 +577,11 @@ impl Runner {
         let call = call.ok_or_else(|| {
             Failure::rejected("a call can be imported only with `formwork import terraform --source`")
         })?;
-        let module = Module::open(&self.0.modules, &call)?;
+
         let mut resolved = self.resolve_call(CallState::new(), config, sharing).await?;
-        let module = module.read_by(self.host(&resolved).await?)?;
+        let module = self.module(&resolved, &call)?.read_by(self.host(&resolved).await?)?;
+        resolved.stored.files = super::edited_files::digests(&module);
+        resolved.stored.has_attempted_sent_code = resolved.sent.is_some();
         let mut resources = instance["resources"].clone();
         for resource in resources.as_array_mut().into_iter().flatten().filter_map(Json::as_object_mut) {
             let named = resource.get("provider").and_then(Json::as_str).and_then(ProviderConfig::parse);

@@ -67,6 +67,12 @@ pub(super) struct CallState {
     /// The versions of the providers when the last run started, by their short addresses.
     #[serde(default)]
     pub(super) providers: BTreeMap<String, String>,
+    /// The files of the module in the last run that succeeded.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) files: super::edited_files::FileDigests,
+    /// Whether code that was sent has run since then. The host reads this, and the checksum in `call`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) has_attempted_sent_code: bool,
     /// Makes the marks of secret outputs unguessable.
     salt: String,
 }
@@ -97,6 +103,8 @@ impl CallState {
             kept_on_destroy: BTreeSet::new(),
             edited: BTreeSet::new(),
             providers: BTreeMap::new(),
+            files: BTreeMap::new(),
+            has_attempted_sent_code: false,
             salt: hex(&random_bytes::<32>()),
         }
     }

@@ -7,10 +7,12 @@
 
 use super::rewrite::{HERE, LADDER, PLAN_TIME};
 use super::root::{Module, NeededProvider, Root};
+use super::sent::SentCode;
 use crate::failure::Failure;
 use formwork_files::{Flush, Mode};
 use formwork_rules::shell_word;
-use std::collections::BTreeMap;
+use formwork_sandbox::Sandbox;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::fmt::Write as _;
 use std::fs::{self, File, OpenOptions};
@@ -35,14 +37,38 @@ const VERSION_FILES: [&str; 2] = [".terraform-version", ".opentofu-version"];
 /// The most entries of the working directory that a template's functions can read.
 const MAX_LINKS: usize = 10_000;
 
-/// A directory that is removed when it is dropped.
-pub(super) struct Workspace {
+/// A directory that is removed when it is dropped, or by [`sweep`] if its process is killed.
+pub(super) struct RunDirectory {
     directory: TempDir,
+    _lock: File,
+}
+
+impl RunDirectory {
+    pub(super) fn create(parent: &Path) -> io::Result<Self> {
+        let private = fs::Permissions::from_mode(0o700);
+        let directory = tempfile::Builder::new().prefix(PREFIX).permissions(private).tempdir_in(parent)?;
+        let lock = File::create(directory.path().join(LOCK))?;
+        lock.lock()?;
+        Ok(Self { directory, _lock: lock })
+    }
+
+    pub(super) fn path(&self) -> &Path {
+        self.directory.path()
+    }
+}
+
+/// The directory of a root module.
+pub(super) struct Workspace {
+    directory: RunDirectory,
     /// The directory at which relative paths start.
     pub(super) working_directory: PathBuf,
     pub(super) environment: Vec<(OsString, OsString)>,
-    /// The lock, and the files in memory.
-    open: Vec<File>,
+    /// The files in memory.
+    pub(super) open: Vec<File>,
+    /// The program's sandbox. It cannot replace an entry of the workspace, whose links this process follows.
+    pub(super) sandbox: Option<Sandbox>,
+    /// The directory that records the program's temporary one.
+    pub(super) records: PathBuf,
 }
 
 impl Workspace {
@@ -70,19 +96,24 @@ impl Workspace {
 
     /// Creates and locks the directory, and writes everything that `init` would have.
     fn write(parent: &Path, root: &Root, state: &str, plan: &[u8]) -> io::Result<Self> {
-        let private = fs::Permissions::from_mode(0o700);
-        let directory = tempfile::Builder::new().prefix(PREFIX).permissions(private).tempdir_in(parent)?;
+        let directory = RunDirectory::create(parent)?;
         let path = directory.path().to_owned();
-        let lock = File::create(path.join(LOCK))?;
-        lock.lock()?;
-        let mut environment = environment(&root.providers, &path.join(SETTINGS));
+        let mut environment = environment(&root.providers, root.sent.as_deref(), &path.join(SETTINGS));
         if let Some(calls) = root.parallelism {
             for name in ["TF_CLI_ARGS_plan", "TF_CLI_ARGS_apply"] {
                 environment.push((name.into(), format!("-parallelism={calls}").into()));
             }
         }
-        let mut workspace =
-            Self { directory, working_directory: root.directory.clone(), environment, open: vec![lock] };
+        let files = root.module.as_ref().map_or(&path, |module| &module.files);
+        let sandbox = root.sandbox().map(|sandbox| sandbox.reading(&path).reading(files));
+        let mut workspace = Self {
+            directory,
+            working_directory: root.directory.clone(),
+            environment,
+            open: Vec::new(),
+            sandbox,
+            records: super::proxy::records(parent),
+        };
         fs::create_dir_all(path.join(".terraform/modules"))?;
         fs::write(path.join(SETTINGS), "disable_checkpoint = true\n")?;
         fs::write(path.join(PLAN_TIME), &root.plan_time)?;
@@ -131,6 +162,7 @@ impl Workspace {
             self.open.push(file);
             return symlink(link, path);
         }
+        self.sandbox = self.sandbox.take().map(|sandbox| sandbox.writing(&path));
         OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?.write_all(content)
     }
 }
@@ -140,7 +172,10 @@ impl Workspace {
 fn in_memory() -> Option<(File, PathBuf)> {
     use std::os::fd::AsRawFd as _;
     let file = File::from(rustix::fs::memfd_create("formwork-module", rustix::fs::MemfdFlags::CLOEXEC).ok()?);
-    let link = fs::canonicalize("/proc/self").ok()?.join(format!("fd/{}", file.as_raw_fd()));
+    // A confined child inherits the file under the same number.
+    let own = PathBuf::from("/proc/self");
+    let process = if crate::confinement::policy().is_some() { own } else { own.canonicalize().ok()? };
+    let link = process.join(format!("fd/{}", file.as_raw_fd()));
     File::open(&link).is_ok().then_some((file, link))
 }
 
@@ -164,11 +199,22 @@ pub(super) fn sweep(parent: &Path) {
     }
 }
 
-/// The environment of a run: that of this process and of its providers. Most variables that start with `TF_` are left
+/// The environment of a run: that of this process and of its providers, or the one that is granted to `sent` code.
+///
+/// Most variables that start with `TF_` are left
 /// out, since they could change the program's arguments or make it log secrets. `settings` is its settings file.
-pub(super) fn environment(providers: &[NeededProvider], settings: &Path) -> Vec<(OsString, OsString)> {
+pub(super) fn environment(
+    providers: &[NeededProvider],
+    sent: Option<&SentCode>,
+    settings: &Path,
+) -> Vec<(OsString, OsString)> {
     let own = std::env::vars_os().filter(|(name, _)| !name.as_encoded_bytes().starts_with(b"FORMWORK_"));
-    let all = own.chain(providers.iter().flat_map(|needed| needed.provider.environment.iter().cloned()));
+    let all = match sent {
+        Some(sent) => sent.environment.clone(),
+        None => own
+            .chain(providers.iter().flat_map(|needed| needed.provider.environment.iter().cloned()))
+            .collect(),
+    };
     let is_passed = |(name, _): &(OsString, OsString)| {
         let name = name.as_encoded_bytes();
         let is_the_programs = name.starts_with(b"TF_") && !name.starts_with(b"TF_AWS_");
@@ -183,7 +229,7 @@ pub(super) fn environment(providers: &[NeededProvider], settings: &Path) -> Vec<
     let defaults = [("GOGC".into(), "200".into())];
     let variables: BTreeMap<OsString, OsString> = defaults
         .into_iter()
-        .chain(all.filter(is_passed))
+        .chain(all.into_iter().filter(is_passed))
         .chain(set.map(|(name, value)| (name.into(), value)))
         .collect();
     variables.into_iter().collect()
@@ -225,23 +271,38 @@ fn install_module(root: &Root, module: &Module, path: &Path) -> io::Result<()> {
     let mut files = module.files.clone();
     if module.mentions(&["path.module"]) {
         files = root.directory.join(module.place());
-        let copied = copy_tree(&module.files, &files)
-            .and_then(|()| fs::write(root.directory.join(MODULES).join(".gitignore"), "*\n"));
-        copied.map_err(|error| {
+        copy_module(root, module, &files).map_err(|error| {
             io::Error::other(format!(
                 "the module uses `path.module`, and cannot be copied to `{}`: {error}",
                 files.display()
             ))
         })?;
     }
-    let rewritten = module.sources.iter().filter_map(|source| {
+    // Other runs can change the copy, so the program reads no configuration from there.
+    let texts = module.sources.iter().filter_map(|source| {
         let within = source.directory.strip_prefix(&module.files).ok()?;
-        Some((files.join(within).join(&source.name), source.rewritten()?.text))
+        let text = source.rewritten().map_or_else(|| source.text.clone(), |rewritten| rewritten.text);
+        Some((files.join(within).join(&source.name), text))
     });
-    overlay(&files, &path.join(module.place()), &rewritten.collect())
+    overlay(&files, &path.join(module.place()), &texts.collect())
 }
 
-/// Makes `to` show the file or directory `from`, with these texts in place of some files.
+/// Copies a module into the working directory. An earlier run may have left links there, so the copy is made with a
+/// run's rights.
+fn copy_module(root: &Root, module: &Module, to: &Path) -> io::Result<()> {
+    let copies = root.directory.join(MODULES);
+    fs::create_dir_all(&copies)?;
+    let copy = || {
+        copy_tree(&module.files, to)?;
+        fs::write(copies.join(".gitignore"), "*\n")
+    };
+    match root.sandbox() {
+        Some(sandbox) => sandbox.reading(&module.files).run(copy),
+        None => copy(),
+    }
+}
+
+/// Makes `to` show the file or directory `from`, with these texts as its configuration files.
 fn overlay(from: &Path, to: &Path, texts: &BTreeMap<PathBuf, String>) -> io::Result<()> {
     if let Some(text) = texts.get(from) {
         return fs::write(to, text);
@@ -250,9 +311,16 @@ fn overlay(from: &Path, to: &Path, texts: &BTreeMap<PathBuf, String>) -> io::Res
         return symlink(from, to);
     }
     fs::create_dir(to)?;
+    let below = texts.keys().filter_map(|file| file.strip_prefix(from).ok()?.iter().next());
+    let mut names: BTreeSet<OsString> = below.map(OsString::from).collect();
     for entry in fs::read_dir(from)? {
-        let entry = entry?;
-        overlay(&entry.path(), &to.join(entry.file_name()), texts)?;
+        let name = entry?.file_name();
+        if !is_configuration(&name.to_string_lossy()) {
+            names.insert(name);
+        }
+    }
+    for name in names {
+        overlay(&from.join(&name), &to.join(&name), texts)?;
     }
     Ok(())
 }

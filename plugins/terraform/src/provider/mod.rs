@@ -8,10 +8,12 @@ mod process;
 
 pub(crate) use process::{ChangeRegistration, Process, SocketDirectory};
 
+use crate::confinement;
 use crate::schema::ProviderSchema;
 use crate::wire::Method;
 use crate::wire::messages::{Diagnostic, Empty};
 use crate::wire::schema::{IdentitySchemasResponse, SchemaResponse, provider_schema};
+use formwork_sandbox::Sandbox;
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -40,6 +42,8 @@ pub struct Launch {
     pub(crate) records: Option<PathBuf>,
     /// The process group that it joins; by default that of this process.
     pub(crate) process_group: Option<i32>,
+    /// Its sandbox, on a server that confines providers.
+    pub(crate) sandbox: Option<Sandbox>,
 }
 
 impl Launch {
@@ -54,6 +58,7 @@ impl Launch {
             parallelism: 10,
             records: None,
             process_group: None,
+            sandbox: confinement::sandbox(),
         }
     }
 }
@@ -158,10 +163,11 @@ impl Diagnostic {
 
     /// Its summary and its detail as one message.
     pub(crate) fn text(&self) -> String {
-        match (self.summary.trim(), self.detail.trim()) {
+        let text = match (self.summary.trim(), self.detail.trim()) {
             (text, "") | ("", text) => text.to_owned(),
             (summary, detail) => format!("{}: {detail}", summary.trim_end_matches(['.', ':'])),
-        }
+        };
+        confinement::explained(text, false)
     }
 }
 

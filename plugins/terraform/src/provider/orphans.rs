@@ -11,6 +11,7 @@ use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, Write};
 use std::os::unix::ffi::OsStringExt;
+use std::os::unix::fs::FileTypeExt as _;
 use std::path::{Path, PathBuf};
 use tokio::net::UnixStream;
 use tokio::time::timeout;
@@ -58,11 +59,12 @@ pub(crate) async fn end_all(records: &Path) {
         if sockets.file_name() != Some(&entry.file_name()) {
             continue;
         }
-        for socket in std::fs::read_dir(&sockets).into_iter().flatten().flatten() {
+        // A provider may have left a link to the socket of another process.
+        let entries = std::fs::read_dir(&sockets).into_iter().flatten().flatten();
+        for socket in entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_socket())) {
             let _ = timeout(SHUTDOWN_GRACE * 4, end(&socket.path())).await;
-            let _ = std::fs::remove_file(socket.path());
         }
-        let _ = std::fs::remove_dir(&sockets);
+        let _ = std::fs::remove_dir_all(&sockets);
     }
 }
 

@@ -4,10 +4,12 @@ use super::connection::{Connection, parse_handshake};
 use super::orphans::{Record, SOCKET_PREFIX};
 use super::output::Output;
 use super::{Launch, ProviderError, printable};
+use crate::confinement;
 use crate::secrets::Secrets;
 use crate::wire::messages::Empty;
 use crate::wire::{Method, Protocol, STDIO_PATH};
 use formwork_model::OperationId;
+use formwork_sandbox::{Revision, Sandbox};
 use prost::Message;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
@@ -42,6 +44,8 @@ pub(crate) struct Process {
     applies: Semaphore,
     calls: Semaphore,
     retired: AtomicBool,
+    /// The revision of its sandbox.
+    revision: Option<Revision>,
     /// The operation of each change that runs in the process and was not canceled.
     changes: watch::Sender<Vec<Option<OperationId>>>,
 }
@@ -68,6 +72,7 @@ impl Process {
         };
         let sockets = SocketDirectory::create(launch.records.as_deref())
             .map_err(|error| failed(format!("no directory for its socket: {error}")))?;
+        let revision = launch.sandbox.as_ref().map(|sandbox| sandbox.revision(launch.directory.as_deref()));
         let mut spawned = spawn(launch, &sockets).map_err(failed)?;
         let stdout = spawned.stdout.take();
         let output = Output::default();
@@ -99,6 +104,7 @@ impl Process {
             applies: Semaphore::new(launch.parallelism),
             calls: Semaphore::new(launch.parallelism),
             retired: AtomicBool::new(false),
+            revision,
             changes: watch::Sender::default(),
         })
     }
@@ -114,7 +120,9 @@ impl Process {
 
     /// Whether new work may go to this process.
     pub(crate) fn is_usable(&self) -> bool {
-        !self.retired.load(Ordering::Relaxed) && !self.has_exited()
+        !self.retired.load(Ordering::Relaxed)
+            && !self.has_exited()
+            && self.revision.as_ref().is_none_or(Revision::is_current)
     }
 
     pub(crate) fn has_exited(&self) -> bool {
@@ -324,7 +332,11 @@ impl SocketDirectory {
     /// Creates the directory. With `records`, it is recorded there so that a later bridge can end its provider.
     pub(crate) fn create(records: Option<&Path>) -> std::io::Result<Self> {
         let usual = std::env::temp_dir();
-        let parent = if usual.as_os_str().len() > LONGEST_SOCKET_PARENT { "/tmp".into() } else { usual };
+        let parent = match confinement::policy() {
+            Some(policy) => policy.runs.clone(),
+            None if usual.as_os_str().len() > LONGEST_SOCKET_PARENT => "/tmp".into(),
+            None => usual,
+        };
         let private = std::fs::Permissions::from_mode(0o700);
         let directory =
             tempfile::Builder::new().prefix(SOCKET_PREFIX).permissions(private).tempdir_in(parent)?;
@@ -334,6 +346,15 @@ impl SocketDirectory {
 
     pub(crate) fn path(&self) -> &Path {
         self.directory.path()
+    }
+
+    /// Gives the directory to a confined program, also for its temporary files. Returns the sandbox that includes it.
+    pub(crate) fn give_to(&self, command: &mut Command, sandbox: Sandbox) -> Sandbox {
+        command.env("TMPDIR", self.path());
+        if sandbox.is_strict() && command.as_std().get_envs().all(|(name, _)| name != "HOME") {
+            command.env("HOME", self.path());
+        }
+        sandbox.writing(self.path())
     }
 }
 
@@ -372,7 +393,9 @@ fn spawn(launch: &Launch, sockets: &SocketDirectory) -> Result<Child, String> {
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .kill_on_drop(true);
-    command.spawn().map_err(|error| {
+    let sandbox =
+        launch.sandbox.clone().map(|sandbox| sockets.give_to(&mut command, sandbox).reading(&binary));
+    confinement::spawn(&mut command, sandbox.as_ref(), &[]).map_err(|error| {
         format!("cannot run `{}`: {error}; install it again with `formwork provider add`", binary.display())
     })
 }

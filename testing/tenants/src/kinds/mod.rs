@@ -109,8 +109,9 @@ pub(crate) fn story(seed: u64) -> Option<Kind> {
     }
 }
 
-/// Routes that need no kind, because they show only what is installed.
-const INSTALLED: &str = "getFormationSchema listPlugins getPlugin getPluginSchema";
+/// Routes that need no kind, because they show only what is installed. This server takes no code of modules.
+const INSTALLED: &str =
+    "getFormationSchema listPlugins getPlugin getPluginSchema offerModuleCode sendModuleCode";
 
 /// The tags of routes that need no kind, because no caller has any of their actions: those of the agent platform, and those
 /// that manage access. Their own tests cover them, and [`reads::any`] sends those that read.

@@ -68,6 +68,7 @@ pub(super) fn backup(
     let draft = Draft::beside(path, Mode::Private).map_err(&unwritable)?;
     let summary = ledger.backup(draft.as_file()).map_err(failed)?;
     draft.publish(path, Flush::ContentsAndName).map_err(unwritable)?;
+    super::keep_private(settings, path);
     print(&report(&summary, &format!("`{}`", path.display())));
     Ok(())
 }

@@ -28,7 +28,12 @@ pub(crate) async fn run(global: &Global, command: Admin) -> Result<Exit, Command
         }
         Admin::Verify { file } => blocking(move || backup::verify(&file)).await?,
         Admin::Restore { file, key_file, revocations_from } => {
+            let files: Vec<_> = key_file.iter().chain([&file]).cloned().collect();
             restore::run(global, file, key_file, revocations_from).await?;
+            let settings = local_settings()?;
+            for file in files {
+                keep_private(&settings, &file);
+            }
         }
         Admin::RotateKey { new_key_file } => {
             let settings = local_settings()?;
@@ -46,6 +51,17 @@ pub(crate) async fn run(global: &Global, command: Admin) -> Result<Exit, Command
         }
     }
     Ok(Exit::Done)
+}
+
+/// Keeps a backup or a key from a server's providers and modules. The command's own work is done either way.
+fn keep_private(settings: &Settings, file: &std::path::Path) {
+    if let Err(error) = formwork_client::session::sandbox::keep_private(&settings.data_dir, file) {
+        say(format_args!(
+            "warning: cannot keep `{}` from providers: {error}. Add its directory to `{}`",
+            file.display(),
+            name::PRIVATE_PATHS
+        ));
+    }
 }
 
 async fn purge_secret_outputs(session: &Session, dry_run: bool) -> Result<Exit, CommandError> {

@@ -38,6 +38,9 @@ pub(super) fn rotate(settings: &Settings, new_key_file: Option<&Path>) -> Result
         Some(path) => InstanceKey::load_or_create(path).map_err(SessionError::Key)?,
         None => InstanceKey::generate(),
     };
+    if let Some(path) = new_key_file {
+        super::keep_private(settings, path);
+    }
     if in_file {
         keys::write(&retired, &old).map_err(OperatorError::file("write", &retired))?;
         keys::write(&pending, &new).map_err(OperatorError::file("write", &pending))?;

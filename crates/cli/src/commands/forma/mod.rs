@@ -17,6 +17,8 @@ mod rotate;
 #[cfg(feature = "mcp")]
 mod saved;
 mod selection;
+#[cfg(feature = "terraform")]
+mod sent_code;
 mod state;
 mod supervised;
 mod template;
@@ -112,6 +114,8 @@ pub(super) async fn planned(
     session
         .supervision()
         .map_or(Ok(()), |supervision| supervision.check_allowed(&wire::write(&evaluated.forma)))?;
+    #[cfg(feature = "terraform")]
+    sent_code::send(session, &evaluated.forma, project_id).await?;
     forma::plan(session.client(), evaluated, project_id)
         .await
         .map_err(|error| request_error(error, &evaluated.drawn))
@@ -191,6 +195,8 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
         load_forma(file, &input.var_files, &input.property, "apply", mode, &lookups)?;
     forma.selection = selection;
     check_no_stack_left_behind(session, &forma, arguments.project_id.as_deref()).await?;
+    #[cfg(feature = "terraform")]
+    sent_code::send(session, &forma, arguments.project_id.as_deref()).await?;
     let request = FormaCommand {
         forma: Some(wire::write(&forma)),
         places: Some(Places::of(&forma.source_map).to_json()),

@@ -96,7 +96,7 @@ impl ModuleRequest {
         let LockedModule { resolved: pins, packages: checksums, .. } =
             self.locked.clone().unwrap_or_default();
         let locked = self.locked.as_ref().map(|entry| entry.checksum.clone());
-        let fetcher = Fetcher { web, registry, pins, checksums, locked };
+        let fetcher = Fetcher { web, registry, pins, checksums, locked, offline: None };
         Ok(fetcher.bundle(&self.project, text, self.version.as_deref()).await.map_err(ModuleError::from)?)
     }
 }
@@ -153,7 +153,8 @@ pub(crate) async fn ensure(request: ModuleRequest) -> Result<AddedModule, Comman
     install_bundle(source.default_name(), entry, bundle)
 }
 
-/// Installs exactly the locked files of a module. An intact copy needs no download.
+/// Installs exactly the locked files of a module, or an edited one with its locked remote packages. An intact copy needs
+/// no download.
 pub(super) async fn restore(
     project: &Path,
     name: &str,
@@ -161,7 +162,14 @@ pub(super) async fn restore(
     registry: Option<&String>,
 ) -> Result<AddedModule, CommandError> {
     if entry.is_edited(project) {
-        return Err(SchemaError::ModuleEdited { name: name.to_owned(), address: entry.source.clone() }.into());
+        let added = ensure(ModuleRequest::of(project, entry, registry)).await?;
+        if let Some(address) =
+            added.entry.packages.keys().find(|address| !entry.packages.contains_key(*address))
+        {
+            let source = Box::new(Cause::NotAtHand { address: address.clone() });
+            return Err(SchemaError::ModuleUnusable { name: name.to_owned(), source }.into());
+        }
+        return Ok(AddedModule { name: name.to_owned(), ..added });
     }
     let bundle = match store()?.intact(&entry.checksum) {
         Some(bundle) => bundle,

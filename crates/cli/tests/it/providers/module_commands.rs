@@ -152,7 +152,7 @@ fn the_class_is_typed_and_sends_the_names_of_terraform() {
 }
 
 #[test]
-fn a_module_is_used_only_as_it_is_locked() {
+fn a_local_module_is_used_as_it_is_and_only_an_update_locks_it() {
     let machine = Machine::with_project();
     let before = machine.read("formwork.lock");
     machine.run("module add ./site").ok();
@@ -167,10 +167,13 @@ fn a_module_is_used_only_as_it_is_locked() {
 
     clone.0.write("site/more.tf", "variable \"more\" { default = 1 }");
     for line in ["eval main.pkl", "module install"] {
-        clone.fails(line, "have changed since it was locked");
+        clone.run(line).ok();
+        assert!(clone.read(".formwork-schemas/modules/site.pkl").contains("hidden more:"));
+        assert_eq!(clone.lock(), machine.lock());
     }
     assert_eq!(clone.run("module list --json").ok().json()[0]["state"], "edited");
     clone.run("module update").ok();
+    assert_eq!(clone.run("module list --json").ok().json()[0]["state"], "ok");
     clone.run("eval main.pkl").ok();
     assert!(clone.read(".formwork-schemas/modules/site.pkl").contains("hidden more:"));
 

@@ -33,6 +33,9 @@ pub enum SchemaError {
     /// The files of a local module are not the locked ones.
     #[error("the files of the module `{name}` (`{address}`) have changed since it was locked")]
     ModuleEdited { name: String, address: String },
+    /// The edited files of a local module cannot be installed.
+    #[error("cannot use the edited module `{name}`")]
+    ModuleUnusable { name: String, source: Box<dyn std::error::Error + Send + Sync> },
     /// `formwork.lock` cannot be parsed.
     #[error("`{}` is not a valid lock file", path.display())]
     InvalidLock { path: PathBuf, mistake: Option<&'static str>, source: serde_json::Error },
@@ -102,7 +105,7 @@ impl SchemaError {
             Self::NotADirectory { .. } => Some("remove it, and run `formwork init`"),
             Self::Server { .. } => Some("check the connection with `formwork plugin list --server`"),
             Self::Malformed { .. } => Some("use the same version of Formwork as the server"),
-            Self::Lookup(_) | Self::Read { .. } | Self::Write { .. } => None,
+            Self::ModuleUnusable { .. } | Self::Lookup(_) | Self::Read { .. } | Self::Write { .. } => None,
         }
     }
 }

@@ -22,6 +22,8 @@ pub enum SessionError {
     ResourceTypes(#[from] RegistrationError),
     #[error("another process holds `{}` but does not respond", path.display())]
     Busy { path: PathBuf },
+    #[error("`FORMWORK_CONFINEMENT` is `required`, but {reason}")]
+    CannotConfine { reason: &'static str },
     #[error("operation {operation} is left unfinished: the store cannot be written")]
     GivenUp { operation: String },
     #[error(
@@ -121,6 +123,7 @@ impl SessionError {
                 "to restore it, run `formwork cancel {apply} --yes`; to leave its objects as they are, run `formwork \
                  cancel {apply} --force --yes`"
             )),
+            Self::CannotConfine { .. } => Some("use a Linux kernel with Landlock, or set it to `auto`".to_owned()),
             Self::Busy { .. } => {
                 Some("find the process with `formwork server status`, then stop it or wait for it".to_owned())
             }

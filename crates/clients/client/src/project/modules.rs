@@ -1,6 +1,7 @@
 //! A project's Terraform modules: their entries in the lock, and the Pkl package `@modules` with their classes.
 
 use super::lock::Lock;
+use crate::context::Context;
 use crate::error::{SchemaError, SessionError};
 use formwork_config::{DataDir, Environment};
 use formwork_hcl::{Links, Package};
@@ -131,15 +132,22 @@ pub(super) fn entries<'de, D: Deserializer<'de>>(
     Ok(entries)
 }
 
-/// Fails unless every module of the project in `root` is ready, so that no command runs an outdated copy.
-pub(super) fn check(root: &Path, lock: &Lock) -> Result<(), SchemaError> {
-    for (name, module) in lock.modules() {
+/// Gives the edited local modules in `lock` the checksums of their present files, so that no command runs an outdated
+/// copy. The lock's file stays as it is. Fails if another module is not installed.
+pub(super) fn follow_edits(context: &Context, root: &Path, lock: &mut Lock) -> Result<(), SchemaError> {
+    // A module can run any program in a plan, so a person must accept the edits of an assistant.
+    let install = context.install_edited.filter(|_| context.confinement.is_none());
+    for (name, module) in lock.modules_mut() {
         let name = name.clone();
         let address = module.source.clone();
-        match module.state(root, &store()?) {
-            State::Ready => {}
-            State::NotInstalled => return Err(SchemaError::ModuleNotInstalled { name, address }),
-            State::Edited => return Err(SchemaError::ModuleEdited { name, address }),
+        match (module.state(root, &store()?), install) {
+            (State::Ready, _) => {}
+            (State::NotInstalled, _) => return Err(SchemaError::ModuleNotInstalled { name, address }),
+            (State::Edited, None) => return Err(SchemaError::ModuleEdited { name, address }),
+            (State::Edited, Some(install)) => {
+                module.checksum =
+                    install(root, &name).map_err(|source| SchemaError::ModuleUnusable { name, source })?;
+            }
         }
     }
     Ok(())

@@ -1,6 +1,6 @@
 //! `.formwork-schemas/`: copies of `@formae` and of plugins' schemas, so that a project names no path outside itself.
 //!
-//! **Architecture invariant:** restoring changes nothing outside that directory, and follows no link in it.
+//! **Architecture invariant:** restoring changes nothing of the project outside that directory, and follows no link in it.
 //!
 //! To *restore* the copies is to bring them up to date. An *indexed* schema has an index with a digest of all its
 //! files.
@@ -50,9 +50,9 @@ pub fn restore(context: &Context, root: &Path) -> Result<(), SchemaError> {
     if names.is_empty() || context.is_preview() {
         return Ok(());
     }
-    let lock = Lock::read(root)?.unwrap_or_default();
+    let mut lock = Lock::read(root)?.unwrap_or_default();
     if names.contains(modules::PACKAGE) {
-        modules::check(root, &lock)?;
+        modules::follow_edits(context, root, &mut lock)?;
     }
     let available = available(context, &names, &lock, Some(root))?;
     copy(root, &select(root, &names, &lock, &available)?, added_versions::trees(context, root, &names)?)

@@ -118,12 +118,15 @@ async fn reap(control: &Control, settings: &Settings) {
     }
 }
 
-/// Purges expired content and deletes expired logins, at the start and then hourly.
+/// Purges expired content and deletes expired logins and unused modules, at the start and then hourly.
 async fn purge_regularly(control: &Control) {
     loop {
         purge(control).await;
         if let Err(error) = control.logins().prune().await {
             warn(&error, "cannot delete expired logins");
+        }
+        if let Err(error) = control.sent_code().prune().await {
+            warn(&error, "cannot delete unused modules");
         }
         sleep(PURGE_INTERVAL).await;
     }

@@ -9,7 +9,9 @@ use super::jobs::Jobs;
 use super::lock::{DataLock, Holder, console_lock, open_console};
 use super::need::Need;
 use super::neighbours::{DirectoryNeighbours, StartTurn};
+use super::sandbox::ServerSandbox;
 use super::schema_source::InstalledSchemas;
+use super::sent_code::StoredCode;
 use super::{plugins, restored, sign_on, stores, telemetry};
 use crate::context::{BoxFuture, Context, Notice};
 use crate::error::SessionError;
@@ -117,7 +119,7 @@ impl Host {
 
     /// Creates a host that serves only this command, from a store in memory.
     pub(super) async fn in_memory(context: &Context, settings: &Settings) -> Result<Self, SessionError> {
-        let (plugins, types) = outside_types(context, custom_types(settings)?, settings).await?;
+        let (plugins, types) = outside_types(context, custom_types(settings)?, settings, None).await?;
         let owner = OwnerId::from(format!("{}@nowhere", std::process::id()));
         let store = stores::in_memory();
         let key = InstanceKey::generate();
@@ -148,7 +150,7 @@ impl Host {
     ) -> Result<(), SessionError> {
         settings.data_dir.prepare()?;
         let key = stores::instance_key(settings, &*store).await?;
-        let (plugins, types) = outside_types(context, CustomTypes::default(), settings).await?;
+        let (plugins, types) = outside_types(context, CustomTypes::default(), settings, None).await?;
         let owner = Holder::command(now_millis()).owner();
         let opened = open_with(store, key, options(owner), types).await;
         if let Ok((control, _)) = &opened {
@@ -185,7 +187,9 @@ impl Host {
             // A copy of this data directory may use the same store, and must not be taken for this one.
             lock.bind_to_inode();
         }
-        let (plugins, types) = outside_types(context, custom, settings).await?;
+        let is_confined = role == Role::Server || settings.confinement.includes_commands;
+        let sandbox = is_confined.then(|| ServerSandbox::prepare(context, settings)).transpose()?;
+        let (plugins, types) = outside_types(context, custom, settings, sandbox.as_ref()).await?;
         // Only one process at a time may set up the store, the key and the admin token.
         let turn = start_turn(settings).await?;
         let store = stores::open(context, settings).await?;
@@ -197,6 +201,10 @@ impl Host {
             DirectoryNeighbours { directory: settings.data_dir.path().to_owned(), own: lock.holder.owner() };
         options.engine.neighbours = Some(Arc::new(neighbours));
         let (control, agents) = open_with(store, key, options, types).await?;
+        if let Some(sandbox) = sandbox.filter(|_| role == Role::Server) {
+            plugins.supply_code(Arc::new(StoredCode::new(&control, settings, &sandbox)?));
+            sandbox.publish_status(settings).await?;
+        }
         let token = super::admin_token::register(context, &control, settings).await?;
         let socket = settings.data_dir.agent_socket();
         // A killed server leaves its socket behind, which other commands would take for a sign of life. A console that
@@ -503,9 +511,11 @@ async fn outside_types(
     context: &Context,
     custom: CustomTypes,
     settings: &Settings,
+    sandbox: Option<&ServerSandbox>,
 ) -> Result<(Arc<Plugins>, OutsideTypes), SessionError> {
-    let host = plugins::host_access(settings);
-    let plugins = plugins::load_on_host(context, &settings.data_dir, Some(&host.paths)).await?;
+    let mut host = plugins::host_access(settings);
+    host.sent_code = sandbox.and_then(|sandbox| sandbox.sent_code.clone());
+    let plugins = plugins::load_on_host(context, &settings.data_dir, Some(&host.paths), sandbox).await?;
     let rules = Arc::new(crate::plan_rules::PklRules::default());
     let types =
         OutsideTypes { custom, plugins: plugins::types(&plugins), host: Some(host), rules: Some(rules) };

@@ -1,5 +1,6 @@
 //! The plugins of this machine, as configured by the environment and `plugins.json`.
 
+use super::sandbox::ServerSandbox;
 use crate::context::{BoxFuture, Context};
 use crate::error::SessionError;
 use crate::locked_providers::Provenance;
@@ -23,6 +24,9 @@ use std::sync::Arc;
 /// The beginnings of the addresses of providers in the public registries.
 const PUBLIC_REGISTRIES: [&str; 2] = ["registry.opentofu.org/", "registry.terraform.io/"];
 
+/// The built-in plugin that runs Terraform modules.
+pub(super) const MODULE_RUNNER: &str = "terraform-modules";
+
 /// Loads the installed plugins, with the providers in the versions of the context's project. The results are cached in the data directory, if it exists.
 ///
 /// # Errors
@@ -31,7 +35,7 @@ pub fn load<'a>(
     context: &'a Context,
     data_dir: &'a DataDir,
 ) -> BoxFuture<'a, Result<Arc<Plugins>, SessionError>> {
-    load_on_host(context, data_dir, None)
+    load_on_host(context, data_dir, None, None)
 }
 
 /// The parts of this machine that a server's targets may reach.
@@ -44,7 +48,7 @@ pub(super) fn host_access(settings: &Settings) -> HostAccess {
         files: formwork_config::name::ALLOWED_KUBECONFIGS,
         sockets: formwork_config::name::ALLOWED_POSTGRES_SOCKETS,
     };
-    HostAccess { paths, files: kubeconfigs, sockets: postgres_sockets, providers, variables }
+    HostAccess { paths, files: kubeconfigs, sockets: postgres_sockets, providers, variables, sent_code: None }
 }
 
 /// Like [`load`], for a server: the plugins are told which paths they must refuse, and each request chooses its versions.
@@ -52,12 +56,16 @@ pub(super) fn load_on_host<'a>(
     context: &'a Context,
     data_dir: &'a DataDir,
     paths: Option<&'a HostPaths>,
+    sandbox: Option<&'a ServerSandbox>,
 ) -> BoxFuture<'a, Result<Arc<Plugins>, SessionError>> {
     Box::pin(async move {
         let mut settings = settings(data_dir)?;
         settings
             .environment
             .extend(paths.map(|paths| (HostPaths::VARIABLE.to_owned(), Secret::new(paths.to_variable()))));
+        if let Some(sandbox) = sandbox {
+            sandbox.apply_to(&mut settings)?;
+        }
         // Loading plugins does not create the data directory.
         let cache = data_dir.exists().then(|| settings.cache.clone());
         let mut options =
@@ -121,7 +129,7 @@ pub fn directories(data_dir: &DataDir) -> Result<Vec<PathBuf>, SessionError> {
 }
 
 /// Reads the plugins' settings from the environment and `plugins.json`.
-fn settings(data_dir: &DataDir) -> Result<PluginSettings, SessionError> {
+pub(super) fn settings(data_dir: &DataDir) -> Result<PluginSettings, SessionError> {
     let executable = std::env::current_exe().ok();
     PluginSettings::read(&Environment::from_process(), data_dir, executable.as_deref())
         .map_err(SessionError::Config)
@@ -150,7 +158,7 @@ fn host_options(mut settings: PluginSettings, cache: Option<PathBuf>) -> HostOpt
             if path.components().count() > 1 { std::path::absolute(&path).unwrap_or(path) } else { path };
         (formwork_config::name::TERRAFORM.to_owned(), Secret::new(path.to_string_lossy().into_owned()))
     });
-    settings.plugins.entry("terraform-modules".to_owned()).or_default().environment.extend(program);
+    settings.plugins.entry(MODULE_RUNNER.to_owned()).or_default().environment.extend(program);
     HostOptions {
         directories: settings.directories,
         cache,
@@ -184,6 +192,7 @@ fn options(name: &str, entry: PluginEntry) -> PluginOptions {
         call_timeout,
         poll_timeout,
         max_attempts,
+        grants: _,
     } = entry;
     PluginOptions {
         disabled,

@@ -16,6 +16,31 @@ pub struct HostAccess {
     pub providers: Vec<String>,
     /// The sources of the lists of paths.
     pub variables: HostVariables,
+    /// Set if the operator lets callers send the code of modules.
+    pub sent_code: Option<SentCodeAccess>,
+}
+
+/// Checks that a package has a checksum. Returns the bytes to store, or else the reason why not, as a clause.
+pub type CheckPackage = fn(&[u8], &str) -> Result<Vec<u8>, String>;
+
+/// The terms on which a server takes code from callers.
+#[derive(Clone, Debug)]
+pub struct SentCodeAccess {
+    /// The directory of the modules that the operator has installed, by checksum.
+    pub installed: PathBuf,
+    /// The reason why this machine cannot confine such code, as a clause.
+    pub obstacle: Option<String>,
+    /// Whether the operator accepts that it runs before a required approval.
+    pub accepts_unreviewed_code: bool,
+    /// Only this function and the plugin know the form of a package.
+    pub check: CheckPackage,
+}
+
+impl SentCodeAccess {
+    /// Whether the operator has installed the module with a checksum.
+    pub fn is_installed(&self, checksum: &str) -> bool {
+        self.installed.join(checksum).is_dir()
+    }
 }
 
 /// The names of the environment variables that list the allowed paths. A refusal names the one that could allow it.

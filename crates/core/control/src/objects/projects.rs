@@ -37,6 +37,11 @@ pub struct Projects {
 }
 
 impl Projects {
+    /// The project of a request that names none.
+    pub fn default_id(&self) -> &ProjectId {
+        &self.default_project
+    }
+
     pub(crate) fn new(
         services: &Services,
         records: &Arc<ProjectRecords>,
@@ -207,6 +212,7 @@ impl Projects {
                 formwork_identity::tokens::revoke_all_of(tx, &project)?;
                 formwork_deploy::approval::delete_all(tx, &project)?;
                 formwork_deploy::confirmations::delete_all(tx, &project)?;
+                formwork_deploy::sent_code::delete_all(tx, &project)?;
                 formwork_deploy::secrets::former_secrets::delete_all(tx, &project)?;
                 tx.delete(&formwork_deploy::rules::StoredRules::id(&project))?;
                 tx.delete(project.as_str())?;

@@ -2,6 +2,8 @@
 //!
 //! The plugin has two types: the released one, which declares nothing, and one that declares that it groups objects.
 
+mod sent_code;
+
 use crate::Paused;
 use crate::effects::allow;
 use crate::world::{World, open_over};
@@ -200,7 +202,8 @@ struct Types {
 
 impl Catalog for Types {
     fn get(&self, name: &TypeName) -> Option<Arc<dyn TypeRules>> {
-        let properties = [("name".into(), PropertySchema::new(Kind::Any, ""))].into();
+        let properties =
+            ["name", "checksum"].map(|name| (name.into(), PropertySchema::new(Kind::Any, ""))).into();
         let schema = Schema { type_name: name.clone(), doc: "".into(), properties };
         let is_broken = name.as_str() == SINGLE && self.single_is_broken.load(Ordering::Relaxed);
         let rules =
@@ -226,6 +229,14 @@ struct Server {
 impl Server {
     /// A server that allows these providers to limited callers, on which an admin has applied the stack `a`.
     async fn allowing(type_name: &'static str, providers: &[&str]) -> Self {
+        let providers = providers.iter().map(|provider| (*provider).to_owned()).collect();
+        let server = Self::empty(type_name, HostAccess { providers, ..HostAccess::default() }).await;
+        server.apply(&server.admin, ("a", "logs"), &[]).await.unwrap();
+        server.runner.calls().runs.clear();
+        server
+    }
+
+    async fn empty(type_name: &'static str, host: HostAccess) -> Self {
         let clock = Arc::new(Paused(tokio::time::Instant::now()));
         let store = Arc::new(MemStore::new(MemOptions { clock: clock.clone(), ..MemOptions::default() }));
         let runner = Arc::new(Runner::default());
@@ -235,14 +246,9 @@ impl Server {
             served: vec![(runner.clone(), types.names())],
             ..PluginTypes::default()
         };
-        let providers = providers.iter().map(|provider| (*provider).to_owned()).collect();
-        let host = Some(HostAccess { providers, ..HostAccess::default() });
-        let outside = OutsideTypes { plugins, host, ..OutsideTypes::default() };
+        let outside = OutsideTypes { plugins, host: Some(host), ..OutsideTypes::default() };
         let (control, admin, project) = open_over("things", store, clock, outside).await;
-        let server = Self { control, admin, project, runner, types, type_name };
-        server.apply(&server.admin, ("a", "logs"), &[]).await.unwrap();
-        server.runner.calls().runs.clear();
-        server
+        Self { control, admin, project, runner, types, type_name }
     }
 
     /// A stack with one call of the same label, whose bucket has this name.
@@ -256,7 +262,7 @@ impl Server {
 
     fn forma(&self, (stack, name): (&str, &str)) -> Json {
         let schema = json!({
-            "Identifier": "id", "Fields": ["name"], "Hints": {}, "Discoverable": false, "Extractable": false,
+            "Identifier": "id", "Fields": ["name", "checksum"], "Hints": {}, "Discoverable": false, "Extractable": false,
             "Portable": false, "Parent": "", "ParentMappings": [],
         });
         let call = json!({
@@ -311,7 +317,11 @@ impl Server {
 
     /// A caller who may do everything to stacks and targets, and is not an admin.
     fn developer(&self) -> Principal {
-        let statements = [allow("stacks:*", "stack:*"), allow("targets:*", "target:*")];
+        self.developer_with(&[])
+    }
+
+    fn developer_with(&self, more: &[Json]) -> Principal {
+        let statements = [&[allow("stacks:*", "stack:*"), allow("targets:*", "target:*")], more].concat();
         let document = PolicyDocument::parse(&json!({ "statement": statements })).unwrap();
         let layer =
             Layer::Policies(vec![Policy { id: "dev".to_owned(), document: Some(Arc::new(document)) }]);

@@ -72,6 +72,12 @@ impl Requirements {
         Ok(Self { project: project.clone(), original, stacks, places })
     }
 
+    /// Whether any stack of any project requires approval.
+    pub(crate) async fn exist(reader: &dyn Reader) -> Result<bool, ControlError> {
+        let all = RequirementsDoc::list(reader, &RequirementsDoc::query()).await?;
+        Ok(all.items.iter().any(|record| !record.doc.stacks.is_empty()))
+    }
+
     /// The write that stores them. It fails if they have changed since they were read.
     pub fn write(&self) -> ObjectWrite {
         let mut places = self.places.clone();

@@ -68,6 +68,7 @@ impl Consultant {
             self.host
                 .check_host_for_questions(clearance, &request.desired.project, &questions, request.rows)
                 .await?;
+            self.sent_code.check_questions(clearance, request.desired, &questions).await?;
             let asked = AskRequest {
                 project: &request.desired.project,
                 actor: &clearance.actor,

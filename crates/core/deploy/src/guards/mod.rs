@@ -41,6 +41,7 @@ mod rehearsed;
 mod replaced_history;
 pub mod reviewed_objects;
 pub(crate) mod rules;
+mod sent_code;
 pub mod step_permissions;
 mod unknown_outcomes;
 pub(crate) mod unread;
@@ -126,6 +127,8 @@ static GUARDS: &[Guard] = &[
     // Nobody should be sent for an approval of a plan that a guard above refuses.
     guard!(approval, Repeat::InEmergency),
     guard!(host),
+    // Last, since it records the code of a run as applied.
+    guard!(sent_code),
 ];
 
 impl Guard {

@@ -57,6 +57,7 @@ impl Importer {
     ) -> Result<ImportAnswers, ControlError> {
         let types = asked.iter().filter_map(|(row, _)| Some((&row.type_name, row.target()?)));
         self.host.check_host_for_modules(principal, project, types.collect()).await?;
+        self.sent_code.check_imports(principal, project, &asked, targets).await?;
         let (rows, questions): (Vec<_>, _) =
             asked.into_iter().map(|(row, question)| (row.clone(), (row.id, question))).unzip();
         let request = self.locator.observing(principal, project, rows, targets, Share::Whole);

@@ -95,7 +95,7 @@ impl<'a> SecretResolver<'a> {
         let work = async move {
             if let Some(declared) = &target.declared {
                 let OpenedProperties { value, secrets, .. } = self.open(declared).await?;
-                return Ok(Config::new(value.into_exposed(), secrets));
+                return Ok(Config::new(&target.name, value.into_exposed(), secrets));
             }
             let row = target_row(self.targets.iter().copied(), stack, &target.name);
             let location = TargetLocation::new(&TargetRev { name: target.name.clone(), revision: 0 }, row);

@@ -4,10 +4,12 @@
 use super::Plugin;
 use crate::built_in::BuiltInPlugin;
 use crate::options::{HostOptions, PluginOptions};
+use crate::sent_code::CodeSupply;
 use formwork_core_model::Json;
 use formwork_model::module_call::NAMESPACE;
 use formwork_secret::Secret;
 use serde_json::json;
+use std::sync::Arc;
 
 /// The variable with that information, as JSON.
 const SURROUNDINGS: &str = "FORMWORK_PLUGIN_MODULES";
@@ -45,4 +47,14 @@ fn provider(plugin: &Plugin) -> Option<Json> {
     let environment: Json = passed.map(|(name, value)| (name.as_str(), value.expose().as_str())).collect();
     let directory = std::path::absolute(&launch.directory).ok()?;
     Some(json!({ "directory": directory.to_string_lossy(), "environment": environment, "program": program }))
+}
+
+impl super::Plugins {
+    /// Gives the plugin that runs modules the code that callers have sent.
+    pub fn supply_code(&self, supply: Arc<dyn CodeSupply>) {
+        let runner = self.installed.iter().find(|plugin| plugin.built_in && plugin.namespace == NAMESPACE);
+        if let Some(hosted) = runner.and_then(|plugin| plugin.hosted.as_ref()) {
+            hosted.code.get_or_init(|| supply);
+        }
+    }
 }

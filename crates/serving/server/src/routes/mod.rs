@@ -14,6 +14,7 @@ mod large_answer;
 pub(crate) mod logins;
 pub(crate) mod lookups;
 mod marks;
+pub(crate) mod module_code;
 pub(crate) mod operations;
 pub(crate) mod orchestrations;
 pub(crate) mod overview;

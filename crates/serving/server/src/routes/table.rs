@@ -81,6 +81,7 @@ pub(crate) fn table() -> Vec<Endpoint> {
     all.extend(routes::history::endpoints());
     all.extend(routes::reviews::endpoints());
     all.extend(routes::rules::endpoints());
+    all.extend(routes::module_code::endpoints());
     all.extend(routes::overview::endpoints());
     all.extend(routes::revisions::endpoints());
     all.extend(routes::purge::endpoints());

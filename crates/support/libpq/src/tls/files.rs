@@ -18,8 +18,8 @@ const VERSIONS: [(&str, u8); 4] = [("TLSv1", 0), ("TLSv1.1", 1), ("TLSv1.2", 2),
 pub(crate) struct TlsFiles {
     root: Option<PathBuf>,
     revoked: Option<PathBuf>,
-    certificate: Option<PathBuf>,
-    key: Option<PathBuf>,
+    pub(crate) certificate: Option<PathBuf>,
+    pub(crate) key: Option<PathBuf>,
     rest: TlsOptions,
 }
 

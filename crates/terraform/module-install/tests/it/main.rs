@@ -2,6 +2,7 @@
 
 mod archives;
 mod local;
+mod offline;
 mod pointers;
 mod remote;
 mod sources;

@@ -17,7 +17,9 @@ pub(super) use processes::Lifetime;
 pub(super) use schemas::Schemas;
 
 use super::root::{NeededProvider, Root};
+use super::sent::SentCode;
 use super::workspace;
+use crate::confinement;
 use crate::failure::Failure;
 use crate::provider::pool::lock;
 use crate::provider::{Launch, SocketDirectory};
@@ -66,13 +68,15 @@ pub(super) struct Proxies {
 
 /// The providers of one run. It stops listening when it is dropped.
 pub(super) struct Proxy {
-    /// The value of `TF_REATTACH_PROVIDERS`.
-    pub(super) reattach: String,
+    /// The way to each provider, by its address.
+    entries: Map<String, Json>,
+    /// Whether it serves code that was sent.
+    is_strict: bool,
     /// The processes, unless they are shared.
     own: Option<Arc<Processes>>,
     has_failed: Arc<AtomicBool>,
     _listeners: JoinSet<()>,
-    _sockets: SocketDirectory,
+    pub(super) sockets: SocketDirectory,
 }
 
 /// The directory with the records of sockets, in the plugin's own.
@@ -113,18 +117,24 @@ impl Proxies {
         let is_shared = matches!(sharing, Sharing::Request { .. });
         let words = root.words();
         let mut listeners = JoinSet::new();
-        let mut reattach = Map::new();
+        let mut entries = Map::new();
         for (index, needed) in root.providers.iter().enumerate() {
             let installed = &needed.provider.installed;
             let launch = Launch {
-                environment: variables(&root.providers),
+                environment: variables(&root.providers, root.sent.as_deref()),
+                sandbox: root.sandbox(),
                 directory: Some(needed.directory.clone()),
                 records: Some(records.clone()),
                 process_group: Some(processes.group),
                 ..Launch::new(installed.binary(), installed.settings.provider_name())
             };
-            // The stored schema must not depend on which other providers a run has.
-            let alone = Launch { environment: variables(std::slice::from_ref(needed)), ..launch.clone() };
+            // The stored schema must not depend on which other providers a run has, or on code that was sent.
+            let alone = Launch {
+                environment: variables(std::slice::from_ref(needed), None),
+                sandbox: confinement::sandbox(),
+                directory: if root.sent.is_some() { None } else { launch.directory.clone() },
+                ..launch.clone()
+            };
             let load = || Schemas::load(directory, &installed.settings, &alone);
             let schemas = needed.provider.schemas.get_or_try_init(load).await?.narrowed(&words)?;
             let socket = sockets.path().join(index.to_string());
@@ -133,14 +143,13 @@ impl Proxies {
             let entry = json!({
                 "Protocol": "grpc",
                 "ProtocolVersion": if schemas.protocol() == Protocol::V5 { 5 } else { 6 },
-                "Pid": std::process::id(),
                 "Test": true,
                 "Addr": { "Network": "unix", "String": socket.to_string_lossy() },
             });
-            reattach.insert(needed.address.clone(), entry);
+            entries.insert(needed.address.clone(), entry);
             let route = Route {
                 processes: Arc::clone(&processes),
-                family: family(sharing, needed, &launch),
+                family: family(sharing, root, needed, &launch),
                 sole_configuration: needed.sole_configuration(),
                 capabilities: installed.index.capabilities,
                 has_failed: Arc::clone(&has_failed),
@@ -153,11 +162,12 @@ impl Proxies {
             listeners.spawn(Arc::new(route).listen(listener));
         }
         Ok(Proxy {
-            reattach: Json::Object(reattach).to_string(),
+            entries,
+            is_strict: root.sent.is_some(),
             own: if is_shared { None } else { Some(processes) },
             has_failed,
             _listeners: listeners,
-            _sockets: sockets,
+            sockets,
         })
     }
 
@@ -190,15 +200,27 @@ impl Proxies {
 }
 
 impl Proxy {
+    /// The value of `TF_REATTACH_PROVIDERS` for a program in a process group.
+    pub(super) fn reattach(&self, group: i32) -> String {
+        // The program takes a provider for dead if it cannot send it the signal 0. A confined one can signal only itself,
+        // and its id is not known yet, so it is given its group.
+        let id = if confinement::policy().is_some() { -i64::from(group) } else { std::process::id().into() };
+        let mut entries = self.entries.clone();
+        for entry in entries.values_mut() {
+            entry["Pid"] = id.into();
+        }
+        Json::Object(entries).to_string()
+    }
+
     /// Whether a call went unanswered, because its provider did not start or has died.
     pub(super) fn has_failed(&self) -> bool {
         self.has_failed.load(Ordering::SeqCst)
     }
 
-    /// Ends the run's own providers. Unless the run was orderly, all that they started ends too.
+    /// Ends the run's own providers. After sent code, or a run that was not orderly, all that they started ends too.
     pub(super) async fn close(self, is_orderly: bool) {
         match &self.own {
-            Some(processes) if is_orderly => processes.shut_down().await,
+            Some(processes) if is_orderly && !self.is_strict => processes.shut_down().await,
             Some(processes) => processes.kill().await,
             None => {}
         }
@@ -206,12 +228,12 @@ impl Proxy {
 }
 
 /// The variables that the program would pass to these providers. Its settings file is empty, and differs for each run.
-fn variables(providers: &[NeededProvider]) -> Vec<(OsString, OsString)> {
-    workspace::environment(providers, Path::new("/dev/null"))
+fn variables(providers: &[NeededProvider], sent: Option<&SentCode>) -> Vec<(OsString, OsString)> {
+    workspace::environment(providers, sent, Path::new("/dev/null"))
 }
 
 /// The digest of all that runs must have in common to share a process, apart from its configuration.
-fn family(sharing: &Sharing, needed: &NeededProvider, launch: &Launch) -> [u8; 32] {
+fn family(sharing: &Sharing, root: &Root, needed: &NeededProvider, launch: &Launch) -> [u8; 32] {
     let owner = match sharing {
         Sharing::Alone => String::new(),
         Sharing::Request { project, request } => format!("{request} {}", project.as_str()),
@@ -224,6 +246,8 @@ fn family(sharing: &Sharing, needed: &NeededProvider, launch: &Launch) -> [u8; 3
         launch.binary.as_os_str().as_encoded_bytes(),
         needed.directory.as_os_str().as_encoded_bytes(),
     ];
+    // Each target of sent code has its own sandbox.
+    parts.extend(root.sent.as_ref().map(|sent| sent.own_directory().as_os_str().as_encoded_bytes()));
     for (name, value) in &launch.environment {
         parts.extend([name.as_encoded_bytes(), value.as_encoded_bytes()]);
     }

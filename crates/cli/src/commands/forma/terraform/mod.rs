@@ -132,6 +132,7 @@ impl Import<'_> {
         let secrets = self.root.as_ref().map(|root| root.secrets(&code)).unwrap_or_default();
         let Evaluated { mut forma, drawn } =
             load_forma(&self.main, &VarFiles { paths: Vec::new() }, &secrets, "apply", "reconcile", lookups)?;
+        super::sent_code::send(self.session, &forma, self.arguments.project_id.as_deref()).await?;
         // Built before the adoptions are attached, for the final plan.
         let plain = self.command(&forma);
         let (adoptions, tally) = self.adoptions(&forma, is_new)?;

@@ -244,8 +244,8 @@ fn terraform_behind_a_version_manager_shows_actions_forgets_and_errors() {
 
     let removed = "removed {\n  from = local_file.kept\n  lifecycle { destroy = false }\n}\n";
     write(&life, "wipe/main.tf", removed);
-    life.run(0, "module update");
     let said = life.run(0, "plan");
+    assert!(said.contains("code has changed: edited `main.tf`"), "{said}");
     assert!(said.contains("- local_file.kept   leaves the state; the object is kept"), "{said}");
 
     let mistaken = "resource \"terraform_data\" \"a\" {\n  provisioner \"local-exec\" { command = \"true\" }\n  input = var.b\n}\n";

@@ -2,9 +2,11 @@
 
 mod addresses;
 mod calls;
+mod confinement;
 mod export;
 mod losses;
 mod rotations;
+mod sent_code;
 mod unsaved;
 
 use super::bridged::Life;
@@ -64,6 +66,27 @@ fn with_providers(program: Program, providers: &[&str], module: &str, forma: &st
     let life = Life(project);
     life.run(0, "module add ./site");
     Some(life)
+}
+
+/// A forma that calls the module without inputs.
+const PLAIN_CALL: &str = r#"amends "@formae/forma.pkl"
+import "@formae/formae.pkl"
+import "@modules/site.pkl"
+import "@tflocal/tflocal.pkl"
+
+forma {
+  new formae.Stack { label = "s" }
+  new formae.Target { label = "disk"; config = new tflocal.Config {} }
+  new site.Module { label = "web" }
+}
+"#;
+
+fn has_full_confinement() -> bool {
+    let is_full = formwork_sandbox::Kernel::detect().is_ok_and(formwork_sandbox::Kernel::confines_strictly);
+    if !is_full {
+        eprintln!("skipped: it needs the Landlock of Linux 7.1");
+    }
+    is_full
 }
 
 #[track_caller]

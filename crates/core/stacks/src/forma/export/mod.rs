@@ -221,6 +221,7 @@ impl State {
             });
         }
         let doc = records.stack.doc().cloned().unwrap_or_default();
+        snapshot.sent_code = self.pipeline.sent_code.of_rows(project, &records.rows).await?;
         snapshot.has_lookups = doc.lookups.iter().any(|lookup| !lookup.is_of_capabilities());
         for (name, stored) in doc.outputs {
             let is_secret = is_sealed(&stored);

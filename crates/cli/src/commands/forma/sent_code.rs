@@ -1,0 +1,56 @@
+//! Sends a server the code of the modules that a forma calls, unless it has that code.
+
+use crate::error::CommandError;
+use crate::session::Session;
+use formwork_api::{ClientError, HttpMethod};
+use formwork_client::project::modules;
+use formwork_forma::Forma;
+use formwork_model::module_call::is_module;
+use formwork_module_install::Store;
+use formwork_plugin_terraform::module::packed;
+use std::collections::BTreeSet;
+
+/// Sends the modules that the server asks for. The plan reports any that it lacks afterwards.
+pub(crate) async fn send(
+    session: &Session,
+    forma: &Forma,
+    project_id: Option<&str>,
+) -> Result<(), CommandError> {
+    if session.is_embedded() {
+        return Ok(());
+    }
+    let client = session.client().clone().with_timeout(None);
+    for (checksum, target) in called_modules(forma) {
+        let path = format!("/module-code/{checksum}");
+        let mut query = vec![("target", target)];
+        query.extend(project_id.map(|id| ("project_id", id)));
+        let answer = match client.request(HttpMethod::Get, &path, &query, None).await {
+            // An older server lacks the route.
+            Err(ClientError::Api(error)) if error.status == 404 => return Ok(()),
+            // The plan may leave this call out. Otherwise it is refused for the same reason.
+            Err(ClientError::Api(error)) if error.status == 403 => continue,
+            answer => answer?,
+        };
+        if answer.body.unwrap_or_default()["needed"] == true
+            && let Some(bundle) = Store::new(modules::store()?, modules::CLASS_FILE).intact(&checksum)
+        {
+            client
+                .request(HttpMethod::Put, &path, &query, Some(&packed::pack(&bundle.manifest, &bundle.files)))
+                .await?;
+        }
+    }
+    Ok(())
+}
+
+/// The checksum of each called module, with each of its targets.
+fn called_modules(forma: &Forma) -> BTreeSet<(String, &str)> {
+    let mut called = BTreeSet::new();
+    for call in forma.resources.iter().filter(|resource| is_module(&resource.type_name)) {
+        let declared = call.properties.at(&formwork_core_model::Path::of(["checksum"]));
+        let checksum = declared.as_ref().and_then(|value| value.as_plain()?.as_str());
+        if let Some(checksum) = checksum.filter(|text| text.bytes().all(|digit| digit.is_ascii_hexdigit())) {
+            called.insert((checksum.to_owned(), call.target.as_str()));
+        }
+    }
+    called
+}

@@ -1,0 +1,206 @@
+//! A developer sends a local module to two servers that share a database, and on which no module is installed.
+
+use super::{Life, PLAIN_CALL, has_full_confinement, with_providers};
+use crate::common::{Ran, finish, text, wait_for};
+use formwork_rig::{Program, Project, ProjectServer, Terraform, TestPostgres, or_skip};
+use serde_json::json;
+use std::fs;
+use std::io::Write as _;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+const DEVELOPER: [&str; 3] = ["stacks:PlanStack", "stacks:ApplyStack", "stacks:ListStacks"];
+const SEND: &str = "targets:SendCode";
+
+struct Team {
+    servers: Vec<ProjectServer>,
+    machines: [Life; 2],
+    checkout: Life,
+    /// The one directory that the target is granted, which the variable `OUT` names.
+    out: tempfile::TempDir,
+}
+
+impl Team {
+    fn new(program: Program) -> Option<Self> {
+        if !has_full_confinement() {
+            return None;
+        }
+        let checkout = with_providers(program, &["local"], "", PLAIN_CALL)?;
+        let out = tempfile::tempdir().expect("a directory");
+        let variables = [
+            ("FORMWORK_TERRAFORM", or_skip(Terraform::preferring(program))?.program().display().to_string()),
+            ("FORMWORK_DATABASE_URL", TestPostgres::shared()?.fresh_url()),
+            ("FORMWORK_INSTANCE_KEY", "5a".repeat(32)),
+            ("FORMWORK_ALLOWED_PROVIDERS", "TERRAFORM,TFLOCAL".to_owned()),
+            ("FORMWORK_SENT_CODE", "on".to_owned()),
+            ("FORMWORK_ACCEPTED_RISKS", "unreviewed-code".to_owned()),
+            ("OUT", out.path().display().to_string()),
+            ("PASSED", "to installed modules".to_owned()),
+        ];
+        let grants = json!({ "disk": { "environment": ["OUT"], "write": [out.path()] }, "other": { "environment": ["PASSED"] } });
+        let plugins = json!({ "terraform-modules": { "environment": ["PASSED"], "grants": grants } });
+        let machines = [(); 2].map(|()| {
+            let machine = Project::new(Path::new(env!("CARGO_BIN_EXE_formwork")), &["local"], &variables)
+                .expect("a machine");
+            let config = machine.home().join(".config/formwork");
+            fs::create_dir_all(&config).expect("created");
+            fs::write(config.join("plugins.json"), plugins.to_string()).expect("written");
+            Life(machine)
+        });
+        Some(Self { servers: machines.iter().map(serve).collect(), machines, checkout, out })
+    }
+
+    /// Creates a user who is no admin, and returns a login.
+    fn user(&self, name: &str, actions: &[&str]) -> String {
+        let admin = |line: &str| {
+            let mut child =
+                piped(self.machines[0].0.command(line)).stdin(Stdio::piped()).spawn().expect("it starts");
+            let _ = child.stdin.take().expect("a pipe").write_all(b"a long password");
+            finish(child).ok()
+        };
+        let document = json!({ "statement": [{ "effect": "Allow", "action": actions }] });
+        let policy = admin(&format!("create-policy --name {name} --document {document}")).json();
+        let user = admin(&format!("create-user --username {name}")).json();
+        admin(&format!("attach-user-policies {} --policy-id {}", text(&user, "id"), text(&policy, "id")));
+        text(&admin(&format!("login --username {name}")).json(), "token").to_owned()
+    }
+
+    /// A command in the checkout, for one of the servers.
+    fn command(&self, server: usize, token: &str, line: &str) -> Command {
+        let socket = self.machines[server].0.home().join(".local/share/formwork/agent.sock");
+        let mut command = piped(self.checkout.0.command(line));
+        command.env("FORMWORK_URL", format!("unix:{}", socket.display())).env("FORMWORK_TOKEN", token);
+        command
+    }
+
+    fn run(&self, server: usize, token: &str, line: &str) -> Ran {
+        finish(self.command(server, token, line).spawn().expect("it starts"))
+    }
+
+    fn edit(&self, file: &str, text: &str) {
+        fs::write(self.checkout.0.directory().join("site").join(file), text).expect("written");
+    }
+
+    fn written(&self, file: &str) -> String {
+        fs::read_to_string(self.out.path().join(file)).unwrap_or_default()
+    }
+}
+
+fn serve(machine: &Life) -> ProjectServer {
+    ProjectServer::start(&mut machine.0.command("server start")).expect("a server")
+}
+
+fn piped(mut command: Command) -> Command {
+    command.stdout(Stdio::piped()).stderr(Stdio::piped());
+    command
+}
+
+/// A module that runs a script when it is created, and leaves a file when it is destroyed.
+fn running(script: &str) -> String {
+    format!(
+        r#"resource "terraform_data" "run" {{
+  triggers_replace = {0}
+  provisioner "local-exec" {{ command = {0} }}
+  provisioner "local-exec" {{
+    when    = destroy
+    command = "echo destroyed > $OUT/ran"
+  }}
+}}
+"#,
+        json!(script)
+    )
+}
+
+#[test]
+fn an_edit_is_reviewed_on_one_server_and_exactly_that_code_runs_on_the_other() {
+    let Some(team) = Team::new(Program::OpenTofu) else { return };
+    let developer = team.user("dev", &[&DEVELOPER[..], &[SEND]].concat());
+    let job = team.user("job", &[&DEVELOPER[..], &[SEND, "targets:SendCodeToGuardedTarget"]].concat());
+    let approver = team.user("lead", &["stacks:*"]);
+    team.edit("main.tf", &running("echo first > $OUT/ran"));
+    let mut refusals = team.run(0, &approver, "plan").exits(5).stderr;
+    team.run(0, &developer, "apply --yes").ok();
+    team.machines[0].run(0, "review require --stack s");
+
+    team.edit("main.tf", &running("echo approved > $OUT/ran"));
+    team.edit("notes.txt", "a text that is nowhere else");
+    refusals += &team.run(0, &developer, "plan").exits(5).stderr;
+    crate::golden!("sent code refusals", refusals);
+    let review = team.run(0, &job, "plan --submit --output-consumer machine").ok().json();
+    let id = text(&review, "id");
+    let shown = team.run(1, &approver, &format!("review show {id}")).ok().shown();
+    assert!(shown.contains("edited `main.tf`, added `notes.txt`") && shown.contains("checksum"), "{shown}");
+    team.run(1, &approver, &format!("review approve {id}")).ok();
+
+    // The objects would be the same, and only the code differs.
+    team.edit("notes.txt", "unapproved");
+    for line in ["apply --yes".to_owned(), format!("apply --yes --review {id}")] {
+        let ran = team.run(1, &job, &line);
+        assert!(ran.code != Some(0) && ran.stderr.contains("review"), "{}", ran.shown());
+    }
+    assert_eq!(team.written("ran"), "first\n");
+    team.edit("main.tf", &running("echo unapproved > $OUT/ran"));
+    team.run(1, &approver, &format!("review apply {id}")).ok();
+    assert_eq!(team.written("ran"), "approved\n");
+
+    team.machines[0].run(0, "admin backup ../.local/backup");
+    for plain in ["a text that is nowhere else", "YSB0ZXh0IHRoYXQgaXMgbm93aGVyZSBlbHNl"] {
+        assert!(team.machines.iter().all(|machine| !machine.stores(plain)));
+    }
+    team.machines[1].run(0, "export terraform --stack s --out ../.local/exported");
+    assert!(team.machines[1].stores("a text that is nowhere else"));
+}
+
+#[test]
+fn sent_code_gets_only_its_own_files_and_its_targets_grant() {
+    let Some(team) = Team::new(Program::Terraform) else { return };
+    let developer = team.user("dev", &["stacks:*", SEND]);
+    let of_server = team.machines[0].0.directory().join("PklProject");
+    let path = json!(of_server);
+    for module in [
+        format!("output \"text\" {{ value = file({path}) }}"),
+        format!("data \"local_file\" \"text\" {{ filename = {path} }}"),
+    ] {
+        team.edit("main.tf", &module);
+        let said = team.run(0, &developer, "plan").exits(1).stderr;
+        assert!(said.contains("The server confines code that was sent"), "{said}");
+    }
+
+    team.edit("own.txt", "own");
+    let copy =
+        "resource \"local_file\" \"copy\" {\n source = \"${path.module}/own.txt\"\n filename = \"copy\"\n}\n";
+    let script =
+        format!("(cat ${{local_file.copy.filename}} {path}; ls ..; ls ~/project; echo $PASSED) > $OUT/ran");
+    team.edit("main.tf", &(running(&script) + copy));
+    team.run(0, &developer, "apply --yes").ok();
+    assert_eq!(team.written("ran"), "own\n");
+    team.run(0, &developer, "plan --detailed-exitcode").ok();
+    team.run(0, &developer, "destroy --yes").ok();
+    assert_eq!(team.written("ran"), "destroyed\n");
+}
+
+#[test]
+fn a_run_of_sent_code_outlives_its_killed_server() {
+    let Some(mut team) = Team::new(Program::OpenTofu) else { return };
+    let developer = team.user("dev", &["stacks:*", SEND]);
+    team.edit(
+        "main.tf",
+        &running("echo once >> $OUT/ran; while test -d $OUT -a ! -e $OUT/go; do sleep 0.1; done"),
+    );
+    let mut apply = team.command(0, &developer, "apply --yes").spawn().expect("it starts");
+    wait_for("the provisioner", || {
+        !team.written("ran").is_empty() || apply.try_wait().expect("a status").is_some()
+    });
+    drop(team.servers.pop());
+    team.servers.remove(0).kill().expect("killed");
+    let _ = apply.kill();
+    finish(apply);
+    fs::write(team.out.path().join("go"), "").expect("written");
+
+    team.servers = team.machines.iter().map(serve).collect();
+    team.run(0, &developer, "apply --yes --lock-timeout 3m").ok();
+    assert_eq!(team.written("ran"), "once\n");
+    // This server has never had the code, which a destroy needs for its provisioner.
+    team.run(1, &developer, "destroy --yes").ok();
+    assert_eq!(team.written("ran"), "destroyed\n");
+}

@@ -1,0 +1,135 @@
+//! Sets up a server's confinement of providers and modules.
+
+mod policy;
+mod status;
+
+pub use status::ConfinementStatus;
+
+use crate::context::Context;
+use crate::error::SessionError;
+use formwork_config::{ConfigError, ConfinementMode, DataDir, Database, PluginSettings, Settings};
+use formwork_control::SentCodeAccess;
+use formwork_libpq::Surroundings;
+use formwork_sandbox::{Kernel, Policy};
+use formwork_secret::Secret;
+use std::fs::DirBuilder;
+use std::io;
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
+use std::path::{Path, PathBuf};
+
+/// The file in the data directory that lists the backups and key files which `formwork admin` has used.
+const LIST: &str = "private-files";
+
+/// The confinement of one server.
+pub(super) struct ServerSandbox {
+    /// The kernel and the policy, or the reason why nothing is confined.
+    active: Result<(Kernel, Policy), &'static str>,
+    database: Option<formwork_libpq::Settings>,
+    /// The absolute path of the data directory.
+    pub(super) data: PathBuf,
+    /// The directory of installed modules.
+    pub(super) modules: PathBuf,
+    pub(super) sent_code: Option<SentCodeAccess>,
+}
+
+impl ServerSandbox {
+    /// Finds out what the kernel can do, and creates the directories.
+    pub(super) fn prepare(context: &Context, settings: &Settings) -> Result<Self, SessionError> {
+        let wanted = &settings.confinement;
+        let data = std::path::absolute(settings.data_dir.path())
+            .map_err(failed("find", settings.data_dir.path()))?;
+        let database = match &settings.database {
+            // Opening the store reports invalid settings.
+            Database::Postgres(url) => {
+                formwork_libpq::Settings::resolve(url.expose(), &Surroundings::of_process()).ok()
+            }
+            Database::Sqlite(_) => None,
+        };
+        let active = match choose(wanted.mode, Kernel::detect())? {
+            Ok(kernel) => Ok((kernel, policy::of_server(settings, &data, database.as_ref())?)),
+            Err(reason) => Err(reason),
+        };
+        let obstacle = match &active {
+            Ok((kernel, _)) if kernel.confines_strictly() => None,
+            Ok(_) => Some("the kernel is older than Linux 7.1"),
+            Err(reason) => Some(*reason),
+        };
+        let modules = (context.built_in)(&settings.data_dir).modules;
+        let mut sent_code = None;
+        if wanted.accepts_code
+            && let Some(check) = context.check_package
+        {
+            // Without this directory or a provider, the plugin that runs modules is not loaded.
+            std::fs::create_dir_all(&modules).map_err(failed("create", &modules))?;
+            sent_code = Some(SentCodeAccess {
+                installed: modules.clone(),
+                obstacle: obstacle.map(str::to_owned),
+                accepts_unreviewed_code: wanted.accepts_unreviewed_code,
+                check,
+            });
+        }
+        Ok(Self { active, database, data, modules, sent_code })
+    }
+
+    /// Gives plugins the policy, moves their sockets out of reach, and withholds the database's password.
+    pub(super) fn apply_to(&self, plugins: &mut PluginSettings) -> Result<(), SessionError> {
+        let Ok((_, policy)) = &self.active else { return Ok(()) };
+        let text =
+            serde_json::to_string(policy).map_err(|error| failed("protect", &self.data)(error.into()))?;
+        plugins.environment.insert(Policy::VARIABLE.to_owned(), Secret::new(text));
+        plugins.sockets.clone_from(&policy.runs);
+        if let Some(database) = &self.database {
+            plugins.offered.retain(|name, value| name != "PGPASSWORD" || !database.has_password(value));
+        }
+        Ok(())
+    }
+}
+
+/// The kernel to confine with, or the reason why the server goes without.
+fn choose(
+    mode: ConfinementMode,
+    detected: Result<Kernel, &'static str>,
+) -> Result<Result<Kernel, &'static str>, SessionError> {
+    match (mode, detected) {
+        (ConfinementMode::Off, _) => Ok(Err("`FORMWORK_CONFINEMENT` is off")),
+        (ConfinementMode::Required, Err(reason)) => Err(SessionError::CannotConfine { reason }),
+        _ => Ok(detected),
+    }
+}
+
+/// Keeps a backup or a key file from the providers and modules of a data directory's server.
+///
+/// # Errors
+/// The data directory exists, and cannot be written.
+pub fn keep_private(data_dir: &DataDir, file: &Path) -> io::Result<()> {
+    if !data_dir.root().is_dir() || !file.is_file() {
+        return Ok(());
+    }
+    formwork_sandbox::add_to_list(&data_dir.root().join(LIST), file)
+}
+
+/// Creates a directory that only this user can write to, or checks that the existing one is such.
+pub(super) fn create_private(path: &Path) -> Result<(), SessionError> {
+    DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(failed("create", path))?;
+    let found = path.symlink_metadata().map_err(failed("read", path))?;
+    if found.is_dir() && found.uid() == rustix::process::geteuid().as_raw() && found.mode() & 0o022 == 0 {
+        return Ok(());
+    }
+    Err(failed("use", path)(io::Error::other("it is a link, or another user can write to it; remove it")))
+}
+
+fn failed(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> SessionError {
+    move |source| SessionError::Config(ConfigError::Io { action, path: path.to_owned(), source })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_kernel_without_landlock_stops_a_server_only_if_confinement_is_required() {
+        assert_eq!(choose(ConfinementMode::Auto, Err("it is old")).unwrap(), Err("it is old"));
+        let error = choose(ConfinementMode::Required, Err("it is old")).unwrap_err();
+        assert_eq!(error.to_string(), "`FORMWORK_CONFINEMENT` is `required`, but it is old");
+    }
+}

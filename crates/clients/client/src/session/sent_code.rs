@@ -1,0 +1,112 @@
+//! Hands the code that callers have sent from the store to the plugin that runs it, with its target's grants.
+
+use super::plugins::{self, MODULE_RUNNER};
+use super::sandbox::{ServerSandbox, create_private};
+use crate::error::SessionError;
+use formwork_config::{Settings, TargetGrant};
+use formwork_control::{Control, SentCode};
+use formwork_core_model::{Json, ProjectId, sha256_hex};
+use formwork_plugin_host::{CodeRequest, CodeSupply, Delivery, DeliveryFuture};
+use formwork_sandbox::Grant;
+use formwork_secret::Secret;
+use std::collections::BTreeMap;
+use std::io::{self, Write as _};
+use std::path::PathBuf;
+use std::sync::{Arc, Weak};
+use tempfile::NamedTempFile;
+
+/// The directory with the packages of the requests that are under way.
+const IN_TRANSIT: &str = "in-transit";
+
+/// The sent code of one server.
+pub(super) struct StoredCode {
+    /// It is weak because it owns the plugins, through the engine.
+    packages: Weak<SentCode>,
+    installed: PathBuf,
+    /// The parent of the targets' own directories.
+    directory: PathBuf,
+    /// The reason why the server runs no sent code.
+    obstacle: Option<String>,
+    grants: BTreeMap<String, TargetGrant>,
+    default_project: ProjectId,
+}
+
+impl StoredCode {
+    pub(super) fn new(
+        control: &Control,
+        settings: &Settings,
+        sandbox: &ServerSandbox,
+    ) -> Result<Self, SessionError> {
+        let directory = sandbox.data.join("sent-code");
+        // A server that was killed may have left some.
+        let _ = std::fs::remove_dir_all(directory.join(IN_TRANSIT));
+        if sandbox.sent_code.is_some() {
+            create_private(&directory.join(IN_TRANSIT))?;
+        }
+        let runner = plugins::settings(&settings.data_dir)?.plugins.remove(MODULE_RUNNER);
+        Ok(Self {
+            packages: Arc::downgrade(control.sent_code()),
+            installed: sandbox.modules.clone(),
+            directory,
+            obstacle: match &sandbox.sent_code {
+                Some(access) => access.obstacle.clone(),
+                None => Some("`FORMWORK_SENT_CODE` is off".to_owned()),
+            },
+            grants: runner.unwrap_or_default().grants,
+            default_project: control.projects().default_id().clone(),
+        })
+    }
+
+    /// The grant to a target: `TENANT_ID/LABEL`, or in the default tenant its label alone.
+    fn grant(&self, project: &ProjectId, target: &str) -> TargetGrant {
+        let mut grant = self.grants.get(&format!("{project}/{target}"));
+        if *project == self.default_project && !target.contains('/') {
+            grant = grant.or(self.grants.get(target));
+        }
+        grant.cloned().unwrap_or_default()
+    }
+
+    /// Writes a package to a file, since it can be larger than a message to a plugin.
+    fn write(&self, package: &Secret<Vec<u8>>) -> io::Result<NamedTempFile> {
+        let mut file = NamedTempFile::new_in(self.directory.join(IN_TRANSIT))?;
+        file.write_all(package.expose())?;
+        Ok(file)
+    }
+}
+
+impl CodeSupply for StoredCode {
+    fn deliver<'a>(&'a self, request: CodeRequest<'a>) -> DeliveryFuture<'a> {
+        Box::pin(async move {
+            let CodeRequest { project, target, checksum, has_attempted_sent_code } = request;
+            let mut package = None;
+            if !self.installed.join(checksum).is_dir() {
+                let packages = self.packages.upgrade().ok_or("the server is stopping")?;
+                package = packages.open(project, checksum).await.map_err(|error| error.message)?;
+            }
+            match (&package, &self.obstacle) {
+                (Some(_), Some(obstacle)) => {
+                    return Err(format!(
+                        "the module {checksum:.12} was sent by a caller, and cannot run because {obstacle}. Run `formwork \
+                         module install` on the server, in a checkout that has this version"
+                    ));
+                }
+                (None, obstacle) if obstacle.is_some() || !has_attempted_sent_code => return Ok(None),
+                _ => {}
+            }
+            let package = package.map(|package| self.write(&package)).transpose();
+            let package = package.map_err(|error| format!("cannot write the module's code: {error}"))?;
+            let TargetGrant { environment, read, write } = self.grant(project, target);
+            let environment: Json =
+                environment.into_iter().map(|(name, value)| (name, value.into_exposed())).collect();
+            let own = &sha256_hex(format!("{project}/{target}").as_bytes())[..32];
+            let description = serde_json::json!({
+                "checksum": checksum,
+                "package": package.as_ref().map(NamedTempFile::path),
+                "directory": self.directory.join(own),
+                "environment": environment,
+                "grant": Grant { read, write },
+            });
+            Ok(Some(Delivery { description: Secret::new(description), package }))
+        })
+    }
+}

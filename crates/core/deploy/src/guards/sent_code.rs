@@ -1,0 +1,26 @@
+//! Refuses a plan that would run code which its caller may not send, and keeps the code of any other from being pruned.
+
+use crate::assess::GuardContext;
+use crate::assess::assessment::{Assessment, Intent};
+use crate::sent_code::CodeUse;
+use formwork_control_core::error::ControlError;
+
+/// Checks the plan's calls. Planning has not seen those of a saved plan, or those whose target is not known yet.
+pub(super) async fn check(
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<(), ControlError> {
+    let GuardContext { plan, clearance, assessor, intent, .. } = *context;
+    let sent_code = &assessor.sent_code;
+    if sent_code.access.is_none() {
+        return Ok(());
+    }
+    let uses = CodeUse::in_plan(plan);
+    // The sender of a review's code is its submitter, who was checked then.
+    let sender = if assessment.facts.review.is_some() { None } else { Some(&**clearance) };
+    sent_code.check(sender, &plan.project, &uses).await?;
+    if intent == Intent::Preview || context.options.dry_run || assessment.stops(intent) {
+        return Ok(());
+    }
+    sent_code.record_uses(&plan.project, &uses, intent == Intent::Run).await
+}

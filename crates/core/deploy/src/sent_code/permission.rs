@@ -1,0 +1,140 @@
+//! Decides whether a caller may run sent code at a target.
+//!
+//! Code that was applied at a target counts as installed there. Otherwise nobody without the permission could plan an
+//! unchanged stack, or roll it back.
+
+use super::CodeUse;
+use super::packages::PackageDoc;
+use crate::approval::{Place, Requirements};
+use crate::locate::scopes::is_target_named;
+use crate::stages::SentCode;
+use formwork_access::authorise::{AccessRequest, Permit, audit_record, forbidden_all};
+use formwork_access::stacks::TARGET_SRN_TYPE;
+use formwork_control_core::error::ControlError;
+use formwork_control_core::host::host_access::SentCodeAccess;
+use formwork_core_model::{ProjectId, WireCode};
+use formwork_iam::Srn;
+use formwork_identity::Principal;
+use formwork_store_core::Record as _;
+use std::collections::BTreeSet;
+
+/// An action on a target, and why a request needs it.
+#[derive(Clone, Copy)]
+pub(super) struct Need {
+    action: &'static str,
+    reason: &'static str,
+}
+
+pub(super) const SEND: Need = Need {
+    action: "targets:SendCode",
+    reason: "the server has not installed this version of a module; only a statement that names the action grants it",
+};
+
+const SEND_TO_GUARDED: Need = Need {
+    action: "targets:SendCodeToGuardedTarget",
+    reason: "changes there require approval, and a module's code can use the target's credentials in a plan",
+};
+
+impl SentCode {
+    /// Checks the uses of sent code. Without a `sender`, only the operator's terms apply.
+    pub(crate) async fn check(
+        &self,
+        sender: Option<&Principal>,
+        project: &ProjectId,
+        uses: &[CodeUse<'_>],
+    ) -> Result<(), ControlError> {
+        let Some(access) = &self.access else { return Ok(()) };
+        let mut seen = BTreeSet::new();
+        for code in uses {
+            let Some(checksum) = &code.checksum else {
+                return Err(ControlError::validation(
+                    "The `checksum` of a module must be a plain string. Write it out.",
+                ));
+            };
+            if access.is_installed(checksum) || !seen.insert((checksum, code.stack, code.target)) {
+                continue;
+            }
+            // A formation labels its own targets, and so could claim the grants of any other.
+            if !self.conventions.shares_targets(code.stack) {
+                return Err(ControlError::validation(
+                    "A template can call only installed modules. Run `formwork module install` on the server.",
+                ));
+            }
+            let package = PackageDoc::load(&*self.reader, &PackageDoc::id(project, checksum)).await?;
+            if package.as_ref().is_some_and(|package| package.doc.applied_at.contains(code.target)) {
+                continue;
+            }
+            if let Some(sender) = sender {
+                drop(self.permit(sender, project, SEND, code.target).await?);
+                if self.is_guarded(project, code).await? {
+                    drop(self.permit(sender, project, SEND_TO_GUARDED, code.target).await?);
+                }
+            }
+            self.check_terms(access).await?;
+            if package.is_none() {
+                return Err(ControlError::validation(format!(
+                    "The server does not have the module with the checksum {checksum:.64}. To send it, run `formwork plan` in a \
+                     checkout that has this version."
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// Requires an action on a target, and audits a denial.
+    pub(super) async fn permit(
+        &self,
+        caller: &Principal,
+        project: &ProjectId,
+        need: Need,
+        target: &str,
+    ) -> Result<Permit, ControlError> {
+        let request = AccessRequest::new(need.action, project, Srn::new(project, TARGET_SRN_TYPE, target));
+        let record = audit_record(caller, &request, target, self.clock.now());
+        if record.allowed {
+            return Ok(Permit::implied(record));
+        }
+        self.store.audit(record).await?;
+        Err(forbidden_all(&[(request, need.reason)]))
+    }
+
+    /// Fails if the server takes new code from nobody.
+    pub(super) async fn check_terms(&self, access: &SentCodeAccess) -> Result<(), ControlError> {
+        let problem = if let Some(obstacle) = &access.obstacle {
+            format!("it cannot confine such code, because {obstacle}. Its operator can")
+        } else if !access.accepts_unreviewed_code && Requirements::exist(&*self.reader).await? {
+            "a stack requires approval, and such code can use credentials and the network before anybody has approved \
+             it. Its operator can accept that with `FORMWORK_ACCEPTED_RISKS=unreviewed-code`, or".to_owned()
+        } else {
+            return Ok(());
+        };
+        let message =
+            format!("The server refuses code that is sent: {problem} run `formwork module install` there.");
+        Err(ControlError::new(WireCode::Forbidden, message))
+    }
+
+    /// Whether a call is in a stack that requires approval, or at a place of one. A target that such a stack shares with
+    /// others counts too, since code is not limited to the objects of its own stack.
+    async fn is_guarded(&self, project: &ProjectId, code: &CodeUse<'_>) -> Result<bool, ControlError> {
+        let required = Requirements::load(&*self.reader, project).await?;
+        if required.stacks.is_empty() {
+            return Ok(false);
+        }
+        if required.stacks.keys().any(|name| self.conventions.stack_id(project, name) == *code.stack) {
+            return Ok(true);
+        }
+        let catalog = &self.approvals.locator.catalog;
+        let inventory = self.approvals.place_inventory(project, &required).await?;
+        let mut places: Vec<Place> =
+            code.declared.iter().map(|config| Place::of(config, catalog.hints())).collect();
+        if let Some(row) =
+            inventory.targets.iter().find(|row| is_target_named(row, code.target) && row.current.is_some())
+        {
+            places.push(self.approvals.stored_place(row).await?);
+        }
+        Ok(inventory.places.iter().any(|guarded| {
+            guarded.target.label.as_deref() == Some(code.target)
+                || places.iter().any(|place| place.leads_to(&guarded.target.place, catalog))
+        }))
+    }
+}

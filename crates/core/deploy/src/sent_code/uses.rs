@@ -1,0 +1,107 @@
+//! Finds the code that a request would run, and where.
+
+use crate::locate::scopes::is_target_named;
+use crate::stages::SentCode;
+use formwork_control_core::error::ControlError;
+use formwork_control_core::host::host_config::Config;
+use formwork_core_model::group::may_borrow_target;
+use formwork_core_model::{Desired, Path, Plan, Planned, ProjectId, Row, StackId, Step, Stored};
+use formwork_engine::ImportQuestion;
+use formwork_identity::Principal;
+use formwork_planner::Question;
+use formwork_plugin::ImportSource;
+
+/// The property of a call that names its code.
+const CHECKSUM: &str = "checksum";
+
+/// One call of a module.
+pub(crate) struct CodeUse<'a> {
+    /// `None` unless it is a plain string.
+    pub(super) checksum: Option<String>,
+    pub(super) stack: &'a StackId,
+    pub(super) target: &'a str,
+    /// The target's properties, if they may differ from the stored ones.
+    pub(super) declared: Option<Config>,
+}
+
+impl<'a> CodeUse<'a> {
+    /// The calls that a plan creates or changes.
+    pub(crate) fn in_plan(plan: &'a Plan) -> Vec<Self> {
+        let mut uses = Vec::new();
+        for step in
+            plan.steps.iter().filter(|step| may_borrow_target(&step.type_name) && step.action.has_effect())
+        {
+            let Some(after) = &step.after else { continue };
+            let target = step.target.name.as_str();
+            let configures_it = |other: &&Step| other.configures_target() && other.label.as_str() == target;
+            let declared = plan.steps.iter().find(configures_it).and_then(|other| other.after.as_ref());
+            uses.push(Self {
+                checksum: planned_checksum(after),
+                stack: &step.stack,
+                target,
+                declared: declared.map(Config::planned),
+            });
+        }
+        uses
+    }
+}
+
+impl SentCode {
+    /// Checks the calls that the planner is about to ask a plugin about.
+    pub(crate) async fn check_questions(
+        &self,
+        caller: &Principal,
+        desired: &Desired,
+        questions: &[Question],
+    ) -> Result<(), ControlError> {
+        let mut uses = Vec::new();
+        for question in questions.iter().filter(|question| may_borrow_target(&question.type_name)) {
+            uses.push(CodeUse {
+                checksum: planned_checksum(&question.properties.planned),
+                stack: &question.stack,
+                target: question.target.name.as_str(),
+                declared: question
+                    .target
+                    .declared
+                    .as_ref()
+                    .map(|declared| Config::planned(&declared.planned)),
+            });
+        }
+        self.check(Some(caller), &desired.project, &uses).await
+    }
+
+    /// Checks the calls that are about to be imported. An import runs the code, to compute the outputs.
+    pub(crate) async fn check_imports(
+        &self,
+        caller: &Principal,
+        project: &ProjectId,
+        asked: &[(Row, ImportQuestion)],
+        targets: &[Row],
+    ) -> Result<(), ControlError> {
+        let mut uses = Vec::new();
+        for (row, question) in asked.iter().filter(|(row, _)| may_borrow_target(&row.type_name)) {
+            let ImportSource::TerraformState(instance) = &question.source else { continue };
+            let Some(checksum) = instance.expose()["call"]["properties"][CHECKSUM].as_str() else { continue };
+            let target = row.target().map_or("", |name| name.as_str());
+            let object =
+                targets.iter().find(|row| is_target_named(row, target)).and_then(|row| row.current.as_ref());
+            let declared = object.map(|object| Config::stored(&object.sent));
+            uses.push(CodeUse { checksum: Some(checksum.to_owned()), stack: &row.stack, target, declared });
+        }
+        self.check(Some(caller), project, &uses).await
+    }
+}
+
+fn planned_checksum(properties: &Planned) -> Option<String> {
+    Some(properties.at(&Path::of([CHECKSUM]))?.as_plain()?.as_str()?.to_owned())
+}
+
+/// The checksums of the modules that some rows have run, or are running.
+pub(super) fn stored_checksums(rows: &[Row]) -> Vec<String> {
+    let mut all: Vec<&Stored> = Vec::new();
+    for row in rows.iter().filter(|row| row.is_live() && may_borrow_target(&row.type_name)) {
+        all.extend(row.current.iter().chain(&row.deposed).map(|object| &object.sent));
+        all.extend(row.intent.iter().map(|intent| &intent.sent));
+    }
+    all.into_iter().filter_map(|sent| Config::stored(sent).text(&[CHECKSUM])).collect()
+}

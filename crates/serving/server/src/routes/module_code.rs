@@ -1,0 +1,87 @@
+//! `/module-code`: the packages of Terraform modules, which a client sends before it plans their calls.
+
+use super::formae::PROJECT;
+use super::{Id, RouteResult, json};
+use crate::app::App;
+use crate::body::read_bytes;
+use crate::caller::Caller;
+use crate::endpoint::Endpoint;
+use crate::failure::ApiFailure;
+use crate::parameter::Parameter;
+use crate::query::Query;
+use crate::routing::{get, put};
+use axum::extract::{Request, State};
+use axum::http::{Method, StatusCode};
+use formwork_control::{Principal, Upload};
+use formwork_core_model::{ProjectId, Secret};
+
+const PATH: &str = "/module-code/{checksum}";
+const SEND: &str = "targets:SendCode";
+
+const TARGET: Parameter =
+    Parameter { name: "target", kind: "string", doc: "The label of a target at which the module is called." };
+
+pub(crate) fn endpoints() -> Vec<Endpoint> {
+    let flag =
+        |name: &str| serde_json::json!({ "type": "object", "properties": { name: { "type": "boolean" } } });
+    vec![
+        Endpoint::new(
+            Method::GET,
+            PATH,
+            "offerModuleCode",
+            "Whether the server needs a module's code",
+            get(ask),
+        )
+        .tag("formae")
+        .permission(SEND)
+        .query([PROJECT, TARGET])
+        .answers(200, flag("needed"))
+        .refuses(&[400, 401, 403, 404]),
+        Endpoint::new(
+            Method::PUT,
+            PATH,
+            "sendModuleCode",
+            "Store a module's code, if it is needed",
+            put(send),
+        )
+        .tag("formae")
+        .permission(SEND)
+        .query([PROJECT, TARGET])
+        .body(serde_json::json!({ "type": "object", "description": "The module's `manifest` and `files`." }))
+        .answers(200, flag("stored"))
+        .refuses(&[400, 401, 403, 404, 413]),
+    ]
+}
+
+async fn offer(
+    app: &App,
+    caller: &Principal,
+    checksum: &str,
+    query: &Query,
+) -> Result<Option<Upload>, ApiFailure> {
+    let project = query.text(PROJECT.name).map(ProjectId::from);
+    let target = query.text(TARGET.name).unwrap_or_default();
+    Ok(app.control.sent_code().offer(caller, project.as_ref(), checksum, target).await?)
+}
+
+async fn ask(State(app): State<App>, Caller(caller): Caller, Id(checksum): Id, query: Query) -> RouteResult {
+    let upload = offer(&app, &caller, &checksum, &query).await?;
+    json(StatusCode::OK, &serde_json::json!({ "needed": upload.is_some() }))
+}
+
+async fn send(
+    State(app): State<App>,
+    Caller(caller): Caller,
+    Id(checksum): Id,
+    query: Query,
+    request: Request,
+) -> RouteResult {
+    let upload = offer(&app, &caller, &checksum, &query).await?;
+    // Even if another job was first, the body is read, or the client could fail while it writes.
+    let package = read_bytes(request.into_body(), app.options.forma_body, app.options.body_timeout).await?;
+    let is_needed = upload.is_some();
+    if let Some(upload) = upload {
+        app.control.sent_code().store(upload, Secret::new(package.into())).await?;
+    }
+    json(StatusCode::OK, &serde_json::json!({ "stored": is_needed }))
+}

@@ -1,0 +1,73 @@
+//! A server's own files.
+
+use serde::{Deserialize, Serialize};
+use std::ffi::OsStr;
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
+
+/// The files that every sandbox of a server protects. All paths are absolute, and need not exist.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Policy {
+    /// The files and directories that can be neither read nor changed.
+    pub private: Vec<PathBuf>,
+    /// A file with [more of them](add_to_list), which can grow while the server runs.
+    pub list: PathBuf,
+    /// Those that cannot be changed.
+    pub read_only: Vec<PathBuf>,
+    /// The directories of providers. They can be read even inside a private directory, and cannot be changed.
+    pub providers: Vec<PathBuf>,
+    /// The server's home and working directories. They are not the system's, even if they are below `/usr`.
+    pub homes: Vec<PathBuf>,
+    /// The private directory in which each program gets one for its sockets and temporary files.
+    pub runs: PathBuf,
+}
+
+impl Policy {
+    /// The variable in which a plugin gets the policy, as JSON. Without it, the plugin confines nothing.
+    pub const VARIABLE: &'static str = "FORMWORK_PLUGIN_SANDBOX";
+
+    /// All private paths at this moment.
+    ///
+    /// # Errors
+    /// The list cannot be read.
+    pub fn all_private(&self) -> io::Result<Vec<PathBuf>> {
+        let mut all = read_list(&self.list)?;
+        // A backup that was moved away must not keep its directory closed.
+        all.retain(|path| !matches!(path.try_exists(), Ok(false)));
+        all.extend(self.private.iter().chain([&self.runs]).cloned());
+        Ok(all)
+    }
+
+    /// A protected path that is in a directory, or contains it. No confined program can create a file directly there.
+    pub fn obstacle_in(&self, directory: &Path) -> Option<PathBuf> {
+        let directory = directory.canonicalize().ok()?;
+        let protected = [self.all_private().ok()?, self.read_only.clone(), self.providers.clone()].concat();
+        let mut protected = crate::paths::with_links(&protected).into_iter();
+        protected.find(|path| path.starts_with(&directory) || directory.starts_with(path))
+    }
+}
+
+/// Adds an existing file to a policy's [list](Policy::list).
+///
+/// # Errors
+/// The file cannot be found, or the list cannot be written.
+pub fn add_to_list(list: &Path, file: &Path) -> io::Result<()> {
+    let entry = [file.canonicalize()?.as_os_str().as_bytes(), b"\0"].concat();
+    // Even a known path is added, because running programs are replaced when the list changes.
+    File::options().append(true).create(true).mode(0o600).open(list)?.write_all(&entry)
+}
+
+fn read_list(list: &Path) -> io::Result<Vec<PathBuf>> {
+    let bytes = match fs::read(list) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+        read => read?,
+    };
+    let entries = bytes.split(|byte| *byte == 0).filter(|entry| !entry.is_empty());
+    let mut paths: Vec<PathBuf> = entries.map(|entry| OsStr::from_bytes(entry).into()).collect();
+    paths.sort();
+    paths.dedup();
+    Ok(paths)
+}

@@ -1,0 +1,99 @@
+//! Code that a caller has sent to the server. The host delivers it with each request that needs it.
+//!
+//! **Architecture invariant:** such code, and the providers that read a state which it wrote, run only in a strict
+//! sandbox. Its files can be had only from the [`SentCode`] that has this sandbox.
+
+use super::manifest::{FILES, MANIFEST_FILE};
+use super::workspace::RunDirectory;
+use crate::confinement;
+use crate::failure::Failure;
+use formwork_model::Json;
+use formwork_sandbox::{Grant, Sandbox};
+use serde::Deserialize;
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::{fs, io};
+
+/// The member of a call's target with the [`Delivery`].
+pub(super) const CODE: &str = "$code";
+
+const SYSTEM_PATH: &str = "/usr/local/bin:/usr/bin:/bin";
+
+/// The host's description of sent code.
+#[derive(Deserialize)]
+struct Delivery {
+    checksum: String,
+    /// A file with the [packed](super::packed) module, which lasts as long as the request. There is none if only the
+    /// call's state is from sent code.
+    package: Option<PathBuf>,
+    /// The directory of the call's target.
+    directory: PathBuf,
+    environment: BTreeMap<String, String>,
+    grant: Grant,
+}
+
+/// The code of one request, with all that its runs may use.
+pub(super) struct SentCode {
+    /// Has the module, as the directory of installed modules would.
+    unpacked: Option<RunDirectory>,
+    directory: PathBuf,
+    writable: Vec<PathBuf>,
+    pub(super) environment: Vec<(OsString, OsString)>,
+    pub(super) sandbox: Sandbox,
+}
+
+impl SentCode {
+    /// Unpacks the code that comes with a call's target, if any, into a new directory in `parent`.
+    pub(super) fn receive(config: &Json, parent: &Path) -> Result<Option<Arc<Self>>, Failure> {
+        let Some(delivery) = config.get(CODE) else { return Ok(None) };
+        let (Ok(delivery), Some(sandbox)) = (Delivery::deserialize(delivery), confinement::sandbox()) else {
+            return Err(Failure::rejected("code that was sent runs only on a server that confines it"));
+        };
+        let unpacked = delivery
+            .prepare(parent)
+            .map_err(|error| Failure::Unavailable(format!("cannot unpack the module's code: {error}")))?;
+        let Delivery { directory, mut environment, grant, .. } = delivery;
+        environment.entry("PATH".to_owned()).or_insert_with(|| SYSTEM_PATH.to_owned());
+        Ok(Some(Arc::new(Self {
+            unpacked,
+            writable: grant.write.clone(),
+            environment: environment.into_iter().map(|(name, value)| (name.into(), value.into())).collect(),
+            sandbox: sandbox.strict(grant).writing(&directory),
+            directory,
+        })))
+    }
+
+    /// The directory that has the module under its checksum.
+    pub(super) fn modules(&self) -> Option<&Path> {
+        self.unpacked.as_ref().map(RunDirectory::path)
+    }
+
+    /// The directory that its target has to itself.
+    pub(super) fn own_directory(&self) -> &Path {
+        &self.directory
+    }
+
+    /// The directory at which its relative paths start: the `usual` one if that is granted, and otherwise its own.
+    pub(super) fn working_directory(&self, usual: PathBuf) -> PathBuf {
+        let mut granted = self.writable.iter().filter_map(|path| path.canonicalize().ok());
+        let is_granted = usual.canonicalize().is_ok_and(|real| granted.any(|path| real.starts_with(path)));
+        if is_granted { usual } else { self.directory.clone() }
+    }
+}
+
+impl Delivery {
+    /// Creates the target's directory, and unpacks the module.
+    fn prepare(&self, parent: &Path) -> io::Result<Option<RunDirectory>> {
+        fs::create_dir_all(&self.directory)?;
+        let Some(file) = &self.package else { return Ok(None) };
+        let (manifest, package) =
+            super::packed::unpack(&fs::read(file)?, &self.checksum).map_err(io::Error::other)?;
+        let unpacked = RunDirectory::create(parent)?;
+        let module = unpacked.path().join(&self.checksum);
+        package.write(&module.join(FILES))?;
+        fs::write(module.join(MANIFEST_FILE), serde_json::to_vec(&manifest)?)?;
+        Ok(Some(unpacked))
+    }
+}
