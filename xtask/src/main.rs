@@ -146,6 +146,7 @@ fn main() -> ExitCode {
         ["test", "--suite", "translate", rest @ ..] => terraform_trials::translate(rest),
         ["test", "--suite", "round-trip", rest @ ..] => terraform_trials::round_trip(rest),
         ["test", "--suite", "modules", rest @ ..] => modules::run(rest),
+        ["test", "--suite", "by-hand", rest @ ..] => webapp::by_hand::run(rest),
         ["test", "--suite", "webapp", rest @ ..] => webapp::run(rest),
         ["test", "--suite", "operators", rest @ ..] => operators::run(rest),
         ["test", "--suite", "example-rules", rest @ ..] => example_rules::run(rest),

@@ -7,7 +7,10 @@ use formwork_model::Json;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fs;
+use std::io::ErrorKind;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::time::UNIX_EPOCH;
 
 /// The attributes with the path of a file that an object writes.
 const PATHS: [&str; 2] = ["filename", "output_path"];
@@ -23,6 +26,16 @@ pub(crate) struct Directory {
     root: Option<String>,
     /// The id of that project.
     project: Option<String>,
+    /// Tells that root from an earlier one at its path, as on a CI runner.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    checkout: Option<String>,
+}
+
+/// A directory's inode and time of creation, which no copy or clone shares.
+fn identity(directory: &Path) -> Option<String> {
+    let metadata = directory.metadata().ok()?;
+    let age = metadata.created().ok().and_then(|time| time.duration_since(UNIX_EPOCH).ok());
+    Some(format!("{}:{}", metadata.ino(), age.unwrap_or_default().as_nanos()))
 }
 
 impl Directory {
@@ -43,8 +56,25 @@ impl Directory {
         Self {
             path: text(&path),
             root: root.map(text),
+            checkout: root.and_then(identity),
             project: file.and_then(|settings| settings["id"].as_str().map(str::to_owned)),
         }
+    }
+
+    /// Whether a file is missing only because it was written in another checkout, that of the `before` directory.
+    pub(crate) fn never_had(&self, file: &str, before: &Self) -> bool {
+        let (Some(_), Some(old_root)) = (&self.root, &before.root) else { return false };
+        // Earlier releases recorded only the path.
+        let is_other = if before.checkout.is_some() {
+            self.checkout != before.checkout
+        } else {
+            self.root != before.root
+        };
+        let found = Path::new(&self.path).join(file).symlink_metadata();
+        // A directory beside the root belongs to the checkout if it moves with it.
+        let is_of_checkout = Path::new(&before.path).join(file).starts_with(old_root)
+            || Path::new(file).is_relative() && self.path != before.path;
+        is_other && is_of_checkout && found.is_err_and(|error| error.kind() == ErrorKind::NotFound)
     }
 
     /// The path that corresponds to the `before` directory in this clone. If this is not a clone of the same project,

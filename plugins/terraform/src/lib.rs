@@ -26,6 +26,7 @@ mod failure;
 pub mod generate;
 pub mod installed;
 mod kinds;
+mod local_files;
 pub mod module;
 pub mod naming;
 mod object;

@@ -73,7 +73,7 @@ pub(crate) struct StoredObject {
     pub(crate) identity: Json,
     pub(crate) identity_version: i64,
     pub(crate) notes: Notes,
-    /// The directory at which its path starts, if it is a file with a relative one.
+    /// If it is a file: the directory at which a relative path starts.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) directory: Option<Directory>,
 }
@@ -88,10 +88,10 @@ impl StoredObject {
         directory: &Path,
     ) -> Self {
         let state = state_json::encode(&object.state, &kind.value_type);
-        let is_relative = names(&kind.name, &state)
+        let is_file = names(&kind.name, &state)
             .iter()
             .flat_map(|name| &name.parts)
-            .any(|(attribute, value)| *attribute == FILENAME && !value.starts_with('/'));
+            .any(|(attribute, _)| *attribute == FILENAME);
         Self {
             format: FORMAT,
             address: settings.address.clone(),
@@ -103,7 +103,7 @@ impl StoredObject {
             identity: identity_json(&kind.schema, &object.identity),
             identity_version: kind.schema.identity.as_ref().map_or(0, |identity| identity.version),
             notes: object.notes.clone(),
-            directory: is_relative.then(|| Directory::of(directory)),
+            directory: is_file.then(|| Directory::of(directory)),
         }
     }
 

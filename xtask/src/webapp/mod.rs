@@ -1,6 +1,7 @@
 //! `cargo xtask test --suite webapp`: the life cycle of `examples/aws-webapp` against the emulator, and its migration from OpenTofu.
 //! The emulator's own listing decides what exists.
 
+pub(crate) mod by_hand;
 pub(crate) mod world;
 
 use crate::TaskError;

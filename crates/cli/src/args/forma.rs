@@ -133,6 +133,9 @@ pub(crate) struct FormaApply {
     /// Overwrite changes that were made outside Formwork: to this resource (repeatable), or to all
     #[arg(long, value_name = "LABEL", num_args = 0..=1, require_equals = true, value_parser = NonEmptyStringValueParser::new())]
     force: Option<Vec<String>>,
+    /// What to do with drifted resources that the edit does not change [default: `onDrift` in formwork.json, or stop]
+    #[arg(long, value_enum, value_name = "WHAT", conflicts_with = "plan")]
+    on_drift: Option<OnDrift>,
     /// Update the discovered objects that are adopted by their label and differ from the forma
     #[arg(long, conflicts_with = "plan")]
     pub(crate) update_adopted: bool,
@@ -181,6 +184,14 @@ enum RefreshMode {
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
+enum OnDrift {
+    /// Apply nothing
+    Stop,
+    /// Leave them as they are, and apply the rest
+    Keep,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
 enum AfterFailure {
     /// Continue with the steps that do not depend on it
     #[value(alias = "keep")]
@@ -202,6 +213,11 @@ impl FormaApply {
 
     pub(crate) fn on_dependents(&self) -> OnDependents {
         self.on_dependents.into()
+    }
+
+    /// Whether `--on-drift` is `keep`, if it was given.
+    pub(crate) fn keeps_drift(&self) -> Option<bool> {
+        self.on_drift.map(|choice| matches!(choice, OnDrift::Keep))
     }
 
     /// The value of `--refresh`, if it was given.

@@ -292,7 +292,9 @@ fn forma_hint(error: &ApiError) -> Option<String> {
             Some(format!("{WAIT_FOR_LOCK}; to follow it, run `{program} command status {operation} --watch`"))
         }
         ("OPERATION_IN_PROGRESS", None) => Some(WAIT_FOR_LOCK.to_owned()),
-        ("DRIFTED", _) => error.body.meta.as_ref()?[ABSORB_OFFER].as_str().map(str::to_owned),
+        ("DRIFTED" | "VALIDATION_FAILED", _) => {
+            error.body.meta.as_ref()?[ABSORB_OFFER].as_str().map(str::to_owned)
+        }
         ("PLAN_OUTDATED", _) => Some("to see the current plan, run `formwork plan`".to_owned()),
         _ => None,
     }

@@ -10,8 +10,8 @@ use owo_colors::OwoColorize as _;
 use serde_json::{Value, json};
 use std::fmt::Write as _;
 
-/// Prints each change, and then the edits.
-pub(crate) fn print(absorbed: &Absorbed<'_>) {
+/// Prints each change with the lines of its `choices`, and then the edits.
+pub(crate) fn print(absorbed: &Absorbed<'_>, choices: &dyn Fn(&ChangeOutcome<'_>) -> Vec<String>) {
     let style = Styles::new();
     let left = absorbed.outcomes.iter().filter(|outcome| outcome.refusal.is_some()).count();
     let summary = match (absorbed.outcomes.len() - left, left) {
@@ -20,7 +20,12 @@ pub(crate) fn print(absorbed: &Absorbed<'_>) {
         (edited, left) => format!("{edited} to write · {left} to edit by hand\n"),
     };
     let mut text = format!("{}   {summary}\n", "Absorb".style(style.strong));
-    text.extend(absorbed.outcomes.iter().map(|outcome| format_outcome(outcome, style)));
+    for outcome in &absorbed.outcomes {
+        text.push_str(&format_outcome(outcome, style));
+        for choice in choices(outcome) {
+            let _ = writeln!(text, "      {}", clean(&choice));
+        }
+    }
     for file in &absorbed.files {
         let _ = writeln!(text, "\n{}", clean(&file.name).style(style.strong));
         // No context lines, since a nearby line may hold the input of a secret.
@@ -49,7 +54,7 @@ pub(crate) fn print_sharing(absorbed: &Absorbed<'_>, applied: &[String], changed
     let mut refusals = absorbed.outcomes.iter().filter_map(|outcome| outcome.refusal.as_ref());
     if refusals.any(|refusal| matches!(refusal.obstacle, Obstacle::OtherStacks(_))) {
         super::say(format_args!(
-            "\nTo keep a change in one environment, make its value a variable. To write it for all of them, pass \
+            "\nTo keep a change in one environment, make its value a variable and absorb again. To write it for all of them, pass \
              `--include-shared`."
         ));
     }
@@ -84,7 +89,10 @@ fn advice(ChangeOutcome { change, .. }: &ChangeOutcome<'_>, refusal: &Refusal) -
     let stays = change.property.is_some_and(|property| change.wanted(&Path::of([&property.name])).is_some());
     match refusal.fragment {
         Some(_) => "the live value is:",
-        None if stays || refusal.obstacle == Obstacle::Secret => "change it by hand",
+        None if refusal.obstacle == Obstacle::Mixed => "no declaration matches that",
+        None if stays || matches!(refusal.obstacle, Obstacle::Secret | Obstacle::InModule) => {
+            "change it by hand"
+        }
         None => "it no longer exists",
     }
 }

@@ -81,7 +81,7 @@ pub use formwork_stacks::forma::lookups::LookUp;
 pub use formwork_stacks::forma::restore::RestoreDeletes;
 pub use formwork_stacks::forma::stacks::outputs::StackOutputs;
 pub use formwork_stacks::forma::stacks::settings::SettingChange;
-pub use formwork_stacks::forma::state::last_sync::Divergence;
+pub use formwork_stacks::forma::state::divergences::{Divergence, DivergenceBasis};
 pub use formwork_stacks::forma::state::state_move::MoveResource;
 pub use formwork_stacks::forma::state::{ForgetResources, StateEntry};
 pub use formwork_stacks::forma::{

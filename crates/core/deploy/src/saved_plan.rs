@@ -104,6 +104,8 @@ impl Assessor {
             adopt_unchanged: _,
             scope: _,
             overwrite_consent: _,
+            remains: _,
+            stack_secrets: _,
             // Such plans are not saved.
             is_incomplete: _,
             state_edit: _,

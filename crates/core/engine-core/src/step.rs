@@ -352,7 +352,8 @@ impl Operation {
             Guard::Unchanged { native_id, generation, .. } => {
                 let same = match step.action {
                     Action::Cleanup { .. } => true,
-                    Action::Adopt { .. } => current.is_none(),
+                    // The row may still have an object that the plan has found to be gone.
+                    Action::Adopt { .. } => current != Some(native_id),
                     Action::Replace if own.deleted_first => current.is_none(),
                     _ => current == Some(native_id),
                 };

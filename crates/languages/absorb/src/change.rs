@@ -1,6 +1,7 @@
 //! The changes to absorb. Drift is a change made outside Formwork; to absorb it is to write it into the source.
 
 use crate::Obstacle;
+use crate::document::DocumentChange;
 use formwork_core_model::{
     Amend, Amendment, DriftedProperty, Json, Path, Segment, Unabsorbed, amend, mask, same,
 };
@@ -21,8 +22,13 @@ pub struct Drifted {
 }
 
 impl Drifted {
+    /// Whether it is this resource of a forma.
+    pub fn is(&self, stack: &str, type_name: &str, label: &str) -> bool {
+        self.label == label && self.type_name == type_name && self.stack.as_deref() == Some(stack)
+    }
+
     /// Splits the drift into changes: one for each drifted property, or one deletion if the object is gone.
-    pub(crate) fn changes(&self) -> Vec<Change<'_>> {
+    pub fn changes(&self) -> Vec<Change<'_>> {
         match &self.drift {
             Unabsorbed::Gone => vec![Change { resource: self, property: None }],
             Unabsorbed::Changed(properties) => properties
@@ -48,9 +54,14 @@ impl<'d> Change<'d> {
         self.property.map_or(&[], |property| &property.amendments)
     }
 
-    /// The new value for the one declared at `path`, with secrets masked; `None` if it is removed or not declared.
+    /// The new value for the one declared at `path`, with secrets masked; `None` if there is none.
     pub fn wanted(self, path: &Path) -> Option<Json> {
-        let mut value = path.get(&self.resource.declared)?.clone();
+        let Some(mut value) = path.get(&self.resource.declared).filter(|value| !value.is_null()).cloned()
+        else {
+            let mut all = self.resource.declared.clone();
+            amend(&mut all, self.amendments());
+            return path.get(&all).cloned();
+        };
         // An amendment at `path` itself decides the result. Those below it are rebased and applied to the value.
         let mut below = Vec::new();
         for amendment in self.amendments() {
@@ -65,6 +76,13 @@ impl<'d> Change<'d> {
         }
         amend(&mut value, &below);
         Some(value)
+    }
+
+    /// Its change inside the JSON document in the string at a path, if there is one.
+    pub fn document(self, path: &Path) -> Option<DocumentChange> {
+        let amendment = self.amendments().iter().find(|amendment| amendment.path == *path)?;
+        let Amend::Replace(Json::String(live)) = &amendment.op else { return None };
+        DocumentChange::between(path.get(&self.resource.declared)?.as_str()?, live)
     }
 
     /// Whether it changes the value at a path, something in it, or something that holds it.
@@ -93,9 +111,13 @@ impl<'d> Change<'d> {
             return Some(Obstacle::Secret);
         }
         if property.amendments.is_empty() {
-            // All that differs is what a plan can't see, or can't know yet.
-            let is_secret = was_secret(&Path::of([&property.name]));
-            return Some(if is_secret { Obstacle::Secret } else { Obstacle::Reference });
+            // All that differs is what a plan can't see, can't know yet, or can't declare.
+            let declared = &self.resource.declared[&*property.name];
+            return Some(match (has_mask(declared), has_unknown(declared)) {
+                (true, _) => Obstacle::Secret,
+                (false, true) => Obstacle::Reference,
+                (false, false) => Obstacle::Mixed,
+            });
         }
         property.conflict.then_some(Obstacle::Conflict)
     }
@@ -106,6 +128,15 @@ pub fn has_mask(value: &Json) -> bool {
     match value {
         Json::Array(items) => items.iter().any(has_mask),
         Json::Object(members) => *value == mask() || members.values().any(has_mask),
+        _ => false,
+    }
+}
+
+/// Whether a value that is known only during the apply is anywhere in a value.
+fn has_unknown(value: &Json) -> bool {
+    match value {
+        Json::Array(items) => items.iter().any(has_unknown),
+        Json::Object(members) => members.contains_key("ref") || members.values().any(has_unknown),
         _ => false,
     }
 }
@@ -123,8 +154,8 @@ pub enum Step<'d> {
     Enter,
 }
 
-/// The effects of a change on the direct children of the collection at a path.
-pub fn steps<'d>(change: Change<'d>, path: &Path) -> Vec<(&'d Segment, Step<'d>)> {
+/// The effects of amendments on the direct children of the collection at a path.
+pub fn steps<'d>(amendments: &'d [Amendment], path: &Path) -> Vec<(&'d Segment, Step<'d>)> {
     let step = |amendment: &'d Amendment| match (
         amendment.path.segments().strip_prefix(path.segments())?,
         &amendment.op,
@@ -135,7 +166,7 @@ pub fn steps<'d>(change: Change<'d>, path: &Path) -> Vec<(&'d Segment, Step<'d>)
         ([last], Amend::Remove) => Some((last, Step::Remove)),
         ([next, ..], _) => Some((next, Step::Enter)),
     };
-    let mut steps: Vec<_> = change.amendments().iter().filter_map(step).collect();
+    let mut steps: Vec<_> = amendments.iter().filter_map(step).collect();
     // Consecutive amendments inside the same child need only one `Enter`.
     steps.dedup_by(|one, other| one.1 == Step::Enter && one == other);
     steps

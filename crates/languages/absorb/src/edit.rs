@@ -69,6 +69,16 @@ impl List {
 }
 
 impl Edit {
+    /// The same edit of the file with another number.
+    #[must_use]
+    pub fn in_file(mut self, number: u16) -> Self {
+        match &mut self {
+            Self::Replace { file, .. } => *file = number,
+            Self::Add(list, ..) | Self::Remove(list, _) => Rc::make_mut(list).file = number,
+        }
+        self
+    }
+
     pub(crate) fn file(&self) -> u16 {
         match self {
             Self::Replace { file, .. } => *file,

@@ -11,11 +11,13 @@
 //! before, except for exactly the requested change. Nothing here reads or writes a file.
 
 mod change;
+mod document;
 mod edit;
 mod obstacle;
 mod search;
 
 pub use change::{Change, Drifted, Step, difference, has_mask, steps};
+pub use document::DocumentChange;
 pub use edit::{Edit, List, Separator, indentation, line_end};
 pub use obstacle::Obstacle;
-pub use search::{Absorbed, ChangeOutcome, EditedFile, Guard, Refusal, Source, absorb};
+pub use search::{Absorbed, ChangeOutcome, EditedFile, Guard, Refusal, Source, absorb, absorb_changes};

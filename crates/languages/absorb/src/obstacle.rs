@@ -24,6 +24,19 @@ pub enum Obstacle {
     /// It is given from outside.
     #[error("its value comes from a parameter")]
     Parameter,
+    /// It comes from a variable that has no file of this environment alone.
+    #[error(
+        "its value comes from the variable `{name}`, which is in no editable file of this environment alone"
+    )]
+    Variable {
+        /// The variable.
+        name: String,
+        /// The value that gives the live one.
+        value: String,
+    },
+    /// The object applies to several others, of which only some were changed.
+    #[error("it was changed only for some of the objects that it applies to")]
+    Mixed,
     /// It is another resource's value.
     #[error("its value refers to another resource")]
     Reference,

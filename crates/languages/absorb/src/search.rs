@@ -27,6 +27,14 @@ pub trait Source {
     /// An obstacle that is known without evaluating the edit.
     fn edits(&self, change: Change<'_>) -> Result<Vec<Edit>, Obstacle>;
 
+    /// The edits that should make a change for its resource alone, by amending a value that it shares.
+    ///
+    /// # Errors
+    /// The language or the code allows none.
+    fn overriding_edits(&self, _: Change<'_>) -> Result<Vec<Edit>, Obstacle> {
+        Err(Obstacle::Computed)
+    }
+
     /// Checks that with these files in place of the originals, these changes are made and nothing else is.
     ///
     /// # Errors
@@ -83,12 +91,28 @@ pub type Guard<'a> = &'a dyn Fn(&[SourceFile]) -> Result<(), Obstacle>;
 /// Edits a source to match the drift, as far as the edits pass verification and `guard` allows them.
 pub fn absorb<'d>(source: &impl Source, drifted: &'d [Drifted], guard: Guard<'_>) -> Absorbed<'d> {
     let changes: Vec<Change<'d>> = drifted.iter().flat_map(Drifted::changes).collect();
-    let (candidates, obstacles) = candidates(source, &changes);
-    let mut search = Search { source, guard, changes: &changes, accepted: Vec::new(), obstacles, trials: 0 };
+    absorb_changes(source, drifted, &changes, guard)
+}
+
+/// Like [`absorb`], for some of the changes of the `drifted` resources.
+pub fn absorb_changes<'d>(
+    source: &impl Source,
+    drifted: &[Drifted],
+    changes: &[Change<'d>],
+    guard: Guard<'_>,
+) -> Absorbed<'d> {
+    let (candidates, obstacles) = candidates(source, changes);
+    let mut search = Search { source, guard, changes, accepted: Vec::new(), obstacles, trials: 0 };
     search.run(candidates.iter().collect());
+    let overrides = search.overrides(&candidates);
+    search.try_overrides(&overrides);
     let outcome = |(index, &change): (usize, &Change<'d>)| {
         let refusal = search.obstacles.get(&index).map(|obstacle| Refusal {
-            fragment: if *obstacle == Obstacle::Secret { None } else { source.fragment(change) },
+            fragment: if matches!(obstacle, Obstacle::Secret | Obstacle::Mixed) {
+                None
+            } else {
+                source.fragment(change)
+            },
             obstacle: obstacle.clone(),
         });
         ChangeOutcome { change, place: source.place(change), refusal }
@@ -163,6 +187,38 @@ impl<'c, S: Source> Search<'c, S> {
             });
             if self.accepted.len() == before {
                 return;
+            }
+        }
+    }
+
+    /// The second choices for the changes whose values are shared or computed, unless they were `tried` already.
+    fn overrides(&self, tried: &[Candidate]) -> Vec<Candidate> {
+        let mut found = Vec::new();
+        for (&index, obstacle) in &self.obstacles {
+            if matches!(
+                obstacle,
+                Obstacle::Shared(_)
+                    | Obstacle::OtherStacks(_)
+                    | Obstacle::Computed
+                    | Obstacle::Parameter
+                    | Obstacle::Generated
+                    | Obstacle::Contested
+            ) && let Ok(edits) = self.source.overriding_edits(self.changes[index])
+                && tried.iter().all(|candidate| candidate.edits != edits)
+            {
+                found.push(Candidate { edits, changes: vec![index] });
+            }
+        }
+        found
+    }
+
+    /// Accepts the second choices that pass. The others keep their first obstacle, unless only the guard objects.
+    fn try_overrides(&mut self, overrides: &'c [Candidate]) {
+        let first = self.obstacles.clone();
+        self.bisect(&overrides.iter().collect::<Vec<_>>());
+        for (index, obstacle) in &mut self.obstacles {
+            if !matches!(obstacle, Obstacle::OtherStacks(_)) {
+                obstacle.clone_from(&first[index]);
             }
         }
     }

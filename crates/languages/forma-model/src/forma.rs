@@ -77,6 +77,9 @@ pub struct Selection {
     /// Whether every object that is adopted by its label may be changed.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub update_adopted: bool,
+    /// Whether the drifted resources whose declarations have not changed are left as they are.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub keep_drift: bool,
     /// Targets, by label, whose objects the user says are at the address that is declared now.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub readdress: Vec<String>,

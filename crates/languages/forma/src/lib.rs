@@ -26,7 +26,7 @@ pub mod tfvars;
 pub mod variables;
 pub mod wire;
 
-pub use absorb::{Drafts, Editable, absorb};
+pub use absorb::{Drafts, Editable, absorb, absorb_changes, data_as_pkl, makes_change, verify_changes};
 pub use formwork_forma_model::expansion::{self, Expander};
 pub use formwork_forma_model::{
     Adoption, Annotations, Description, DesireRequest, Forma, Lookup, LookupKind, Named, Policy, Resource,

@@ -33,7 +33,7 @@ mod template;
 mod walk;
 mod yaml;
 
-pub use absorb::absorb;
+pub use absorb::{absorb, data_edits};
 pub use check::{Checked, attributes, check, is_required};
 pub use constraint::{Constraints, Pattern};
 pub use document::{Document, document_from_json, parse, text_only};

@@ -7,7 +7,7 @@ use crate::fields::{Fields, text};
 use crate::records::{Record, RecordStore};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use formwork_model::{CHANGED_SECRETS, Json, Secret, sha256_hex};
+use formwork_model::{CHANGED_SECRETS, Json, OMITTED_SECRETS, Secret, sha256_hex};
 use serde_json::{Map, json};
 use sha2::{Digest as _, Sha256};
 use std::fs::File;
@@ -114,11 +114,12 @@ pub(super) struct Note {
 }
 
 impl Note {
-    /// Whether a secret file has another content than the one that was written.
-    fn is_changed(&self, found: OpenFile) -> Result<bool, Fault> {
-        let Some(digests) = self.digests.expose().as_array() else { return Ok(false) };
+    /// The SHA-256 of a secret file, if it has another content than the one that was written.
+    fn changed_digest(&self, found: OpenFile) -> Result<Option<Json>, Fault> {
+        let Some(digests) = self.digests.expose().as_array() else { return Ok(None) };
         let OpenFile { mut file, status } = found;
-        Ok(status.size > MAX_CONTENT_BYTES || !digests.contains(&digest_of(&mut file)?.into()))
+        let digest = if status.size > MAX_CONTENT_BYTES { Json::Null } else { digest_of(&mut file)?.into() };
+        Ok(Some(digest).filter(|digest| !digests.contains(digest)))
     }
 }
 
@@ -203,7 +204,11 @@ pub(super) fn show(
     shown: &mut Map<String, Json>,
 ) -> Result<(), Fault> {
     if let Some(note) = note.filter(|note| note.form == ContentForm::Secret) {
-        if note.is_changed(found)? {
+        if let Some(digest) = note.changed_digest(found)? {
+            // Formwork conceals this stand-in. It shows whether the source has the new content already.
+            if prior.is_some_and(was_secret) {
+                shown.insert(OMITTED_SECRETS.to_owned(), json!({ ContentForm::Secret.property(): digest }));
+            }
             shown.insert(CHANGED_SECRETS.to_owned(), json!({ ContentForm::Secret.property(): true }));
         }
         return Ok(());

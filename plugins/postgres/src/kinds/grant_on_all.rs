@@ -16,6 +16,11 @@ use serde::Deserialize;
 use serde_json::json;
 use std::collections::BTreeMap;
 
+/// The output with the highest OID among the objects of the last write. Later objects have higher ones.
+const NEWEST: &str = "$newest";
+/// The most objects that a read names.
+const MAX_NAMED: usize = 10;
+
 pub(crate) struct GrantOnAll;
 
 #[derive(Deserialize)]
@@ -62,8 +67,6 @@ struct Object {
     oid: u32,
     /// Its qualified name, quoted by PostgreSQL.
     name: String,
-    /// Its own name.
-    short_name: String,
     owner: u32,
     /// Whether nothing was ever granted or revoked on it.
     is_untouched: bool,
@@ -89,13 +92,13 @@ impl ResolvedSchemaGrant {
     async fn objects(&self, session: &Session) -> Result<Vec<Object>, Failure> {
         let (table, acl, owner, schema) = self.kind.catalog();
         let letter = self.kind.letter();
-        let (alias, name, filter) = match self.kind {
-            ObjectType::Function => ("regprocedure", "proname", "prokind <> 'p'"),
-            ObjectType::Sequence => ("regclass", "relname", "relkind = 'S'"),
-            _ => ("regclass", "relname", "relkind IN ('r', 'p', 'v', 'm', 'f')"),
+        let (alias, filter) = match self.kind {
+            ObjectType::Function => ("regprocedure", "prokind <> 'p'"),
+            ObjectType::Sequence => ("regclass", "relkind = 'S'"),
+            _ => ("regclass", "relkind IN ('r', 'p', 'v', 'm', 'f')"),
         };
         let sql = format!(
-            "SELECT o.oid, o.oid::{alias}::text, {owner}, a.privilege_type, a.is_grantable, {name}::text, \
+            "SELECT o.oid, o.oid::{alias}::text, {owner}, a.privilege_type, a.is_grantable, \
                {acl} IS NULL FROM {table} AS o \
              LEFT JOIN LATERAL aclexplode(coalesce({acl}, acldefault('{letter}', {owner}))) AS a ON a.grantee = $2 \
              WHERE {schema} = $1 AND {owner} <> $2 AND {filter} AND NOT EXISTS (SELECT FROM pg_depend \
@@ -110,9 +113,9 @@ impl ResolvedSchemaGrant {
             let object = objects.entry(oid).or_insert(Object {
                 oid,
                 name,
-                short_name: row.try_get(5)?,
+
                 owner,
-                is_untouched: row.try_get(6)?,
+                is_untouched: row.try_get(5)?,
                 held: PrivilegeSet::default(),
             });
             if let Some(privilege) = row.try_get::<_, Option<String>>(3)? {
@@ -120,6 +123,25 @@ impl ResolvedSchemaGrant {
             }
         }
         Ok(objects.into_values().collect())
+    }
+
+    /// Whether the last write did not cover an object, and nobody has chosen the role's privileges on it since.
+    async fn is_unwritten(
+        &self,
+        session: &Session,
+        object: &Object,
+        newest: Option<u64>,
+        expected: &PrivilegeSet,
+    ) -> Result<bool, Failure> {
+        if object.is_untouched {
+            return Ok(true);
+        }
+        if newest.is_none_or(|newest| u64::from(object.oid) <= newest) {
+            return Ok(false);
+        }
+        // Default privileges that it lacks have been revoked.
+        let given = self.kind.defaults(session, object.oid, self.grantee).await?.remove(&object.owner);
+        Ok(object.held.is_within(expected) && given.is_none_or(|given| given.is_within(&object.held)))
     }
 
     /// The target of GRANT and REVOKE for some objects, whose quoted `names` are separated by commas.
@@ -201,31 +223,46 @@ impl Kind for GrantOnAll {
         Ok(id)
     }
 
-    /// Shows the privileges on the first object that differs from the caller's model, so that any difference is drift.
+    /// Shows the privileges on the first object that differs from the caller's model, so that an apply repairs it.
     async fn read(&self, session: &Session, id: &Id, known: &[&Json]) -> Result<Option<Json>, Failure> {
         let Ok(found) = ResolvedSchemaGrant::find(session, id).await? else { return Ok(None) };
         let model = known.first().copied();
         let letter = found.kind.letter();
         let objects = found.objects(session).await?;
-        // If no object has an access list, the grant still counts as existing: its delete would have left one on each
-        // object, so they are all newer than the grant.
-        let holds_vacuously = objects.iter().all(|object| object.is_untouched) && model.is_some();
+        let expected =
+            model.map(PrivilegeSet::of_model).unwrap_or_default().expanded(session, letter).await?;
+        // Only a response has an `id`. Any other model is the declaration that is being written.
+        let newest = match model {
+            Some(response) if response.get("id").is_some() => response[NEWEST].as_u64(),
+            Some(_) => Some(objects.iter().map(|object| u64::from(object.oid)).max().unwrap_or(0)),
+            None => None,
+        };
+        let mut changed = Vec::new();
+        let mut unwritten = Vec::new();
+        for object in objects.iter().filter(|object| object.held != expected) {
+            if found.is_unwritten(session, object, newest, &expected).await? {
+                unwritten.push(object);
+            } else {
+                changed.push(object);
+            }
+        }
+        // The grant still exists if all objects are newer than it.
+        let holds_vacuously = changed.is_empty() && model.is_some();
         if objects.iter().all(|object| object.held.is_empty()) && !holds_vacuously && !expects_nothing(known)
         {
             return Ok(None);
         }
-        let expected =
-            model.map(PrivilegeSet::of_model).unwrap_or_default().expanded(session, letter).await?;
-        let mut differing = objects;
-        differing.retain(|object| object.held != expected);
         let mut properties = json!({ "database": id.part(0), "schema": id.part(1), "objectType": id.part(2), "role": id.part(3) });
-        // Formwork tells by these ids whether it has created the tables itself, which is not drift.
-        if matches!(found.kind, ObjectType::Table) && model.is_some() && !differing.is_empty() {
-            let id_of =
-                |object: &Object| Id::of([id.part(0), id.part(1), &object.short_name]).native().to_string();
-            properties["$uncovered"] = differing.iter().map(id_of).collect();
+        let shown = changed.first().or(unwritten.first()).map_or(expected, |object| object.held.clone());
+        if let Some(newest) = newest {
+            properties[NEWEST] = newest.into();
         }
-        let shown = differing.into_iter().next().map_or(expected, |object| object.held);
+        if model.is_some() && changed.is_empty() && !unwritten.is_empty() {
+            properties["$unwritten"] = true.into();
+        } else if model.is_some() && objects.iter().any(|object| object.held != shown) {
+            properties["$mixed"] =
+                changed.iter().take(MAX_NAMED).map(|object| object.name.as_str()).collect();
+        }
         shown.describe(session, letter, false, model, &mut properties).await?;
         Ok(Some(properties))
     }

@@ -136,7 +136,9 @@ async fn a_grant_on_all_tables_covers_each_table_that_the_role_does_not_own() {
         .await;
     let (code, message) = failure(&fixture.create(GRANT_ON_ALL, declared.clone()).await);
     assert!(code == AlreadyExists && message.contains("app.t"), "{message}");
-    assert_eq!(succeeded(fixture.update(GRANT_ON_ALL, &id, &made, &declared).await), made);
+    let updated = succeeded(fixture.update(GRANT_ON_ALL, &id, &made, &declared).await);
+    let made = with(made, json!({ "$newest": updated["$newest"] }));
+    assert_eq!(updated, made);
     assert!(
         may(&fixture, "on_all", "\"a \"\"view\"\"\"", "SELECT").await
             && !may(&fixture, "on_all", "t", "DELETE").await
@@ -145,7 +147,7 @@ async fn a_grant_on_all_tables_covers_each_table_that_the_role_does_not_own() {
     fixture.sql("CREATE TABLE app.later ()").await;
     let seen = fixture.seen(GRANT_ON_ALL, &id, Some(&made)).await;
     assert_eq!(seen["privileges"], json!([]));
-    assert_eq!(seen["$uncovered"], json!([id.as_str().replace("TABLES/on_all", "later")]));
+    assert_eq!(seen["$unwritten"], true);
     succeeded(fixture.delete(GRANT_ON_ALL, &id).await);
     assert!(!may(&fixture, "on_all", "t", "SELECT").await && may(&fixture, "on_all", "own", "DELETE").await);
     assert_eq!(fixture.read(GRANT_ON_ALL, &id, Some(&made)).await.error_code, Some(NotFound));

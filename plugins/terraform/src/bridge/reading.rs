@@ -5,6 +5,7 @@ use super::existing::with_takeover;
 use super::expiry::expired_attribute;
 use crate::declared::CheckedDeclaration;
 use crate::failure::Failure;
+use crate::local_files;
 use crate::object::{Object, StoredObject};
 use crate::value::changes::{with_earlier_spelling, with_earlier_tags};
 use crate::value::omitted;
@@ -20,6 +21,15 @@ impl Bridge {
         private: Option<&Private>,
     ) -> Result<Option<(Json, Private)>, Failure> {
         let mut session = self.session(self.kind(&request.resource_type)?, &request.target_config).await?;
+        if let (Some(private), Some(prior)) = (private, &request.prior_properties)
+            && prior[local_files::REMAINS] == true
+        {
+            let target = self.target(&request.target_config)?;
+            let directory = self.directory(&target);
+            let remains =
+                local_files::remains(&session.kind.name, &StoredObject::parse(private)?, &directory, prior);
+            return Ok(remains.map(|remains| (remains, private.clone())));
+        }
         let (earlier, fresh) = if let Some(private) = private {
             let earlier = session.load(StoredObject::parse(private)?).await?;
             // A host that was killed after storing the outcome never released its receipt.

@@ -14,6 +14,7 @@ use super::runner::{LONGEST_CALL, ModulePlan, ResolvedCall, Runner};
 use super::stored::CallState;
 use super::{LONGEST_RUN, TYPE, edited_files, identity, workspace};
 use crate::failure::Failure;
+use crate::local_files::UNWRITTEN;
 use crate::provider::orphans;
 use async_trait::async_trait;
 use formwork_model::module_call::{NAMESPACE, PLANNED, READS, SECRET_MARKS, UNSAVED};
@@ -138,22 +139,25 @@ impl Runner {
         edited_files::describe(&self.module(resolved, call).ok()?, &before)
     }
 
-    /// A call's state after its objects were read. Its secret outputs need no read: they change only with an apply.
+    /// A call's state after its objects were read, and the addresses of the files that this checkout never had.
+    /// Its secret outputs need no read: they change only with an apply.
     async fn read_call(
         &self,
         context: &CallContext,
         request: &ReadRequest,
         private: Option<&Private>,
-    ) -> Result<CallState, Failure> {
+    ) -> Result<(CallState, Vec<String>), Failure> {
         let stored = self.latest(&request.native_id, private)?;
         if !request.redact_sensitive {
-            return Ok(stored);
+            return Ok((stored, Vec::new()));
         }
+        let before = stored.directory.clone();
         let mut resolved = self
             .resolve_call(stored, &request.target_config, Sharing::of(context, &request.target_config))
             .await?;
+        let unwritten = resolved.stored.files_only_in(before.as_ref());
         self.refresh(&mut resolved).await?;
-        Ok(resolved.stored)
+        Ok((resolved.stored, unwritten))
     }
 }
 
@@ -277,13 +281,16 @@ impl ResourcePlugin for Runner {
         let found = self.read_call(context, &request, private.as_ref()).await;
         let ReadRequest { resource_type, native_id, redact_sensitive, .. } = request;
         Ok(match found {
-            Ok(stored) => {
+            Ok((stored, unwritten)) => {
                 let properties = if redact_sensitive {
                     stored.response(&self.0.providers)
                 } else {
                     stored.properties(&self.0.providers, true)
                 };
                 let mut properties = self.marked(&stored, properties);
+                for address in unwritten {
+                    properties[UNWRITTEN]["resources"][address] = true.into();
+                }
                 // A run that still goes on will save its objects.
                 if let Some(members) =
                     properties.as_object_mut().filter(|members| members.contains_key(UNSAVED))

@@ -7,6 +7,7 @@ use super::providers::Providers;
 use super::root::{IS_SECRET, VALUE};
 use crate::directory::Directory;
 use crate::failure::Failure;
+use crate::local_files;
 use crate::schema::Block;
 use crate::secrets::Secrets;
 use crate::state_file::ProviderConfig;
@@ -129,6 +130,24 @@ impl CallState {
 
     pub(super) fn has_objects(&self) -> bool {
         !objects(&self.document()).is_empty()
+    }
+
+    /// The addresses of the local files that were written in the checkout of `before`, and that this one never had.
+    pub(super) fn files_only_in(&self, before: Option<&Directory>) -> Vec<String> {
+        let Some((now, before)) = self.directory.as_ref().zip(before).filter(|(now, before)| now != before)
+        else {
+            return Vec::new();
+        };
+        let document = self.document();
+        let mut files = objects(&document);
+        files.retain(|object| {
+            let path = local_files::path_of(
+                object.resource["type"].as_str().unwrap_or_default(),
+                &object.instance["attributes"],
+            );
+            path.is_some_and(|path| now.never_had(path, before))
+        });
+        files.into_iter().map(|object| object.address).collect()
     }
 
     /// The attributes of each object, by address.

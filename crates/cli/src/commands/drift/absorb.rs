@@ -1,5 +1,7 @@
 //! `drift --absorb`: plans, edits the source in memory, plans again, asks for confirmation and writes the edits.
 
+use super::choices::Choices;
+use super::findings::Findings;
 use super::sharing::Sharing;
 use super::source::Source;
 use crate::args::Drift;
@@ -8,9 +10,8 @@ use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::prompt::{answers_yes, is_attended};
 use crate::ui::{absorb as shown, error, plan, say};
-use formwork_absorb::{Drifted, EditedFile, Obstacle};
+use formwork_absorb::{Absorbed, EditedFile};
 use formwork_api::view::{Plan, decode};
-use formwork_api::{PlanChange, PlanResult};
 use formwork_core_model::{Severity, SourceFile};
 use formwork_diagnostics::text;
 use serde_json::Value;
@@ -18,24 +19,23 @@ use std::path::PathBuf;
 use std::{fs, io};
 
 pub(super) async fn run(session: &Session, arguments: &Drift, source: &Source) -> Result<Exit, CommandError> {
-    let (mut planned, found, sharing) = plan_unedited(session, arguments, source).await?;
+    let (found, sharing) = plan_unedited(session, arguments, source).await?;
     // `--yes` accepts only the edits of this stack. Edits that also change other stacks need `--include-shared`, or a
     // person who answers the prompt.
     let may_share = arguments.include_shared || (!arguments.yes && is_attended());
-    let guard = |edited: &[SourceFile]| {
-        let changed = if may_share { Vec::new() } else { sharing.changed_by(edited) };
-        if changed.is_empty() { Ok(()) } else { Err(Obstacle::OtherStacks(changed)) }
-    };
-    let absorbed = source.absorb(&found, &guard)?;
+    let absorbed = source.absorb(&found.drifted, arguments, &sharing, may_share)?;
     let edited: Vec<_> =
         absorbed.files.iter().map(|file| SourceFile::new(file.name.clone(), file.after.as_str())).collect();
     let changed = sharing.changed_by(&edited);
-    shown::print(&absorbed);
+    let choices = source.forma().map(|forma| Choices::new(forma, source.apply_command(arguments), &absorbed));
+    shown::print(&absorbed, &|outcome| choices.iter().flat_map(|choices| choices.of(outcome)).collect());
     shown::print_sharing(&absorbed, &sharing.applied_from(&edited), &changed);
     let is_edited = !absorbed.files.is_empty();
+    let mut remains = !found.drifted.is_empty();
     if is_edited {
         // Plan the edited source first, so that edits which break it are never written.
-        planned = source.plan(session, arguments, Some(&absorbed)).await?;
+        let left = plan_edited(session, arguments, source, &absorbed, found.plan.is_ok()).await?;
+        remains = !left.drifted.is_empty();
         if !arguments.simulate {
             if !confirm_edits(arguments)? {
                 say(format_args!("drift: nothing was written"));
@@ -43,11 +43,20 @@ pub(super) async fn run(session: &Session, arguments: &Drift, source: &Source) -
             }
             write(&absorbed.files.iter().map(|file| (source.path(&file.name), file)).collect::<Vec<_>>())?;
         }
-        say(format_args!(""));
-        plan::print(&decode(&planned)?, plan::Options { source: source.template(), all_properties: false });
+        match &left.plan {
+            Ok(_) if left.shows_secret => {}
+            Ok(planned) => {
+                say(format_args!(""));
+                plan::print(
+                    &decode(planned)?,
+                    plan::Options { source: source.template(), all_properties: false },
+                );
+            }
+            Err(_) => crate::ui::notice::warn(
+                "the plan of the edited source is still refused; `formwork plan` says why",
+            ),
+        }
     }
-    // Any drift that the latest plan would still overwrite could not be absorbed.
-    let remains = !drifted(&planned, arguments, source)?.is_empty();
     match (is_edited, remains) {
         (true, _) if arguments.simulate => {
             say(format_args!("\ndrift: nothing was written; to write the edits, leave out `--dry-run`"));
@@ -69,24 +78,44 @@ pub(super) async fn run(session: &Session, arguments: &Drift, source: &Source) -
     })
 }
 
-/// Plans the source as it is. Returns the plan, the drift that it would overwrite, and the source's other users.
+/// Finds the drift that the source lacks, and the source's other users.
 async fn plan_unedited(
     session: &Session,
     arguments: &Drift,
     source: &Source,
-) -> Result<(Value, Vec<Drifted>, Sharing), CommandError> {
-    let planned = source.plan(session, arguments, None).await?;
-    let warnings = decode::<Plan>(&planned)?.warnings;
-    error::print_details(&warnings, Severity::Warning, source.template());
-    // The drift of a resource that could not be read is unknown.
-    crate::commands::unread::reject_blind_plan(&warnings)?;
-    let found = drifted(&planned, arguments, source)?;
-    let sharing = if found.is_empty() {
+) -> Result<(Findings, Sharing), CommandError> {
+    let found = source.findings(session, arguments, None).await?;
+    match found.plan {
+        Ok(ref planned) => {
+            let warnings = decode::<Plan>(planned)?.warnings;
+            error::print_details(&warnings, Severity::Warning, source.template());
+            // The drift of a resource that could not be read is unknown.
+            crate::commands::unread::reject_blind_plan(&warnings)?;
+        }
+        Err(refusal) if found.drifted.is_empty() => return Err(refusal),
+        Err(_) => {}
+    }
+    let sharing = if found.drifted.is_empty() {
         Sharing::Formations(Vec::new())
     } else {
         source.sharing(session, arguments).await?
     };
-    Ok((planned, found, sharing))
+    Ok((found, sharing))
+}
+
+/// Finds the drift that is left after the edits. Fails if they get a plan refused that `was_accepted` before.
+async fn plan_edited(
+    session: &Session,
+    arguments: &Drift,
+    source: &Source,
+    absorbed: &Absorbed<'_>,
+    was_accepted: bool,
+) -> Result<Findings, CommandError> {
+    let left = source.findings(session, arguments, Some(absorbed)).await?;
+    match left.plan {
+        Err(refusal) if was_accepted => Err(refusal),
+        _ => Ok(left),
+    }
 }
 
 /// The machine output of an absorb that writes nothing, with its `edits`. Edits that would change another stack are
@@ -97,41 +126,16 @@ pub(super) async fn proposed(
     arguments: &Drift,
     source: &Source,
 ) -> Result<Value, CommandError> {
-    let (mut planned, found, sharing) = plan_unedited(session, arguments, source).await?;
-    let guard = |edited: &[SourceFile]| {
-        let changed = sharing.changed_by(edited);
-        if changed.is_empty() { Ok(()) } else { Err(Obstacle::OtherStacks(changed)) }
-    };
-    let absorbed = source.absorb(&found, &guard)?;
+    let (found, sharing) = plan_unedited(session, arguments, source).await?;
+    let absorbed = source.absorb(&found.drifted, arguments, &sharing, false)?;
+    let mut remains = !found.drifted.is_empty();
     if !absorbed.files.is_empty() {
-        planned = source.plan(session, arguments, Some(&absorbed)).await?;
+        remains =
+            !plan_edited(session, arguments, source, &absorbed, found.plan.is_ok()).await?.drifted.is_empty();
     }
-    let mut document = shown::document(&absorbed, !drifted(&planned, arguments, source)?.is_empty(), &[]);
+    let mut document = shown::document(&absorbed, remains, &[]);
     document["edits"] = absorbed.files.iter().flat_map(shown::edits).collect();
     Ok(document)
-}
-
-/// The drift that a plan would overwrite in the selected stacks.
-pub(super) fn drifted(
-    planned: &Value,
-    arguments: &Drift,
-    source: &Source,
-) -> Result<Vec<Drifted>, CommandError> {
-    let plan: PlanResult = decode(planned)?;
-    let resource = |change: PlanChange| {
-        Some(Drifted {
-            drift: change.drift?,
-            declared: change.diff?.desired,
-            stack: change.stack,
-            label: change.logical_id,
-            type_name: change.resource_type,
-        })
-    };
-    let is_selected = |drifted: &Drifted| {
-        let stack = drifted.stack.as_deref();
-        arguments.stack().map_or_else(|| source.has_stack(stack), |named| stack == Some(named))
-    };
-    Ok(plan.changes.into_iter().filter_map(resource).filter(is_selected).collect())
 }
 
 /// Whether the user agrees to write the edits, by `--yes` or at a prompt. Fails if neither is possible.

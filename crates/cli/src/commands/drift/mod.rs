@@ -1,7 +1,9 @@
 //! `drift`: reports out-of-band changes, or writes them into the source.
 
 mod absorb;
+mod choices;
 mod declared;
+mod findings;
 mod offer;
 mod sharing;
 mod source;

@@ -2,19 +2,18 @@
 //!
 //! That command writes the drift into the source. It is suggested only if a trial of its edits in memory succeeds.
 
-use super::absorb::drifted;
 use super::source::Source;
 use crate::args::{self, Consumer, Drift, FormaApply};
 use crate::commands::{forma, formation_name};
 use crate::context::context;
 use crate::error::{ABSORB_OFFER, CommandError};
 use crate::session::Session;
+use crate::ui::error::other_refusals;
 use crate::ui::hint;
 use crate::ui::text::shell_word;
-use formwork_absorb::Obstacle;
 use formwork_api::FormaMode;
 use formwork_client::context::{Notice, Observer};
-use formwork_core_model::{SourceFile, WireCode};
+use formwork_core_model::WireCode;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -32,7 +31,10 @@ pub(in crate::commands) async fn offer_to_absorb(
     failure: &mut CommandError,
 ) {
     let CommandError::Refused { error, .. } = failure else { return };
-    if error.body.code != WireCode::Drifted.as_str() || !may_try(session, apply) {
+    let is_drift = |code: &str| code == WireCode::Drifted.as_str();
+    let has_drift =
+        is_drift(&error.body.code) || other_refusals(&error.body).any(|other| is_drift(&other.code));
+    if !has_drift || !may_try(session, apply) {
         return;
     }
     let Some(offer) = offer(session, apply).await else { return };
@@ -67,15 +69,9 @@ async fn offer(session: &Session, apply: &FormaApply) -> Option<String> {
     }
     let source =
         Source::in_context(context().with_observer(Arc::new(Silent)), session, &arguments).ok()??;
-    let planned = source.plan(session, &arguments, None).await.ok()?;
-    let found = drifted(&planned, &arguments, &source).ok()?;
+    let found = source.findings(session, &arguments, None).await.ok()?;
     let sharing = source.sharing(session, &arguments).await.ok()?;
-    // Edits that would also change other stacks do not count.
-    let guard = |edited: &[SourceFile]| {
-        let changed = sharing.changed_by(edited);
-        if changed.is_empty() { Ok(()) } else { Err(Obstacle::OtherStacks(changed)) }
-    };
-    let absorbed = source.absorb(&found, &guard).ok()?;
+    let absorbed = source.absorb(&found.drifted, &arguments, &sharing, false).ok()?;
     let total = absorbed.outcomes.len();
     let changes = match absorbed.outcomes.iter().filter(|outcome| outcome.refusal.is_none()).count() {
         0 => return None,
@@ -84,7 +80,12 @@ async fn offer(session: &Session, apply: &FormaApply) -> Option<String> {
         _ => "the changes".to_owned(),
     };
     let noun = if source.template().is_some() { "template" } else { "forma" };
-    Some(format!("`{}` writes {changes} into the {noun}", command(apply, file)))
+    let removes = absorbed
+        .outcomes
+        .iter()
+        .any(|outcome| outcome.refusal.is_none() && outcome.change.property.is_none());
+    let removal = if removes { ", and so removes the declarations of deleted objects" } else { "" };
+    Some(format!("`{}` writes {changes} into the {noun}{removal}", command(apply, file)))
 }
 
 /// The command line that absorbs the drift of an apply's source.

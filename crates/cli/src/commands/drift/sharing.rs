@@ -6,6 +6,7 @@ use crate::commands::formation_name::StoredFormation;
 use crate::error::CommandError;
 use crate::session::Session;
 use crate::ui::say;
+use formwork_absorb::Obstacle;
 use formwork_api::view::decode;
 use formwork_api::{Client, FormationRevision, HttpMethod, Page, StackOutputs, StateEntry};
 use formwork_client::forma::{AppliedStack, Neighbours};
@@ -34,6 +35,12 @@ impl Sharing {
             Self::Formations(_) if edited.is_empty() => Vec::new(),
             Self::Formations(names) => names.clone(),
         }
+    }
+
+    /// Fails if these edited files may change other stacks or formations.
+    pub(super) fn check(&self, edited: &[SourceFile]) -> Result<(), Obstacle> {
+        let changed = self.changed_by(edited);
+        if changed.is_empty() { Ok(()) } else { Err(Obstacle::OtherStacks(changed)) }
     }
 
     /// The names of the stacks or formations that these edited files may change.

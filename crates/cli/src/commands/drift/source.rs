@@ -2,6 +2,7 @@
 //!
 //! The source is a forma, or the template of a formation.
 
+use super::findings::Findings;
 use super::sharing::{self, Sharing};
 use crate::args::{self, Drift, TemplateArgs};
 use crate::commands::request::{Body, required_template, unreadable};
@@ -15,7 +16,9 @@ use crate::ui::text::shell_word;
 use formwork_absorb::{Absorbed, Drifted, Guard};
 use formwork_api::{Client, HttpMethod};
 use formwork_client::context::Context;
-use formwork_client::forma::{Evaluated, FormaHost, FormaInput, Neighbours, evaluate, reevaluate};
+use formwork_client::forma::{
+    Absorber, Evaluated, FormaHost, FormaInput, Neighbours, conceal_secrets, evaluate, evaluate_edited,
+};
 use formwork_core_model::Place;
 use formwork_forma::Forma;
 use formwork_formation::{Document, Limits};
@@ -87,7 +90,7 @@ impl Source {
     }
 
     /// Whether the source declares resources in a stack. Always true for a template, whose stack has no name.
-    pub(super) fn has_stack(&self, stack: Option<&str>) -> bool {
+    fn has_stack(&self, stack: Option<&str>) -> bool {
         let ParsedSource::Forma(_, evaluated) = &self.parsed else { return true };
         evaluated.forma.resources.iter().any(|resource| Some(&*resource.stack) == stack)
     }
@@ -111,12 +114,9 @@ impl Source {
         Ok(match &self.parsed {
             ParsedSource::Forma(host, evaluated) => {
                 let stacks = sharing::stacks(session, arguments).await?;
-                Sharing::Stacks(Neighbours::find(
-                    host,
-                    &evaluated.forma,
-                    &input(&self.file, arguments),
-                    stacks,
-                )?)
+                let input = input(&self.file, arguments);
+                let neighbours = Neighbours::find(host, &evaluated.forma, &input, stacks)?;
+                Sharing::Stacks(neighbours.with_unlisted_environments(host, &evaluated.forma, &input))
             }
             ParsedSource::Template(_, document) => {
                 let id = arguments.formation().unwrap_or_default();
@@ -125,14 +125,30 @@ impl Source {
         })
     }
 
-    /// Edits the source in memory to match the drifted resources. `guard` may reject an edit.
+    /// Edits the source in memory to match the drifted resources. Only with `may_share` may that change its other users.
     pub(super) fn absorb<'d>(
         &self,
         drifted: &'d [Drifted],
-        guard: Guard<'_>,
+        arguments: &Drift,
+        sharing: &Sharing,
+        may_share: bool,
     ) -> Result<Absorbed<'d>, CommandError> {
+        let guard: Guard<'_> = &|edited| if may_share { Ok(()) } else { sharing.check(edited) };
         match &self.parsed {
-            ParsedSource::Forma(host, evaluated) => Ok(host.absorb(&evaluated.forma, drifted, guard)?),
+            ParsedSource::Forma(host, evaluated) => {
+                let neighbours = if let Sharing::Stacks(neighbours) = sharing {
+                    neighbours
+                } else {
+                    &Neighbours::default()
+                };
+                let absorber = Absorber {
+                    host,
+                    forma: &evaluated.forma,
+                    input: input(&self.file, arguments),
+                    neighbours,
+                };
+                Ok(absorber.absorb(drifted, guard)?)
+            }
             ParsedSource::Template(SourceText { name, text }, _) => {
                 formwork_formation::absorb(name, text, drifted, guard)
                     .map_err(|_| unreadable(name, text.as_bytes()))
@@ -140,25 +156,53 @@ impl Source {
         }
     }
 
-    /// Plans the source, with the edits in `absorbed` if given.
-    pub(super) async fn plan(
+    /// Finds the drift in the selected stacks that the source lacks, with the edits in `absorbed` if given.
+    pub(super) async fn findings(
         &self,
         session: &Session,
         arguments: &Drift,
         absorbed: Option<&Absorbed<'_>>,
-    ) -> Result<Value, CommandError> {
-        let project = arguments.project_id.as_deref();
-        match (&self.parsed, absorbed.and_then(|absorbed| absorbed.files.first())) {
-            (ParsedSource::Forma(_, evaluated), None) => forma::planned(session, evaluated, project).await,
-            // The host holds the edited files in memory.
-            (ParsedSource::Forma(host, _), Some(_)) => {
-                forma::planned(session, &reevaluate(host)?, project).await
+    ) -> Result<Findings, CommandError> {
+        let mut found = match &self.parsed {
+            ParsedSource::Forma(host, evaluated) => {
+                let input = input(&self.file, arguments);
+                let edited = absorbed
+                    .map(|absorbed| evaluate_edited(host, &evaluated.forma, input, absorbed))
+                    .transpose()?;
+                let mut found =
+                    Findings::of_forma(session, arguments, edited.as_ref().unwrap_or(evaluated)).await?;
+                found.shows_secret = conceal_secrets(host, &evaluated.forma, &mut found.drifted);
+                found
             }
-            (ParsedSource::Template(SourceText { name, text }, _), edited) => {
+            ParsedSource::Template(SourceText { name, text }, _) => {
+                let edited = absorbed.and_then(|absorbed| absorbed.files.first());
                 let text = edited.map_or(text, |file| &file.after).clone();
-                plan_template(session, arguments, SourceText { name: name.clone(), text }).await
+                Findings::of_plan(
+                    plan_template(session, arguments, SourceText { name: name.clone(), text }).await?,
+                )?
             }
-        }
+        };
+        found.drifted.retain(|drifted| {
+            let stack = drifted.stack.as_deref();
+            arguments.stack().map_or_else(|| self.has_stack(stack), |named| stack == Some(named))
+        });
+        Ok(found)
+    }
+
+    /// The command line that applies a forma as it was evaluated.
+    pub(super) fn apply_command(&self, arguments: &Drift) -> String {
+        let is_default = self.file == Path::new(args::DEFAULT_FORMA);
+        let file = if is_default {
+            String::new()
+        } else {
+            format!(" {}", shell_word(&self.file.display().to_string()))
+        };
+        let variables = hint::variables(&arguments.var_files, &arguments.property);
+        format!(
+            "{} apply{file}{variables}{}",
+            hint::program(),
+            forma::project_flag(arguments.project_id.as_ref())
+        )
     }
 
     /// The path of the file that source locations call `name`.
@@ -176,10 +220,7 @@ impl Source {
         let forma_flags = hint::variables(&arguments.var_files, &arguments.property);
         let template_flags = hint::parameters(&arguments.parameters);
         let command = match arguments.formation() {
-            None => {
-                let project = forma::project_flag(arguments.project_id.as_ref());
-                format!("{program} apply {file} --mode reconcile{forma_flags}{project}")
-            }
+            None => self.apply_command(arguments),
             Some(id) if forma_flags.is_empty() => {
                 format!("{program} update-formation {id} --template-file {file}{template_flags}")
             }

@@ -187,7 +187,7 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
     unfinished_import::reject(file)?;
     let refresh = RefreshOption::of(session, arguments)?;
     let input = &arguments.forma;
-    let selection = selection::of(arguments);
+    let selection = selection::of(arguments)?;
     let may_move = arguments.take_over || !selection.readdress.is_empty();
     let lookups = lookups::through(session, arguments.project_id.as_ref(), may_move);
     // `drawn` is the source map from which errors quote the code.

@@ -30,7 +30,9 @@ impl RefreshOption {
             return Ok(Self::default());
         }
         let of_project = context().project()?.map(Project::refresh).unwrap_or_default();
-        let mode = arguments.refresh().unwrap_or(of_project);
+        // A plain `--force` asks to overwrite all drift, which only reading everything finds.
+        let mode =
+            arguments.refresh().unwrap_or(if arguments.forces_all() { Refresh::All } else { of_project });
         let only_shows = arguments.simulate && arguments.plan_out.is_none() && !arguments.submit;
         if mode != Refresh::None || only_shows {
             return Ok(Self { mode: Cell::new(mode), forced: String::new() });

@@ -2,17 +2,20 @@
 //! explains their rejection by a server that is too old.
 
 use crate::args::FormaApply;
+use crate::context::context;
 use crate::error::CommandError;
 use crate::ui::text::{lines, shell_word};
 use formwork_api::view::FormaResult;
 use formwork_api::{FormaCommand, KnownRefusal};
+use formwork_client::project::Project;
 use formwork_forma::Selection;
 
 /// The members of a selection that no released server knows, each with its flag.
-const NEW_MEMBERS: [(&str, &str); 4] = [
+const NEW_MEMBERS: [(&str, &str); 5] = [
     ("DeleteFirst", "--delete-first"),
     ("Exclude", "--exclude"),
     ("Force", "--force=LABEL"),
+    ("KeepDrift", "--on-drift keep"),
     ("UpdateAdopted", "--update-adopted"),
 ];
 
@@ -23,8 +26,9 @@ pub(super) const FORCED: &str = "Force";
 const MAX_FLAGS: usize = 5;
 
 /// Collects the selecting flags of an apply.
-pub(super) fn of(arguments: &FormaApply) -> Selection {
-    Selection {
+pub(super) fn of(arguments: &FormaApply) -> Result<Selection, CommandError> {
+    let keeps_by_default = context().project()?.is_some_and(Project::keeps_drift);
+    Ok(Selection {
         only: arguments.only.clone(),
         exclude: arguments.exclude.clone(),
         replace: arguments.replace.clone(),
@@ -33,7 +37,8 @@ pub(super) fn of(arguments: &FormaApply) -> Selection {
         update_adopted: arguments.update_adopted,
         readdress: arguments.readdress.clone(),
         adopt: Vec::new(),
-    }
+        keep_drift: arguments.keeps_drift().unwrap_or(keeps_by_default),
+    })
 }
 
 /// The flags for a retry. `--replace` is left out, or the same resources would be replaced again.
@@ -46,8 +51,14 @@ pub(super) fn retry_flags(arguments: &FormaApply) -> String {
     let flags = lists
         .into_iter()
         .flat_map(|(flag, names)| names.iter().map(move |name| flag.to_owned() + &shell_word(name)));
+    let on_drift =
+        arguments.keeps_drift().map(|keeps| format!(" --on-drift {}", if keeps { "keep" } else { "stop" }));
     let refresh = arguments.refresh().map(|mode| format!(" --refresh {}", mode.name()));
-    flags.chain(arguments.update_adopted.then(|| " --update-adopted".to_owned())).chain(refresh).collect()
+    flags
+        .chain(arguments.update_adopted.then(|| " --update-adopted".to_owned()))
+        .chain(refresh)
+        .chain(on_drift)
+        .collect()
 }
 
 /// The flags that allow overwriting the drift of these resources.

@@ -78,6 +78,7 @@ pub(super) async fn apply(
         ("--on-failure restore", arguments.restores()),
         ("--only", !arguments.only.is_empty()),
         ("--exclude", !arguments.exclude.is_empty()),
+        ("--on-drift keep", arguments.keeps_drift() == Some(true)),
         ("--update-adopted", arguments.update_adopted),
         ("--replace", !arguments.replace.is_empty()),
         ("--delete-first", !arguments.delete_first.is_empty()),

@@ -16,7 +16,7 @@ fn table(database: &str, schema: &str, safeguard: &str) -> String {
 }
 
 pub(super) struct Project {
-    home: Home,
+    pub(super) home: Home,
     pub(super) server: TestPostgres,
 }
 

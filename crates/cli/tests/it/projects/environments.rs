@@ -67,8 +67,7 @@ fn absorb_writes_what_one_environment_owns_and_leaves_what_another_shares() {
     home.write("dev.yaml", "env: dev\n");
     let shared = run(&home, "drift --absorb --yes --include-shared --var-file dev.yaml -p token=canary").ok();
     assert_eq!((edits(&home, "main.pkl"), &shared.json()["also_changed"][0]), (2, &"site-prod".into()));
-    let advice =
-        "`formwork apply main.pkl --mode reconcile --var-file dev.yaml -p token=…` with the same variables";
+    let advice = "`formwork apply --var-file dev.yaml -p token=…` with the same variables";
     assert!(shared.stderr.contains(advice) && !shared.stderr.contains("canary"), "{}", shared.stderr);
 }
 
@@ -88,9 +87,10 @@ fn absorb_follows_the_imports_of_other_formae() {
     }
     loosen(&home, "dev");
     loosen(&home, "dev-own");
-    let absorbed = run(&home, "drift --absorb --yes --file dev.pkl").exits(3).stderr;
-    assert!(absorbed.contains("editing it may also change `prod`"), "{absorbed}");
-    assert_eq!(["dev.pkl", "base.pkl"].map(|name| edits(&home, name)), [1, 0]);
+    // The shared value is overridden in dev's own file.
+    run(&home, "drift --absorb --yes --file dev.pkl").ok();
+    assert_eq!(["dev.pkl", "base.pkl"].map(|name| edits(&home, name)), [2, 0]);
+    run(&home, "plan prod.pkl --detailed-exitcode").ok();
 }
 
 #[test]

@@ -161,6 +161,35 @@ forma {{
     assert_eq!(dev.records().unwrap(), ["www.shop.test. 60 IN A 192.0.2.1"]);
 }
 
+#[test]
+fn the_hint_after_a_failed_create_works_although_its_remains_cannot_be_read() {
+    let Some(bind) = or_skip(Bind::start()) else { return };
+    let Some(project) = or_skip(Project::new(formwork(), &["dns"], &bind.variables())) else { return };
+    let declare = |record: &str| {
+        let forma = format!(
+            r#"{HEADER}
+import "@tfdns/tfdns.pkl"
+import "@tfdns/a/record_set.pkl"
+import "@tfdns/cname/record.pkl" as cname_record
+forma {{
+  new formae.Stack {{ label = "names" }}
+  new formae.Target {{ label = "dns"; config = new tfdns.Config {{ update {{ new {{ server = "127.0.0.1"; port = {} }} }} }} }}
+  ({record}) {{ zone = "shop.test."; name = "www"; ttl = 60 }}
+}}"#,
+            bind.port()
+        );
+        project.declare(&forma).unwrap();
+    };
+    declare(r#"new cname_record.Record { label = "old"; cname = "web.corp.test." }"#);
+    run(&project, "apply --yes");
+    declare(r#"new record_set.RecordSet { label = "new"; addresses { "192.0.2.1" } }"#);
+    assert!(project.run_to(1, "apply --yes").unwrap().contains("`--delete-first old`"));
+
+    run(&project, "apply --yes --delete-first old");
+
+    assert_eq!(bind.records().unwrap(), ["www.shop.test. 60 IN A 192.0.2.1"]);
+}
+
 const SECRET_MAPS: &str = r#"
 terraform {
   required_providers {

@@ -7,8 +7,8 @@ use crate::pkl::confined::{self, PlainSources};
 use crate::pkl::{Host, limits, working_directory};
 use crate::project::definition::nearest_project;
 use crate::settings::{Assignment, EvalOptions, ProjectOptions};
-use formwork_absorb::{Absorbed, Drifted, Guard};
-use formwork_core_model::{Diagnostics, Json, ProjectId};
+use formwork_absorb::{Absorbed, Change, Drifted, Guard};
+use formwork_core_model::{Diagnostics, Json, ProjectId, SourceFile};
 use formwork_forma::variables::{Findings, findings};
 use formwork_forma::{Editable, Expander, Forma, FormaError, FormaRequest, Invalid, SourceInputs};
 use indexmap::IndexMap;
@@ -162,6 +162,22 @@ impl FormaHost {
         drifted: &'d [Drifted],
         guard: Guard<'_>,
     ) -> Result<Absorbed<'d>, LoadError> {
+        self.absorb_changes(
+            forma,
+            drifted,
+            &drifted.iter().flat_map(Drifted::changes).collect::<Vec<_>>(),
+            guard,
+        )
+    }
+
+    /// Like [`Self::absorb`], for some of the changes.
+    pub(super) fn absorb_changes<'d>(
+        &self,
+        forma: &Forma,
+        drifted: &[Drifted],
+        changes: &[Change<'d>],
+        guard: Guard<'_>,
+    ) -> Result<Absorbed<'d>, LoadError> {
         let base = Self::base();
         let project = ProjectId::from("");
         let request = FormaRequest {
@@ -172,8 +188,21 @@ impl FormaHost {
             expander: self.expander(),
         };
         let Host { evaluator, drafts, .. } = &self.host;
-        formwork_forma::absorb(Editable { forma, request, evaluator, drafts }, drifted, guard)
-            .map_err(|error| self.failure(error))
+        formwork_forma::absorb_changes(
+            Editable { forma, request, evaluator, drafts },
+            drifted,
+            changes,
+            guard,
+        )
+        .map_err(|error| self.failure(error))
+    }
+
+    /// Makes later evaluations read these texts in place of the files that have their names.
+    pub(super) fn set_drafts<'f>(&self, drafts: impl IntoIterator<Item = &'f SourceFile>) {
+        let base = Self::base().unwrap_or_default();
+        let with_uri =
+            |draft: &SourceFile| Some((file_uri(&base.join(&*draft.name)).ok()?, draft.text.clone()));
+        self.host.drafts.set(drafts.into_iter().filter_map(with_uri));
     }
 
     /// Evaluates the forma with these texts, each with its URI, in place of files. `None` if that fails.

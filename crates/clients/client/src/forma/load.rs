@@ -2,7 +2,7 @@
 
 use super::host::FormaHost;
 use super::json_file;
-use super::properties::{parameters, require_known, require_values};
+use super::properties::{described, parameters, require_known, require_values};
 use super::var_errors::VariableSources;
 use super::var_files::Variables;
 use crate::context::{Context, Notice};
@@ -10,7 +10,7 @@ use crate::error::{LoadError, UsageError};
 use crate::session::plugins;
 use crate::settings::Assignment;
 use formwork_config::{DataDir, Environment};
-use formwork_core_model::{ProjectId, SourceMap};
+use formwork_core_model::{ProjectId, SourceFile, SourceMap};
 use formwork_forma::{Forma, Invalid, SourceInputs, versions};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -86,11 +86,26 @@ pub fn evaluate(context: &Context, input: &FormaInput<'_>) -> Result<(FormaHost,
     Ok((host, evaluated))
 }
 
+/// The values that the environment, `var_files` and the flags give the properties of an evaluated forma. `drafts` take the
+/// place of the files that have their names.
+pub(super) fn assignments_from(
+    context: &Context,
+    forma: &Forma,
+    var_files: &[PathBuf],
+    flags: &[Assignment],
+    drafts: &[SourceFile],
+) -> Result<Vec<Assignment>, LoadError> {
+    let declared = described(forma.properties.clone());
+    let names = declared.iter().map(|parameter| parameter.flag.clone()).collect();
+    let variables = Variables::from_environment(context, names)?.with_drafts(context, var_files, drafts)?;
+    Ok(variables.assignments(&declared, flags)?)
+}
+
 /// Evaluates a forma again, with the edits of [`FormaHost::absorb`].
 ///
 /// # Errors
 /// [`LoadError`].
-pub fn reevaluate(host: &FormaHost) -> Result<Evaluated, LoadError> {
+pub(super) fn reevaluate(host: &FormaHost) -> Result<Evaluated, LoadError> {
     evaluate_with(host, &[])
 }
 

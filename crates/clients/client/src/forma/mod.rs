@@ -1,5 +1,6 @@
 //! Formae: their properties and variable files, their evaluation, and their plans.
 
+mod absorb;
 mod host;
 mod imports;
 mod json_file;
@@ -13,11 +14,12 @@ mod var_errors;
 mod var_files;
 mod var_formats;
 
+pub use absorb::{Absorber, conceal_secrets, evaluate_edited};
 pub use host::FormaHost;
 pub use json_file::{DECLARING, is_json};
-pub use load::{Evaluated, FormaInput, check_versions, evaluate, load, reevaluate};
+pub use load::{Evaluated, FormaInput, check_versions, evaluate, load};
 pub use neighbours::{AppliedStack, Neighbours};
-pub use plan::{plan, request};
+pub use plan::{live_drift, plan, request};
 pub use properties::{Parameter, parameters};
 pub use unchecked::{Checked, check};
 pub use var_files::Variables;

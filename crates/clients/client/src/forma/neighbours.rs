@@ -5,12 +5,14 @@
 //! declares all of the stack's resources, and declares them alike before and after the edit.
 
 use super::host::FormaHost;
-use super::load::FormaInput;
-use super::properties::described;
-use super::var_files::Variables;
+use super::load::{FormaInput, assignments_from};
+use super::properties::{described, parameters};
+use super::var_files::{Variables, declared_name};
+use crate::context::Context;
 use crate::error::FileError;
 use crate::project::definition::nearest_project;
 use crate::project::id::Source;
+use crate::project_file::Project;
 use crate::settings::Assignment;
 use formwork_absorb::difference;
 use formwork_core_model::{Json, SourceFile};
@@ -38,7 +40,11 @@ pub struct AppliedStack {
 
 /// The stacks that share modules with a forma, and that it does not declare.
 #[derive(Default)]
-pub struct Neighbours(Vec<Neighbour>);
+pub struct Neighbours {
+    sharing: Vec<Neighbour>,
+    /// The project's stacks that are applied from other files, each with its file.
+    of_other_files: Vec<(String, PathBuf)>,
+}
 
 struct Neighbour {
     label: String,
@@ -51,6 +57,8 @@ struct Neighbour {
 /// An evaluator that declares a stack.
 struct Replay {
     host: FormaHost,
+    /// `None` for all that it declares.
+    stack: Option<String>,
     /// The stack's declarations from two evaluations, which differ in their random values.
     before: [Json; 2],
 }
@@ -75,6 +83,7 @@ impl Neighbours {
         let mut search = VariableSearch { host, forma, input, attempts: 0 };
         let mut imports = BTreeMap::new();
         let mut found = Vec::new();
+        let mut of_other_files = Vec::new();
         for stack in stacks {
             // Skip the stacks of other projects, and those that this forma declares.
             let is_ours = stack.source.project.is_none() || stack.source.project == project;
@@ -94,6 +103,9 @@ impl Neighbours {
             }
             // The file is unknown after `state mv`, and missing after it was renamed. It may then be this one.
             let path = file.as_ref().unwrap_or(&own_file);
+            if path.canonicalize().ok() != own_file.canonicalize().ok() {
+                of_other_files.push((stack.label.clone(), path.clone()));
+            }
             let modules = imports
                 .entry(path.clone())
                 .or_insert_with(|| host.imports_of(path).map(|uris| shared_modules(uris, &editable)))
@@ -108,12 +120,62 @@ impl Neighbours {
                 found.push(Neighbour { label: stack.label, modules, replay });
             }
         }
-        Ok(Self(found))
+        Ok(Self { sharing: found, of_other_files })
+    }
+
+    /// Adds the project's environments that have another state or tenant, and whose stacks are therefore not listed.
+    #[must_use]
+    pub fn with_unlisted_environments(
+        mut self,
+        host: &FormaHost,
+        forma: &Forma,
+        input: &FormaInput<'_>,
+    ) -> Self {
+        let Ok(Some(project)) = host.context().project() else { return self };
+        for other in project.other_environments().iter().filter(|other| !project.shares_state_with(other)) {
+            let editable = forma.source_map.files.iter().filter_map(real_path).collect();
+            let imports = std::path::absolute(input.file).ok().and_then(|file| host.imports_of(&file));
+            let given =
+                assignments_from(host.context(), forma, other.var_files(), input.properties, &[]).ok();
+            let replay = given.and_then(|given| {
+                let host =
+                    FormaHost::new(host.context(), input.file, &given, input.command, input.mode).ok()?;
+                let before = [host.evaluate_drafts(Vec::new())?, host.evaluate_drafts(Vec::new())?];
+                Some(Replay { host, stack: None, before: before.map(|forma| declarations(&forma, None)) })
+            });
+            let label = other.environment().unwrap_or_default().to_owned();
+            self.sharing.push(Neighbour {
+                label,
+                modules: imports.map(|uris| shared_modules(uris, &editable)),
+                replay,
+            });
+        }
+        self
+    }
+
+    /// The other stacks that are applied from the forma's own file, and so with other variables.
+    pub(super) fn of_own_file(&self) -> Vec<&str> {
+        let labels = self.sharing.iter().map(|neighbour| neighbour.label.as_str());
+        labels.filter(|label| self.of_other_files.iter().all(|(other, _)| other != label)).collect()
+    }
+
+    /// The stacks of the other formae that declare a variable, and may so read it from the same file.
+    pub(super) fn declaring(&self, context: &Context, variable: &str) -> Vec<String> {
+        let declares = |file: &Path| {
+            let names: Vec<String> =
+                parameters(context, file).into_iter().map(|parameter| parameter.flag).collect();
+            declared_name(variable, &names).is_some()
+        };
+        self.of_other_files
+            .iter()
+            .filter(|(_, file)| declares(file))
+            .map(|(label, _)| label.clone())
+            .collect()
     }
 
     /// The stacks that are applied from any of these files.
     pub fn applied_from(&self, edited: &[SourceFile]) -> Vec<String> {
-        self.0
+        self.sharing
             .iter()
             .filter(|neighbour| neighbour.uses(edited))
             .map(|neighbour| neighbour.label.clone())
@@ -123,7 +185,7 @@ impl Neighbours {
     /// The stacks whose declarations may change if these files replace their originals.
     pub fn changed_by(&self, edited: &[SourceFile]) -> Vec<String> {
         let changed = self
-            .0
+            .sharing
             .iter()
             .filter(|neighbour| neighbour.uses(edited) && neighbour.is_unchanged(edited) != Some(true));
         changed.map(|neighbour| neighbour.label.clone()).collect()
@@ -141,12 +203,12 @@ impl Neighbour {
     /// Whether the stack's declarations stay the same with the edits. `None` if that cannot be determined, or the
     /// edited source is invalid for this stack.
     fn is_unchanged(&self, edited: &[SourceFile]) -> Option<bool> {
-        let Replay { host, before } = self.replay.as_ref()?;
+        let Replay { host, stack, before } = self.replay.as_ref()?;
         let drafts = self.modules.as_ref()?.iter().filter_map(|(uri, real)| {
             let file = edited.iter().find(|file| real_path(file).as_ref() == Some(real))?;
             Some((uri.clone(), file.text.clone()))
         });
-        let after = declarations(&host.evaluate_drafts(drafts.collect())?, &self.label);
+        let after = declarations(&host.evaluate_drafts(drafts.collect())?, stack.as_deref());
         Some(difference(before.each_ref(), &after).is_none())
     }
 }
@@ -165,7 +227,8 @@ impl VariableSearch<'_> {
     /// come from this file; otherwise it is evaluated only if the label suggests another environment.
     fn replay(&mut self, file: &Path, stack: &AppliedStack, is_from: bool) -> (bool, Option<Replay>) {
         let given = self.given();
-        let mut candidates = self.guesses(&given, &stack.label);
+        let mut candidates = self.of_environments(&stack.label);
+        candidates.extend(self.guesses(&given, &stack.label));
         if is_from {
             candidates.extend([given, Values::new()]);
             candidates.dedup();
@@ -189,11 +252,25 @@ impl VariableSearch<'_> {
                 && own.is_superset(&stack.resources)
                 && let Some(again) = host.evaluate_drafts(Vec::new())
             {
-                let before = [&forma, &again].map(|evaluated| declarations(evaluated, &stack.label));
-                return (true, Some(Replay { host, before }));
+                let before = [&forma, &again].map(|evaluated| declarations(evaluated, Some(&stack.label)));
+                return (true, Some(Replay { host, stack: Some(stack.label.clone()), before }));
             }
         }
         (is_declared, None)
+    }
+
+    /// The variables of the project's other environments whose names are in a stack's label.
+    fn of_environments(&self, label: &str) -> Vec<Values> {
+        let context = self.host.context();
+        let mut others =
+            context.project().ok().flatten().map(Project::other_environments).unwrap_or_default();
+        others.retain(|other| other.environment().is_some_and(|name| label.contains(name)));
+        let values = |other: &Project| {
+            let given =
+                assignments_from(context, self.forma, other.var_files(), self.input.properties, &[]).ok()?;
+            Some(given.into_iter().filter_map(|given| Some((given.name, given.value?))).collect())
+        };
+        others.iter().filter_map(values).collect()
     }
 
     /// The properties that the running command has set.
@@ -256,11 +333,11 @@ fn shared_modules(uris: Vec<String>, editable: &BTreeSet<PathBuf>) -> Vec<(Strin
     uris.into_iter().filter_map(shared).collect()
 }
 
-/// The targets of a forma and the resources of one of its stacks, with their secrets.
-fn declarations(forma: &Forma, stack: &str) -> Json {
+/// The targets of a forma and the resources of one or all of its stacks, with their secrets.
+fn declarations(forma: &Forma, stack: Option<&str>) -> Json {
     let mut document = wire::write(forma);
     if let Some(resources) = document["Resources"].as_array_mut() {
-        resources.retain(|resource| resource["Stack"] == stack);
+        resources.retain(|resource| stack.is_none_or(|stack| resource["Stack"] == stack));
     }
     ["Targets", "Resources"].into_iter().map(|key| document[key].take()).collect()
 }

@@ -2,7 +2,10 @@
 
 use super::load::Evaluated;
 use crate::context::BoxFuture;
-use formwork_api::{Client, ClientError, FormaCommand, FormaCommandKind, FormaMode, OnDependents};
+use formwork_api::{
+    Client, ClientError, FormaCommand, FormaCommandKind, FormaMode, GraphForma, HttpMethod, OnDependents,
+};
+use formwork_forma::Forma;
 use formwork_forma::wire::{self, Places};
 use serde_json::Value;
 
@@ -44,5 +47,27 @@ pub fn plan(
     Box::pin(async move {
         let mut answer = client.submit_command(&request).await?.body.unwrap_or_default();
         Ok(answer.get_mut("plan").map(Value::take).unwrap_or_default())
+    })
+}
+
+/// Reads a forma's objects, and returns the drift that its declarations lack. That works even if its plan is refused.
+///
+/// # Errors
+/// The server cannot be reached, is too old, or cannot read the objects.
+pub fn live_drift(
+    client: &Client,
+    forma: &Forma,
+    project_id: Option<&str>,
+) -> BoxFuture<'static, Result<Value, ClientError>> {
+    let body = serde_json::json!(GraphForma {
+        project_id: project_id.map(str::to_owned),
+        forma: wire::write(forma),
+        places: None
+    });
+    let client = client.clone().with_timeout(None);
+    Box::pin(async move {
+        let answer =
+            client.request(HttpMethod::Post, "/commands/graph", &[("live", "true")], Some(&body)).await?;
+        Ok(answer.body.unwrap_or_default())
     })
 }

@@ -10,7 +10,7 @@ use super::var_formats::{self, Lines, NUMBER, SPELLING};
 use crate::context::{Context, Notice};
 use crate::error::{FileError, LoadError, UsageError};
 use crate::settings::{Assignment, environment};
-use formwork_core_model::{Path as ValuePath, Place, Suggest};
+use formwork_core_model::{Path as ValuePath, Place, SourceFile, Suggest};
 use indexmap::IndexMap;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
@@ -138,9 +138,20 @@ impl<'a> Variables<'a> {
     }
 
     /// Adds the variables of files; later ones override earlier ones.
-    pub(super) fn with_files(mut self, context: &Context, paths: &'a [PathBuf]) -> Result<Self, LoadError> {
+    pub(super) fn with_files(self, context: &Context, paths: &'a [PathBuf]) -> Result<Self, LoadError> {
+        self.with_drafts(context, paths, &[])
+    }
+
+    /// Like [`Self::with_files`], with `drafts` in place of the files that have their names.
+    pub(super) fn with_drafts(
+        mut self,
+        context: &Context,
+        paths: &'a [PathBuf],
+        drafts: &[SourceFile],
+    ) -> Result<Self, LoadError> {
         for path in paths {
-            let var_formats::VarFile { members, is_text, lines } = var_formats::read(context, path)?;
+            let draft = drafts.iter().find(|draft| Path::new(&*draft.name) == path);
+            let var_formats::VarFile { members, is_text, lines } = var_formats::read(context, path, draft)?;
             let mut keys = IndexMap::new();
             for (key, value) in members {
                 let name = declared_name(&key, &self.declared).unwrap_or(&key).to_owned();
@@ -240,7 +251,7 @@ impl<'a> Variables<'a> {
 }
 
 /// The declared name that a key means: itself, or the only one that differs in nothing but case, `_` and `-`.
-fn declared_name<'d>(key: &str, declared: &'d [String]) -> Option<&'d str> {
+pub(super) fn declared_name<'d>(key: &str, declared: &'d [String]) -> Option<&'d str> {
     let plain = |name: &str| name.replace(['_', '-'], "").to_lowercase();
     let similar: Vec<&String> = declared.iter().filter(|name| plain(name) == plain(key)).collect();
     match similar[..] {

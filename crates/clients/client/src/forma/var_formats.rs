@@ -10,7 +10,8 @@ use crate::error::{EvalError, FileError, LoadError, UsageError};
 use crate::files;
 use formwork_api::json::REQUEST_DEPTH;
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, DiagnosticDetail, Path as ValuePath, Place, Segment, SourceMap, SourceNode,
+    Diagnostic, DiagnosticCode, DiagnosticDetail, Path as ValuePath, Place, Segment, SourceFile, SourceMap,
+    SourceNode,
 };
 use formwork_diagnostics::pasted_text_hint;
 use formwork_formation::Limits;
@@ -68,8 +69,8 @@ impl Lines {
     }
 }
 
-/// Reads a file in the format that its name gives.
-pub(super) fn read(context: &Context, path: &Path) -> Result<VarFile, LoadError> {
+/// Reads a file, or its draft, in the format that its name gives.
+pub(super) fn read(context: &Context, path: &Path, draft: Option<&SourceFile>) -> Result<VarFile, LoadError> {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let is_env = name == ".env" || name.starts_with(".env.");
     let extension = files::extension(path).unwrap_or_default();
@@ -81,9 +82,9 @@ pub(super) fn read(context: &Context, path: &Path) -> Result<VarFile, LoadError>
     if context.confinement.is_some() && path.exists() && !path.is_file() {
         return Err(FileError::invalid(path, "it is not a regular file".to_owned()).into());
     }
-    let text = files::text(path)?;
+    let text = draft.map_or_else(|| files::text(path), |draft| Ok(draft.text.to_string()))?;
     let parsed = match extension.as_str() {
-        "pkl" => from_pkl(context, path, &text)?,
+        "pkl" => from_pkl(context, path, &text, draft)?,
         "json" => from_json(&text),
         "yaml" | "yml" => from_yaml(&text),
         "tfvars" => from_tfvars(&text),
@@ -239,8 +240,15 @@ fn from_env(context: &Context, text: &str) -> Result<VarFile, String> {
 }
 
 /// Evaluates a Pkl variable file. The outer error is about the file's project, and the inner one about the file.
-fn from_pkl(context: &Context, path: &Path, text: &str) -> Result<Result<VarFile, String>, LoadError> {
-    match FormaHost::new(context, path, &[], "eval", "none")?.values(path) {
+fn from_pkl(
+    context: &Context,
+    path: &Path,
+    text: &str,
+    draft: Option<&SourceFile>,
+) -> Result<Result<VarFile, String>, LoadError> {
+    let host = FormaHost::new(context, path, &[], "eval", "none")?;
+    host.set_drafts(draft);
+    match host.values(path) {
         Ok(members) => Ok(Ok(VarFile { members, is_text: false, lines: Lines::Text(text.into()) })),
         Err(EvalError::Evaluation(error)) => Ok(Err(pkl_problem(path, &error))),
         Err(other) => Err(other.into()),

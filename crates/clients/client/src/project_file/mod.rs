@@ -121,6 +121,24 @@ impl Project {
         self.file.refresh
     }
 
+    /// Whether its default of `--on-drift` is `keep`.
+    pub fn keeps_drift(&self) -> bool {
+        self.file.keeps_drift
+    }
+
+    /// The project with each environment that is not selected.
+    pub(crate) fn other_environments(&self) -> Vec<Self> {
+        let others = self.file.environments.keys().filter(|name| Some(name.as_str()) != self.environment());
+        others
+            .filter_map(|name| Self { var_files: Vec::new(), ..self.clone() }.with_environment(name).ok())
+            .collect()
+    }
+
+    /// Whether another of its environments has its stacks in the same state and tenant.
+    pub(crate) fn shares_state_with(&self, other: &Self) -> bool {
+        self.state().ok() == other.state().ok() && self.tenant().ok() == other.tenant().ok()
+    }
+
     /// The keys of its file that have no effect.
     pub fn ignored_keys(&self) -> &[String] {
         &self.file.ignored

@@ -12,7 +12,8 @@ use std::path::{Component, Path, PathBuf};
 /// The maximum size of the file.
 pub(crate) const MAX_BYTES: u64 = 64 << 10;
 
-const KEYS: [&str; 7] = ["id", "refresh", "project", "server", "database", "tenant", "environments"];
+const KEYS: [&str; 8] =
+    ["id", "refresh", "onDrift", "project", "server", "database", "tenant", "environments"];
 const ENVIRONMENT_KEYS: [&str; 4] = ["varFiles", "server", "database", "tenant"];
 /// Parts of keys that were probably meant to name the state or its credentials.
 const MEANT_FOR_STATE: [&str; 11] =
@@ -27,8 +28,10 @@ pub(crate) struct ProjectFile {
     pub(super) tenant: Option<String>,
     /// The default of `--refresh`.
     pub(super) refresh: Refresh,
+    /// Whether the default of `--on-drift` is `keep`.
+    pub(super) keeps_drift: bool,
     pub(super) environments: IndexMap<String, Environment>,
-    /// The unknown keys of a file that has nothing but an id and `refresh`. Such a file has always been allowed to have them.
+    /// The unknown keys of a file that has nothing but an id and defaults. Such a file has always been allowed to have them.
     pub(super) ignored: Vec<String>,
 }
 
@@ -52,8 +55,8 @@ impl ProjectFile {
         let Value::Object(members) = files::json_text(text, json::REQUEST_DEPTH)? else {
             return Err("it must be a JSON object".to_owned());
         };
-        // Unknown keys are tolerated only beside `id` and `refresh`, and only if they do not look like a setting.
-        let has_only_id = KEYS[2..].iter().all(|key| !members.contains_key(*key));
+        // Unknown keys are tolerated only beside `id` and the defaults of flags, and only if they do not look like a setting.
+        let has_only_id = KEYS[3..].iter().all(|key| !members.contains_key(*key));
         let mut ignored = Vec::new();
         for key in unknown_keys(&members, &KEYS) {
             if !has_only_id || is_meant_for_formwork(key) {
@@ -78,7 +81,20 @@ impl ProjectFile {
             Some(name) => (name.as_str().and_then(Refresh::from_name))
                 .ok_or(r#"`refresh` must be "all", "changed" or "none""#)?,
         };
-        Ok(Self { id: id(&members, names_state)?, state, tenant, refresh, environments, ignored })
+        let keeps_drift = match members.get("onDrift").map(Value::as_str) {
+            None | Some(Some("stop")) => false,
+            Some(Some("keep")) => true,
+            Some(_) => return Err(r#"`onDrift` must be "stop" or "keep""#.to_owned()),
+        };
+        Ok(Self {
+            id: id(&members, names_state)?,
+            state,
+            tenant,
+            refresh,
+            keeps_drift,
+            environments,
+            ignored,
+        })
     }
 
     /// Whether a text is JSON with none of this file's keys, such as a template that happens to have its name.
@@ -217,6 +233,7 @@ mod tests {
             (r#""id": "a", "sever": "https://h""#, "did you mean `server`?"),
             (r#""id": "a", "refesh": "changed""#, "did you mean `refresh`?"),
             (r#""id": "a", "refresh": "canary""#, "`refresh` must be"),
+            (r#""id": "a", "onDrift": "canary""#, "`onDrift` must be"),
             (r#""id": "a", "backend": "https://h""#, "`backend` is unknown"),
             (r#""id": "a", "token": "canary""#, "`token` is unknown"),
             (r#""id": "a", "server": "https://h""#, "Rename the key `id` to `project`"),

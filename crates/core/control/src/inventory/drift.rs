@@ -11,6 +11,7 @@ use formwork_core_model::{
 };
 use formwork_deploy::describe::drift::{DriftFound, ResourceDrift};
 use formwork_deploy::effects::{Clearance, Effect, Effects, Purpose};
+use formwork_deploy::secrets::pasted::SecretSources;
 use formwork_deploy::stages::Pipeline;
 use formwork_engine::Share;
 use formwork_engine::progress::{self, Phase};
@@ -237,6 +238,14 @@ impl DriftReports {
             rows.sort_by(|left, right| (&left.type_name, &left.label).cmp(&(&right.type_name, &right.label)));
         }
         let mut resources: Vec<_> = rows.iter().filter_map(|row| drift.remove(&row.id)).collect();
+        if resources.iter().any(ResourceDrift::may_have_secret) {
+            let stacks = [id.clone()].into();
+            let sources = SecretSources::StateAndProviders;
+            let secrets = self.pipeline.observer.stack_secrets(p, project, &all, &stacks, sources).await;
+            for drift in &mut resources {
+                secrets.conceal_drift(drift);
+            }
+        }
         self.add_history(id, &mut resources).await?;
         let formation = (!is_forma_stack(id)).then(|| id.clone());
         Ok(StackDrift { stack: name.to_owned(), formation, checked: observed.len(), resources })

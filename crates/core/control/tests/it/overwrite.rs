@@ -1,7 +1,7 @@
 //! Which objects an apply may overwrite, and leaving resources out of one.
 
 use crate::world::{Cloud, World, forma};
-use formwork_control::{ApplyForma, ControlError, RequestOptions};
+use formwork_control::{ApplyForma, ControlError, Refresh, RequestOptions};
 use formwork_core_model::{DiagnosticCode, Json, WireCode};
 use serde_json::json;
 
@@ -185,4 +185,49 @@ async fn excluding_a_new_label_keeps_the_object_of_the_old_one() {
     after["Resources"][0]["Label"] = "renamed".into();
     world.apply(selecting(&after, json!({ "Exclude": ["renamed"] }))).await.unwrap();
     assert_eq!(world.listed("stack:a").await, ["a0=a0"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn kept_drift_lets_the_other_changes_through_and_remains_drift() {
+    for refresh in [Refresh::All, Refresh::Changed] {
+        let world = World::with(Cloud::default(), forma("a", 3)).await;
+        world.edit("a0", "x");
+        world.cloud().objects.retain(|id, _| id.as_str() != "a2");
+        // The edited resource refers to a drifted one.
+        let mut declared = forma("a", 3);
+        declared["Resources"][1]["Properties"]["value"] = "new".into();
+        let keeping = selecting(&declared, json!({ "KeepDrift": true }));
+        let mut request = world.request(keeping.clone());
+        request.options.refresh = refresh;
+        let planned = world.control.formae().plan(&world.admin, &request).await.unwrap();
+        assert!(planned.drift.is_empty(), "{:?}", planned.drift);
+        assert!(planned.warnings[0].message.starts_with("`a0` was changed"), "{:?}", planned.warnings);
+        world.apply(keeping).await.unwrap();
+        assert_eq!(world.values(), "a0=x a1=new");
+        let refused = world.refusal(declared).await.message;
+        assert!(refused.contains("--force=a0") && refused.contains("--force=a2"), "{refused}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn drift_is_not_kept_in_a_resource_that_is_edited_removed_or_forced() {
+    let world = World::with(Cloud::default(), forma("a", 2)).await;
+    world.edit("a0", "x");
+    world.edit("a1", "x");
+    let mut edited = forma("a", 2);
+    edited["Resources"][1]["Properties"]["uses"] = "other".into();
+    for declared in [edited, forma("a", 1)] {
+        let refused = world.refusal(selecting(&declared, json!({ "KeepDrift": true }))).await;
+        assert!(refused.message.ends_with("with --force=a1."), "{}", refused.message);
+    }
+    world.apply(selecting(&forma("a", 2), json!({ "KeepDrift": true, "Force": ["a1"] }))).await.unwrap();
+    assert_eq!(world.values(), "a0=x a1=declared");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_deleted_object_is_not_kept_deleted_if_a_new_resource_refers_to_it() {
+    let world = World::with(Cloud::default(), forma("a", 1)).await;
+    world.cloud().objects.clear();
+    let keeping = selecting(&forma("a", 2), json!({ "KeepDrift": true }));
+    assert_eq!(world.refusal(keeping).await.code, WireCode::Drifted);
 }

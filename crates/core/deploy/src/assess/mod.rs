@@ -5,13 +5,13 @@
 
 pub mod assessment;
 pub(crate) mod attempts;
-mod coverage;
 pub mod decisions;
 mod hooks;
 mod lossy;
 pub mod overwrite;
 pub mod prepared;
 pub(crate) mod relabelled;
+mod shown_drift;
 
 use crate::assess::assessment::{AffectedStacks, Assessment, Intent};
 use crate::assess::overwrite::Overwrite;
@@ -167,6 +167,7 @@ impl Assessor {
     ) -> BoxFuture<'s, Result<AssessedPlan<'a>, ControlError>> {
         Box::pin(async move {
             self.observe_unsettled(request.clearance, &mut prepared).await?;
+            self.load_stack_secrets(request.clearance, &mut prepared).await?;
             let assessment = guards::run(&self.context(&prepared, request, front_end), |_| true).await?;
             Ok(AssessedPlan { prepared, request, assessment })
         })

@@ -6,12 +6,14 @@
 use super::attempts::Attempts;
 use crate::assess::prepared::PreparedPlan;
 use crate::describe::drift::{DriftChange, DriftFound, ResourceDrift};
+use crate::describe::read_marks::{has_declared_checksum, is_unwritten, mixed_parts};
+use crate::observe::remains;
 use crate::stages::Assessor;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{
     Action, Catalog as _, Certainty, DeletionPolicy, IntentKind, Json, Label, Observation, Patch, PatchOp,
-    Path, Plan, Planned, Row, RowId, RowRef, StackId, Step, Stored, StoredLeaf, TypeName, Unabsorbed,
-    digest_of, same,
+    Path, Plan, Planned, Row, RowId, RowRef, RowStatus, StackId, Step, Stored, StoredLeaf, TypeName,
+    Unabsorbed, digest_of, same,
 };
 use formwork_planner::{changed_secrets, unabsorbed};
 use std::collections::BTreeMap;
@@ -37,11 +39,15 @@ pub struct Overwrite {
     pub drift: ResourceDrift,
     /// Whether a part of it is outside the declaration, so that nothing in the source asks for its loss.
     pub(crate) is_undeclared: bool,
+    /// Whether its declaration has changed too, or may have.
+    pub is_edited: bool,
+    /// The changed parts of an object whose other parts have stayed, as with a grant on all tables.
+    pub mixed_parts: Vec<String>,
 }
 
 impl Assessor {
     /// The drift that a plan would overwrite. Drift is left out if nothing of it would be lost: the plan leaves the
-    /// object alone, the declaration agrees with the live value, or the change is Formwork's own.
+    /// object alone, the declaration agrees with the live value, or the change is Formwork's own or nobody's.
     pub(crate) async fn overwrites(&self, prepared: &PreparedPlan) -> Result<Vec<Overwrite>, ControlError> {
         let attempts = self.attempts(prepared).await?;
         // For each row, the steps that write its object.
@@ -54,6 +60,12 @@ impl Assessor {
                 effects.entry(row).or_default().push(step);
             }
         }
+        // An import takes the place of an object that is gone.
+        for step in &prepared.plan.steps {
+            if let (Action::Adopt { .. }, RowRef::Existing(row)) = (&step.action, &step.row) {
+                effects.remove(row);
+            }
+        }
         let mut found = Vec::new();
         for row in &prepared.rows {
             let (Some(steps), Some(seen)) = (effects.get(&row.id), prepared.observed.get(&row.id)) else {
@@ -61,9 +73,10 @@ impl Assessor {
             };
             // Values that other resources of the stack have put in the object are not drift.
             let row = &*self.describer.without_shared_values(row, seen, &prepared.rows);
-            if let Some(overwrite) = self.overwrite(row, seen, steps, &attempts)
-                && !self.is_own_gap(row, seen, &overwrite.drift).await?
+            if let Some(mut overwrite) = self.overwrite(row, seen, steps, &attempts)
+                && self.narrow_by_marks(&mut overwrite, row, steps, prepared)
             {
+                prepared.stack_secrets.conceal_drift(&mut overwrite.drift);
                 found.push(overwrite);
             }
         }
@@ -90,6 +103,7 @@ impl Assessor {
         let mut is_undeclared = false;
         match &mut drift.found {
             DriftFound::Gone if is_expected_to_be_gone(row) => return None,
+            DriftFound::Unreadable(_) if is_broken_remainder(row, seen) => return None,
             DriftFound::Changed(_) if leaves_object_behind(first, !undeclared.is_empty()) => return None,
             DriftFound::Changed(changes) => {
                 let is_group = self.catalog.is_group(&first.type_name);
@@ -111,7 +125,37 @@ impl Assessor {
             }
             DriftFound::Gone | DriftFound::Unreadable(_) => {}
         }
-        Some(Overwrite { resource: key_of(first), drift, is_undeclared })
+        let is_edited = !declares_as_sent(first, row);
+        Some(Overwrite { resource: key_of(first), drift, is_undeclared, is_edited, mixed_parts: Vec::new() })
+    }
+
+    /// Corrects an overwrite by the marks of the object's read, or by its remains. Returns whether any of it is left.
+    fn narrow_by_marks(
+        &self,
+        overwrite: &mut Overwrite,
+        row: &Row,
+        steps: &[&Step],
+        prepared: &PreparedPlan,
+    ) -> bool {
+        let found = &mut overwrite.drift.found;
+        let live = match (prepared.observed.get(&row.id), prepared.remains.get(&row.id), &row.current) {
+            (Some(Observation::Present { properties, .. }), ..) => properties,
+            (_, Some(left), Some(object)) => {
+                let changes = remains::changes(left, &object.sent);
+                if !changes.is_empty() {
+                    *found = DriftFound::Changed(changes);
+                }
+                left
+            }
+            _ => return true,
+        };
+        overwrite.mixed_parts = mixed_parts(live);
+        let DriftFound::Changed(changes) = found else { return !is_unwritten(live, &Path::root()) };
+        let is_declared = |path: &Path| {
+            steps.iter().any(|step| has_declared_checksum(live, path, step, &prepared.secrets, &self.key))
+        };
+        changes.retain(|change| !is_unwritten(live, &change.path) && !is_declared(&change.path));
+        !changes.is_empty()
     }
 
     /// Whether a live value of an unready object may be that of a write which failed to become ready.
@@ -182,6 +226,13 @@ fn is_expected_to_be_gone(row: &Row) -> bool {
         || row.current.as_ref().is_some_and(|object| object.certainty == Certainty::Tainted)
 }
 
+/// Whether a failed create has left an object that its provider, although reachable, cannot even read.
+fn is_broken_remainder(row: &Row, seen: &Observation) -> bool {
+    matches!(seen, Observation::Failed { unreachable: false, .. })
+        && row.status == RowStatus::Failed
+        && row.current.as_ref().is_some_and(|object| object.certainty == Certainty::Tainted)
+}
+
 /// Whether a replacement retains the old object with its drift, and the drift is not what causes it.
 fn leaves_object_behind(step: &Step, has_undeclared_drift: bool) -> bool {
     step.action == Action::Replace
@@ -197,4 +248,12 @@ fn is_own_change(row: &Row, seen: &Observation, path: &Path) -> bool {
     let [sent, live] =
         [&intent.sent, properties].map(|value| value.at(path).unwrap_or_default().comparable());
     intent.kind == IntentKind::Update && same(&sent, &live)
+}
+
+/// Whether a step declares what its row's object was sent last.
+fn declares_as_sent(step: &Step, row: &Row) -> bool {
+    let declared = step.after.as_ref().and_then(Planned::comparable);
+    declared
+        .zip(row.current.as_ref())
+        .is_some_and(|(declared, object)| same(&declared, &object.sent.comparable()))
 }

@@ -11,7 +11,9 @@ use crate::history::Notes;
 use crate::history::state_edit::StateEdit;
 use crate::locate::displacement::TargetConsent;
 use crate::locate::places::Places;
+use crate::observe::remains::Remains;
 use crate::refresh::RefreshReport;
+use crate::secrets::pasted::StackSecrets;
 use crate::stages::Assessor;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{
@@ -36,6 +38,9 @@ pub struct PreparedPlan {
     /// The rows that the plan was made from.
     pub rows: Vec<Row>,
     pub observed: BTreeMap<RowId, Observation>,
+    pub remains: Remains,
+    /// The secrets that its drift may contain. The assessment loads them.
+    pub stack_secrets: StackSecrets,
     /// The rows whose reads were skipped. A saved plan has passed the check that needs them, and does not keep them.
     pub unread: BTreeSet<RowId>,
     /// The account of those rows, unless the plan was to read all.
@@ -90,6 +95,8 @@ impl PreparedPlan {
             handover: Handover::default(),
             rows,
             observed: BTreeMap::new(),
+            remains: Remains::new(),
+            stack_secrets: StackSecrets::default(),
             unread: BTreeSet::new(),
             refresh: None,
             may_connect: false,

@@ -150,25 +150,6 @@ impl Describer {
         })
     }
 
-    /// The changes of a plan that is never shown or applied as one.
-    pub fn unchecked_changes(
-        &self,
-        plan: &Plan,
-        rows: &[Row],
-        observed: &BTreeMap<RowId, Observation>,
-    ) -> Vec<PlanChange> {
-        let recreated = BTreeSet::new();
-        self.changes_of(&PlanWithState {
-            plan,
-            rows,
-            observed,
-            partial_texts: &[],
-            provider_values: &[],
-            recreated,
-            settings: None,
-        })
-    }
-
     /// The changes of a plan whose rows have changed since.
     pub fn past_changes(&self, plan: &Plan, settings: &StoredSettings) -> Vec<PlanChange> {
         let observed = &BTreeMap::new();

@@ -3,6 +3,7 @@
 //! Drift is *absorbed* once the declaration contains it.
 
 use super::attributes::shown_inner_attributes;
+use super::read_marks::mixed_parts;
 use crate::stages::Describer;
 use formwork_core_model::group::{RESOURCES, is_group};
 use formwork_core_model::{
@@ -156,6 +157,11 @@ impl Describer {
                 for change in changed_secrets(rules.schema(), object, properties) {
                     if !keeps_secret(step, properties, &change) {
                         add_secret(&mut open, &change.path);
+                    }
+                }
+                if !mixed_parts(properties).is_empty() {
+                    for property in &mut open {
+                        property.amendments.clear();
                     }
                 }
                 (!open.is_empty()).then_some(Unabsorbed::Changed(open))

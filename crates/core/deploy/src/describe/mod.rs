@@ -5,4 +5,5 @@ pub mod changes;
 pub mod details;
 pub mod drift;
 pub mod known_drift;
+pub mod read_marks;
 pub(crate) mod reverted;

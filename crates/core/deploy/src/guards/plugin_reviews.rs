@@ -39,7 +39,7 @@ async fn reviewed_changes(
     assessment: &mut Assessment,
 ) -> Result<Vec<PlanChange>, ControlError> {
     let GuardContext { prepared, clearance, assessor, .. } = *context;
-    let mut changes = assessor.describer.changes(prepared);
+    let mut changes = assessor.changes(prepared).await?;
     let steps: Vec<&Step> = prepared.plan.steps.iter().filter(|step| is_reviewed(context, step)).collect();
     if steps.is_empty() {
         return Ok(changes);

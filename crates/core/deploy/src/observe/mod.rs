@@ -4,6 +4,7 @@ pub(crate) mod credentials;
 pub mod lookups;
 pub(crate) mod place_reads;
 pub mod relocation;
+pub mod remains;
 pub(crate) mod reveal;
 
 use crate::effects::Clearance;

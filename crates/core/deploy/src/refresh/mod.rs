@@ -68,10 +68,24 @@ pub struct DeferredReads {
     pub forces_all: bool,
     /// The rows that [`Refresh::All`] would have read by now.
     rows: BTreeSet<RowId>,
+    /// The rows whose drift the request keeps. They stay trusted, whatever refers to them.
+    kept: BTreeSet<RowId>,
     logs: BTreeMap<StackId, ReadLog>,
 }
 
 impl Consultation {
+    /// Plans a drifted row from its stored state, so that only an edit gives it a change.
+    pub fn keep_drift(&mut self, row: &RowId) {
+        self.deferred.kept.insert(row.clone());
+        self.opinions.trusted.insert(row.clone());
+    }
+
+    /// Undoes [`keep_drift`](Self::keep_drift).
+    pub fn stop_keeping_drift(&mut self, row: &RowId) {
+        self.deferred.kept.remove(row);
+        self.opinions.trusted.remove(row);
+    }
+
     /// Whether a later round may still read an object.
     pub fn may_read_more(&self) -> bool {
         self.deferred.mode == Refresh::Changed && !self.deferred.rows.is_empty()
@@ -111,7 +125,7 @@ impl Observer {
             return Ok(candidates.into_iter().cloned().collect());
         }
         deferred.rows.clear();
-        opinions.trusted.clear();
+        opinions.trusted.retain(|row| deferred.kept.contains(row));
         let targets: Vec<&Row> = rows.iter().filter(|row| row.is_target()).collect();
         let displaced = self.displaced_rows(&targets).await?;
         let mut bases = BTreeMap::new();

@@ -63,7 +63,8 @@ impl Consultation {
             }
         }
         let trusted = needs.rows.into_iter().filter(|row| self.opinions.trusted.contains(*row));
-        let wanted: BTreeSet<RowId> = trusted.cloned().collect();
+        let wanted: BTreeSet<RowId> =
+            trusted.filter(|row| !self.deferred.kept.contains(*row)).cloned().collect();
         if wanted.is_empty() { NextStep::Ask } else { NextStep::Read(wanted) }
     }
 }

@@ -6,4 +6,5 @@ pub mod kept_parts;
 pub mod kept_secrecy;
 pub mod kept_write_only;
 pub mod later_secrets;
+pub mod pasted;
 pub mod users;

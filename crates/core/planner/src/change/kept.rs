@@ -17,8 +17,19 @@ pub(super) fn keeps_changes(before: &Json, live: &Json, declared: &Json) -> bool
         (Json::Array(before), Json::Array(live), Json::Array(declared)) => {
             keeps_in_place(before, live, declared) || keeps_members(before, live, declared)
         }
+        (Json::String(before), Json::String(live), Json::String(declared)) => {
+            keeps_in_document([before, live, declared])
+        }
         _ => false,
     }
+}
+
+/// Compares strings that hold JSON documents, whatever their layout is. A change of the layout alone is not kept.
+fn keeps_in_document(texts: [&String; 3]) -> bool {
+    let [Ok(before), Ok(live), Ok(declared)] = texts.map(|text| serde_json::from_str::<Json>(text)) else {
+        return false;
+    };
+    (live.is_object() || live.is_array()) && !same(&before, &live) && keeps_changes(&before, &live, &declared)
 }
 
 /// Compares lists by position. Elements that have a `name` must not have changed places.

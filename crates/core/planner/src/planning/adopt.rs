@@ -35,7 +35,9 @@ impl<'a> PlanDraft<'_, 'a> {
     pub(crate) fn plan_import(&mut self, case: &DeclaredResource<'_, 'a>) -> bool {
         let Some(native_id) = &case.resource().import else { return false };
         let found = self.world.request.imports.get(&ImportKey::new(case.resource(), native_id));
-        match case.object() {
+        // An object that was renamed by hand is gone under its old id, and is imported under the new one.
+        let is_succeeded = matches!(case.seen, ReadResult::Gone) && found.is_some();
+        match case.object().filter(|object| !is_succeeded || object.native_id == *native_id) {
             Some(object) if object.native_id != *native_id => {
                 let why = format!("already manages `{}`", object.native_id);
                 self.reject_import(case, native_id, &why, Some(Remedy::RemoveImport));

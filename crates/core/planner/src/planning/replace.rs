@@ -435,11 +435,22 @@ impl<'a> PlanDraft<'_, 'a> {
             (_, Some(ReplaceOrder::DeleteFirst)) | (ImmutableRule::ReplaceDeleteFirst, None) => true,
             (_, Some(ReplaceOrder::CreateFirst)) | (ImmutableRule::Replace, None) => {
                 self.has_create_only_ref(case, patch, |planned_outcome| planned_outcome.goes_first)
+                    || self.follows_rename(case, object)
                     || handling.order.is_some()
                         && self.any_goes_first
                         && self.create_first_would_deadlock(case)
             }
         }
+    }
+
+    /// Whether a resource depends on an object at its target that is renamed. A table takes its old grant along, to the
+    /// place of the new one.
+    fn follows_rename(&self, case: &DeclaredResource<'_, '_>, object: &Object) -> bool {
+        let dependencies = self.links.nodes.of(case.index as usize).iter();
+        dependencies.filter_map(|on| self.planned_outcomes[*on as usize]).any(|outcome| {
+            outcome.identity == NativeIdEffect::Renamed
+                && self.steps[outcome.step.index()].target.name == object.target.name
+        })
     }
 
     /// Whether the old object is bound to one that is replaced delete-first, while the new object depends on

@@ -2,6 +2,7 @@
 //! its syntax together. A change is one drifted property, whose live value is to be written into the Pkl source.
 
 use super::Modules;
+use super::documents::DocumentEditor;
 use super::syntax::{BodyMember, Syntax, bytes};
 use crate::extract::write::fragment::{Fragment, Fragments, Slot, multiline};
 use formwork_absorb::{Change, Edit, Obstacle, Step, has_mask, indentation, steps};
@@ -13,6 +14,8 @@ pub(super) struct Editor<'a> {
     pub(super) modules: &'a Modules<'a>,
     pub(super) fragments: Fragments<'a>,
     pub(super) change: Change<'a>,
+    /// Whether a value that is defined elsewhere is amended in the resource, and not edited there.
+    pub(super) overrides: bool,
 }
 
 /// A value that is written with a body.
@@ -39,7 +42,7 @@ impl<'a> Editor<'a> {
     /// Returns the edits inside an object.
     pub(super) fn within(&self, object: &Object<'a>) -> Result<Vec<Edit>, Obstacle> {
         let mut edits = Vec::new();
-        for (segment, step) in steps(self.change, &object.path) {
+        for (segment, step) in steps(self.change.amendments(), &object.path) {
             let mut path = object.path.clone();
             path.push(segment.clone());
             let slot = self.fragments.within(object.slot, self.declared(&object.path), segment);
@@ -55,7 +58,18 @@ impl<'a> Editor<'a> {
 
     /// Returns the edits that add, replace or remove one child, or that change something inside it.
     fn step(&self, part: &ChildValue<'a, '_>, step: Step<'_>) -> Result<Vec<Edit>, Obstacle> {
-        let edit = match (step, self.site(part)) {
+        let site = self.site(part).filter(|site| !self.overrides || std::ptr::eq(site.body, part.of.body));
+        if let Some(site) = site
+            && let Some(argument) = site.value().and_then(|value| site.syntax.document(value))
+            && let Some(change) = self.change.document(&part.path)
+        {
+            return DocumentEditor { syntax: site.syntax, change }.within(argument, &Path::root());
+        }
+        let has_body =
+            |site: BodyMember<'_>| site.value().is_some_and(|value| site.syntax.body(value).is_some());
+        let edit = match (step, site) {
+            (Step::Enter, Some(site)) if self.overrides && !has_body(site) => self.amended(part, site),
+            (Step::Replace(new), None) if self.overrides => self.added(part, None, new),
             // The member exists in the source, with the value `null`.
             (Step::Add(new), Some(site)) if !site.is_element() => self.replaced(part, site, new),
             (Step::Add(new), next) => self.added(part, next, new),
@@ -126,6 +140,26 @@ impl<'a> Editor<'a> {
         Ok(Edit::Add(list, index, code))
     }
 
+    /// The edit that amends an expression with the new members, as in `tags = (commonTags) { ["owner"] = "ops" }`.
+    fn amended(&self, part: &ChildValue<'a, '_>, site: BodyMember<'_>) -> Result<Edit, Obstacle> {
+        let old = site.value().ok_or(Obstacle::Generated)?;
+        let mut members = Vec::new();
+        for (segment, step) in steps(self.change.amendments(), &part.path) {
+            let ((_, Step::Add(new)) | (Segment::Key(_), Step::Replace(new))) = (segment, step) else {
+                return Err(Obstacle::Computed);
+            };
+            let slot = self.fragments.within(part.slot, self.declared(&part.path), segment);
+            let code = self.fragments.write(slot, segment, new, true).map_err(Obstacle::Unwritable)?;
+            members.push(one_line(&code.member));
+        }
+        let parent = site.syntax.span(old).text(&site.syntax.text);
+        // The edit is shown unmasked, so it repeats no literal.
+        if parent.contains('"') {
+            return Err(Obstacle::Computed);
+        }
+        Ok(put(site.syntax, old, &format!("({parent}) {{ {} }}", members.join("; "))))
+    }
+
     /// The edit that removes a literal member, or sets it to `null` where it would otherwise inherit a value.
     fn removed(part: &ChildValue<'a, '_>, site: BodyMember<'_>) -> Result<Edit, Obstacle> {
         let value = site.value().ok_or(Obstacle::Generated)?;
@@ -181,7 +215,7 @@ fn entered<'a>(part: &ChildValue<'a, '_>, site: BodyMember<'a>) -> Option<Object
 }
 
 /// An edit that replaces a value with an expression.
-fn put(syntax: &Syntax, old: MemberValue, code: &str) -> Edit {
+pub(super) fn put(syntax: &Syntax, old: MemberValue, code: &str) -> Edit {
     let text = match (old, code.strip_prefix("new {")) {
         (MemberValue::Expr(_), _) => code.to_owned(),
         (MemberValue::Bodies(_), Some(body)) => format!("{{{body}"),
@@ -223,6 +257,6 @@ pub(super) fn indented(code: &str, margin: &str) -> String {
 }
 
 /// Joins a fragment into one line. This is safe because line breaks inside its strings are escaped.
-fn one_line(code: &str) -> String {
+pub(super) fn one_line(code: &str) -> String {
     code.replace("{\n", "{ ").replace("\n}", " }").replace('\n', "; ")
 }

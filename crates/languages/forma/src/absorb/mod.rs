@@ -1,18 +1,21 @@
 //! Absorbs drift (changes made outside Formwork) by editing the Pkl modules of a forma, which declares the resources.
 
+mod documents;
 mod drafts;
 mod edits;
 mod syntax;
 mod verify;
 
+pub use documents::data_as_pkl;
 pub use drafts::Drafts;
+pub use verify::{makes_change, verify_changes};
 
 use crate::extract::write::fragment::{Fragments, Imported, Slot};
 use crate::extract::{SchemaPackage, shapes_of};
 use crate::{Forma, FormaError, FormaRequest, Resource, evaluate};
 use edits::{Editor, Object};
 use formwork_absorb::{Absorbed, Change, Drifted, Edit, Guard, Obstacle, Source, has_mask};
-use formwork_core_model::{ExprLeaf, Json, Path, Place, Segment, SourceFile, SourceNode, Span, mask};
+use formwork_core_model::{Expr, ExprLeaf, Json, Path, Place, Segment, SourceFile, SourceNode, Span, mask};
 use formwork_forma_model::conceal::{blank, concealed};
 use pkl_core::Evaluator;
 use pkl_core::reader::file_uri;
@@ -45,6 +48,20 @@ pub fn absorb<'d>(
     drifted: &'d [Drifted],
     guard: Guard<'_>,
 ) -> Result<Absorbed<'d>, FormaError> {
+    let changes: Vec<_> = drifted.iter().flat_map(Drifted::changes).collect();
+    absorb_changes(editable, drifted, &changes, guard)
+}
+
+/// Like [`absorb()`], for some of the changes of the `drifted` resources.
+///
+/// # Errors
+/// The forma can't be evaluated a second time.
+pub fn absorb_changes<'d>(
+    editable: Editable<'_>,
+    drifted: &[Drifted],
+    changes: &[Change<'d>],
+    guard: Guard<'_>,
+) -> Result<Absorbed<'d>, FormaError> {
     let Editable { forma, request, evaluator, drafts } = editable;
     drafts.set(std::iter::empty());
     // A second evaluation reveals the values that differ every time, such as random ones, so that
@@ -64,7 +81,7 @@ pub fn absorb<'d>(
         parsed: forma.source_map.files.iter().map(|_| OnceCell::new()).collect(),
         imported: forma.source_map.files.iter().map(|_| OnceCell::new()).collect(),
     };
-    let absorbed = formwork_absorb::absorb(&modules, drifted, guard);
+    let absorbed = formwork_absorb::absorb_changes(&modules, drifted, changes, guard);
     drafts.set(
         absorbed
             .files
@@ -142,6 +159,27 @@ impl Modules<'_> {
         Imported::new(classes, &package.formae, imports)
     }
 
+    /// Edits the body that declares the resource, or removes the declaration if the object is gone.
+    fn edits_of(&self, change: Change<'_>, overrides: bool) -> Result<Vec<Edit>, Obstacle> {
+        let BodyMember { syntax, body, .. } = self.label(change.resource).ok_or(Obstacle::Foreign)?;
+        if change.property.is_none() {
+            return syntax.removal_edits(body);
+        }
+        // The references in a document stay as they are.
+        let is_document =
+            |leaf: &Path| change.document(leaf).is_some() && self.is_formula(change.resource, leaf);
+        self.ensure_plain_data(change, |leaf| change.touches(leaf) && !is_document(leaf))?;
+        let node = self.node(change.resource, "Properties").ok_or(Obstacle::Foreign)?;
+        let slot = Slot::Resource(&change.resource.type_name);
+        let editor = Editor { modules: self, fragments: self.fragments(syntax), change, overrides };
+        editor.within(&Object { path: Path::root(), node, slot, syntax, body, infers: true })
+    }
+
+    fn is_formula(&self, drifted: &Drifted, path: &Path) -> bool {
+        let value = self.resource(drifted).and_then(|(_, resource)| resource.properties.at(path));
+        matches!(value, Some(Expr::Leaf(ExprLeaf::Formula(..))))
+    }
+
     /// Fails if a path selected by `counts` holds a reference, a secret or a `setOnce` value, which an edit
     /// would overwrite.
     fn ensure_plain_data(&self, change: Change<'_>, counts: impl Fn(&Path) -> bool) -> Result<(), Obstacle> {
@@ -209,17 +247,12 @@ impl Source for Modules<'_> {
         self.editable.forma.declared_at(resource, change.property.map(|property| &*property.name))
     }
 
-    /// Edits the body that declares the resource, or removes the declaration if the object is gone.
     fn edits(&self, change: Change<'_>) -> Result<Vec<Edit>, Obstacle> {
-        let BodyMember { syntax, body, .. } = self.label(change.resource).ok_or(Obstacle::Foreign)?;
-        if change.property.is_none() {
-            return syntax.removal_edits(body);
-        }
-        self.ensure_plain_data(change, |leaf| change.touches(leaf))?;
-        let node = self.node(change.resource, "Properties").ok_or(Obstacle::Foreign)?;
-        let slot = Slot::Resource(&change.resource.type_name);
-        let editor = Editor { modules: self, fragments: self.fragments(syntax), change };
-        editor.within(&Object { path: Path::root(), node, slot, syntax, body, infers: true })
+        self.edits_of(change, false)
+    }
+
+    fn overriding_edits(&self, change: Change<'_>) -> Result<Vec<Edit>, Obstacle> {
+        self.edits_of(change, true)
     }
 
     /// Evaluates the forma with the edited modules as drafts, and compares it with the original plus the changes.

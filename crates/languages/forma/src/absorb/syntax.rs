@@ -118,6 +118,16 @@ impl Syntax {
         }
     }
 
+    /// The argument of a value that is a call of `formae.json`.
+    pub(super) fn document(&self, value: MemberValue) -> Option<MemberValue> {
+        let MemberValue::Expr(expr) = self.followed(value) else { return None };
+        let ExprKind::Member { name, args: Some(args), .. } = self.ast[expr].kind else { return None };
+        match (name.span.text(&self.text), &self.ast[args]) {
+            ("json" | "htmlSafeJson", [argument]) => Some(MemberValue::Expr(*argument)),
+            _ => None,
+        }
+    }
+
     /// Whether a value is an object that names its class.
     pub(super) fn names_class(&self, value: MemberValue) -> bool {
         matches!(value, MemberValue::Expr(id) if matches!(self.ast[id].kind, ExprKind::New { ty: Some(_), .. }))

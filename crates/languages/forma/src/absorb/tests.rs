@@ -189,3 +189,32 @@ fn what_is_gone_is_undeclared_unless_it_is_needed() {
     assert_eq!(project.absorbed(&listed, &[("b", None), ("a", None)]).as_deref(), Ok(last));
     assert_eq!(project.absorbed(last, &[("c", None)]), Err(Obstacle::LastOfStack));
 }
+
+#[test]
+fn the_literals_inside_a_json_document_are_edited() {
+    let project = Project::new();
+    for (before, live, after) in [
+        ("new Dynamic { a = 1; b = 1 + 1 }", r#"{ "b": 2, "a": 3 }"#, "new Dynamic { a = 3; b = 1 + 1 }"),
+        ("new Dynamic { a = 1; b = 2 }", r#"{"a":1,"c:d":[4]}"#, r#"new Dynamic { a = 1; ["c:d"] { 4 } }"#),
+        (
+            r#"new Mapping { ["a"] = 1 }"#,
+            r#"{"a":[1,2],"b":{}}"#,
+            r#"new Mapping { ["a"] = new Listing { 1; 2 }; ["b"] = Map() }"#,
+        ),
+        (
+            "new Listing { new { a = 1 + 1; b { 1 } } }",
+            r#"[{"c":true},{"a":2,"b":[1,2]}]"#,
+            "new Listing { new { c = true }; new { a = 1 + 1; b { 1; 2 } } }",
+        ),
+    ] {
+        let [before, after] = [before, after].map(|code| thing(&format!("text = formae.json({code})")));
+        assert_eq!(project.absorbed(&before, &[("a", Some(op("replace", "text", live)))]), Ok(after));
+    }
+}
+
+#[test]
+fn an_entry_that_is_added_to_a_shared_mapping_amends_it_for_one_resource() {
+    let before = thing("local common = new Mapping { [\"a\"] = 1 }\ntext = common\nother = common");
+    let after = before.replace("text = common", r#"text = (common) { ["b"] = 2 }"#);
+    assert_eq!(Project::new().absorbed(&before, &[("a", Some(op("add", "text b", 2)))]), Ok(after));
+}

@@ -2,7 +2,9 @@
 
 use crate::{Forma, Resource};
 use formwork_absorb::{Change, Obstacle, difference};
-use formwork_core_model::{Expr, ExprLeaf, Json, Part, Path, Ref, RefTarget, Segment, amend};
+use formwork_core_model::{
+    Amend, Amendment, Expr, ExprLeaf, Json, Operand, Part, Path, Ref, RefTarget, Segment, amend, same,
+};
 use std::collections::BTreeSet;
 
 /// The forma as JSON, including its secrets, because a secret may be derived from an edited value.
@@ -13,7 +15,69 @@ pub(super) fn declared(forma: &Forma) -> Json {
     document["SourceInputs"].take();
     document["Lookups"].take();
     document["LookupQuestions"].take();
+    // Variables and outputs may follow an edit, since they are no objects.
+    document["Properties"].take();
+    document["Outputs"].take();
+    for stack in document["Stacks"].as_array_mut().into_iter().flatten() {
+        stack["Outputs"].take();
+    }
     document
+}
+
+/// The index of the resource that a change is about.
+fn index_in(forma: &Forma, Change { resource: drifted, .. }: Change<'_>) -> Option<usize> {
+    forma.resources.iter().position(|resource| {
+        drifted.is(&resource.stack, resource.type_name.as_str(), resource.label.as_str())
+    })
+}
+
+/// Checks that a forma differs from two evaluations of the original in these changes, and in nothing else.
+///
+/// # Errors
+/// The way in which it differs otherwise.
+pub fn verify_changes(before: &[Forma; 2], edited: &Forma, changes: &[Change<'_>]) -> Result<(), Obstacle> {
+    let forma = &before[0];
+    let changes = changes.iter().filter_map(|change| Some((index_in(forma, *change)?, *change))).collect();
+    IntendedChanges { forma, changes }.ensure_only_intended_changes(&before.each_ref().map(declared), edited)
+}
+
+/// Whether a forma has a property's change, whatever else it changes.
+pub fn makes_change(before: &Forma, edited: &Forma, change: Change<'_>) -> bool {
+    let (Some(old), Some(new), Some(property)) =
+        (index_in(before, change), index_in(edited, change), change.property)
+    else {
+        return false;
+    };
+    let mut expected = declared(before)["Resources"][old]["Properties"].take();
+    amend(&mut expected, change.amendments());
+    let mut found = declared(edited)["Resources"][new]["Properties"].take();
+    respell_documents(&mut found, &before.resources[old], &edited.resources[new], change);
+    same(&expected[&*property.name], &found[&*property.name])
+}
+
+/// Puts the live text in place of each document that has exactly the intended changes. That text has a layout of its own,
+/// and the values of the references.
+fn respell_documents(properties: &mut Json, before: &Resource, edited: &Resource, change: Change<'_>) {
+    for Amendment { path, op } in change.amendments() {
+        let (Some(inner), Some(mut expected)) = (change.document(path), document_at(before, path)) else {
+            continue;
+        };
+        amend(&mut expected, &inner.amendments);
+        if document_at(edited, path).is_some_and(|found| same(&found, &expected))
+            && let (Some(value), Amend::Replace(live)) = (path.get_mut(properties), op)
+        {
+            value.clone_from(live);
+        }
+    }
+}
+
+/// The JSON document that a resource declares at a path, with a stand-in for each reference.
+fn document_at(resource: &Resource, path: &Path) -> Option<Json> {
+    let text = match resource.properties.at(path)? {
+        Expr::Leaf(leaf) => leaf.computed(&|reference| Operand::Known(format!("<{reference}>").into()))?,
+        other => other.into_plain()?,
+    };
+    serde_json::from_str(text.as_str()?).ok()
 }
 
 /// The changes that the edits are meant to make to a forma.
@@ -61,7 +125,14 @@ impl IntendedChanges<'_> {
         edited: &Forma,
     ) -> Result<(), Obstacle> {
         let expected = before.each_ref().map(|before| self.expected(before));
-        difference(expected.each_ref(), &declared(edited)).map_or(Ok(()), |path| Err(self.obstacle(&path)))
+        let mut found = declared(edited);
+        for (old, change) in &self.changes {
+            if let Some(new) = index_in(edited, *change) {
+                let properties = &mut found["Resources"][new]["Properties"];
+                respell_documents(properties, &self.forma.resources[*old], &edited.resources[new], *change);
+            }
+        }
+        difference(expected.each_ref(), &found).map_or(Ok(()), |path| Err(self.obstacle(&path)))
     }
 
     /// Applies the changes to the JSON of the original forma, which gives the JSON that the edited one must have.

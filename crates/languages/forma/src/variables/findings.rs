@@ -1,6 +1,6 @@
 //! Collects the errors that the Pkl package `@formae` finds in a forma's input variables.
 
-use formwork_core_model::{Json, Path, Segment};
+use formwork_core_model::{Json, Path, Secret, Segment};
 use pkl_core::{Evaluator, ModuleSource, from_tree};
 use serde::Deserialize;
 
@@ -11,6 +11,13 @@ pub struct Findings {
     pub mistakes: Vec<Finding>,
     /// The strings in secret variables.
     pub(super) secrets: Vec<String>,
+}
+
+impl Findings {
+    /// The strings in secret variables.
+    pub fn into_secrets(self) -> impl Iterator<Item = Secret<String>> {
+        self.secrets.into_iter().map(Secret::new)
+    }
 }
 
 /// A variable that is invalid or has no value.

@@ -7,7 +7,7 @@ use crate::expression::{Form, Token, expression_kind, tokens};
 use crate::{Document, Limits, parse};
 use formwork_absorb::{Absorbed, Change, Drifted, Edit, Guard, Obstacle, Source, Step, difference, steps};
 use formwork_core_model::{
-    Children, Diagnostics, Json, Path, Place, Segment, SourceFile, SourceNode, amend, same,
+    Amendment, Children, Diagnostics, Json, Path, Place, Segment, SourceFile, SourceNode, amend, same,
 };
 use layout::Layout;
 use std::collections::HashMap;
@@ -37,6 +37,39 @@ pub fn absorb<'d>(
     Ok(absorbed)
 }
 
+/// The edits that amend any YAML or JSON document, in file 0.
+///
+/// # Errors
+/// The text is invalid, or does not spell out a value that is amended.
+pub fn data_edits(text: &str, amendments: &[Amendment]) -> Result<Vec<Edit>, Obstacle> {
+    let document = parse("", text.as_bytes(), &Limits::default()).map_err(|_| Obstacle::Invalid)?;
+    within(&Writer::new(text), amendments, &Path::root(), &Layout::of(text, &document.source.root))
+}
+
+/// The edits within the collection at a path.
+fn within(
+    writer: &Writer<'_>,
+    amendments: &[Amendment],
+    path: &Path,
+    layout: &Layout,
+) -> Result<Vec<Edit>, Obstacle> {
+    let list = layout.list()?;
+    let mut edits = Vec::new();
+    for (segment, step) in steps(amendments, path) {
+        match step {
+            Step::Add(new) => edits.push(writer.added(list, segment, new)),
+            Step::Replace(new) => edits.extend(writer.replaced(layout.child(segment)?.1, new)?),
+            Step::Remove => edits.push(Edit::Remove(list.clone(), layout.child(segment)?.0)),
+            Step::Enter => {
+                let mut path = path.clone();
+                path.push(segment.clone());
+                edits.extend(within(writer, amendments, &path, layout.child(segment)?.1)?);
+            }
+        }
+    }
+    Ok(edits)
+}
+
 impl Document {
     /// Where a resource, or a property of it, is declared; `None` if the resource is not.
     pub fn declared_at(&self, label: &str, property: Option<&str>) -> Option<Place> {
@@ -59,25 +92,6 @@ struct Template<'t> {
 }
 
 impl Template<'_> {
-    /// The edits within the collection at a path of a resource's properties.
-    fn within(&self, change: Change<'_>, path: &Path, layout: &Layout) -> Result<Vec<Edit>, Obstacle> {
-        let list = layout.list()?;
-        let mut edits = Vec::new();
-        for (segment, step) in steps(change, path) {
-            match step {
-                Step::Add(new) => edits.push(self.writer.added(list, segment, new)),
-                Step::Replace(new) => edits.extend(self.writer.replaced(layout.child(segment)?.1, new)?),
-                Step::Remove => edits.push(Edit::Remove(list.clone(), layout.child(segment)?.0)),
-                Step::Enter => {
-                    let mut path = path.clone();
-                    path.push(segment.clone());
-                    edits.extend(self.within(change, &path, layout.child(segment)?.1)?);
-                }
-            }
-        }
-        Ok(edits)
-    }
-
     /// The reason why an expression must not be overwritten.
     fn obstacle(&self, form: Form<'_>) -> Obstacle {
         let is_parameter = |name: &&str| self.document.value["parameters"].get(name).is_some();
@@ -126,7 +140,12 @@ impl Source for Template<'_> {
         let written = &self.document.value["resources"][label]["properties"];
         match expressions(written, &Path::root()).into_iter().find(|(path, _)| change.touches(path)) {
             Some((_, form)) => Err(self.obstacle(form)),
-            None => self.within(change, &Path::root(), resource.child(&key("properties"))?.1),
+            None => within(
+                &self.writer,
+                change.amendments(),
+                &Path::root(),
+                resource.child(&key("properties"))?.1,
+            ),
         }
     }
 

@@ -20,7 +20,7 @@ use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use formwork_api as wire;
 use formwork_control as control;
-use formwork_control::{ExtractFormat, Gate, Principal, RequestOptions};
+use formwork_control::{DivergenceBasis, ExtractFormat, Gate, Principal, RequestOptions};
 use formwork_core_model::{Json, Mode, OnFailure, ProjectId};
 use formwork_forma_model::Forma;
 use formwork_forma_model::extract::{ExtractedFile, Loss, Report, SecretsAs, Split};
@@ -44,6 +44,12 @@ const LAST_SYNC: Parameter = Parameter {
     name: "last_sync",
     kind: "boolean",
     doc: "Also list the `divergences` from the stored state and the last sync. No provider is called.",
+};
+
+const LIVE: Parameter = Parameter {
+    name: "live",
+    kind: "boolean",
+    doc: "Like `last_sync`, but the objects are read. That finds drift even if a plan would be refused.",
 };
 
 pub(super) const PROVIDERS: Parameter = Parameter {
@@ -136,7 +142,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         Endpoint::new(Method::POST, "/commands/graph", "graphForma", "Get the graph of a forma", post(graph))
             .tag("formae")
             .permission("stacks:PlanStack")
-            .query([VALIDATE, PROVIDERS, LAST_SYNC])
+            .query([VALIDATE, PROVIDERS, LAST_SYNC, LIVE])
             .body(reference("GraphForma"))
             .answers(200, reference("Graph"))
             .refuses(&[400, 401, 403, 413])
@@ -440,11 +446,15 @@ async fn graph(
         app.control.formae().check(&principal, named.as_ref(), &forma, providers).await?;
     }
     let found = app.control.forma_graphs().graph(&principal, named.as_ref(), &forma).await?;
-    if !query.flag(LAST_SYNC.name, false)? {
+    let basis = if query.flag(LIVE.name, false)? {
+        DivergenceBasis::Live
+    } else if query.flag(LAST_SYNC.name, false)? {
+        DivergenceBasis::LastSync
+    } else {
         return json(StatusCode::OK, &views::forma_graph(&found));
-    }
+    };
     let mut last_sync = wire::LastSync::default();
-    let divergences = app.control.formae().divergences(&principal, named.as_ref(), &forma).await?;
+    let divergences = app.control.formae().divergences(&principal, named.as_ref(), &forma, basis).await?;
     last_sync.divergences = divergences.into_iter().map(routes::drift::divergence).collect();
     let mut answer = serde_json::json!(views::forma_graph(&found));
     crate::plan_views::merge(&mut answer, &last_sync);

@@ -244,3 +244,20 @@ forma {
     let said = life.run(0, "apply --yes --parallelism 1");
     assert!(said.contains("in modules: 6 to create"), "{said}");
 }
+
+#[test]
+fn a_modules_missing_file_is_drift_only_in_the_checkout_that_had_it() {
+    let module = "resource \"local_file\" \"page\" {\n  filename = \"page.txt\"\n  content = \"page\"\n}\n";
+    let imports = FORMA.split("local name").next().expect("the imports");
+    let forma = format!(
+        "{imports}forma {{\nnew formae.Stack {{ label = \"s\" }}\n\
+         new formae.Target {{ label = \"disk\"; config = new tflocal.Config {{}} }}\nnew site.Module {{ label = \"web\" }}\n}}"
+    );
+    let Some(life) = with_module(module, &forma) else { return };
+    life.run(0, "apply --yes");
+    super::local_files::check_out_again(&life);
+    life.run(0, "apply --yes");
+    fs::remove_file(life.0.directory().join("page.txt")).expect("it was written again");
+    life.run(0, "apply --yes --on-drift keep");
+    life.run(3, "apply --yes");
+}

@@ -90,6 +90,11 @@ impl IgnoredChanges {
         let report = Path::of([formwork_core_model::CHANGED_SECRETS]);
         if let Some(changed) = observed.at(&report) {
             edits.push((report, Some(self.removed_from(&changed))));
+            // The report may come with stand-ins of its own.
+            let stand_ins = Path::of([formwork_core_model::OMITTED_SECRETS]);
+            if let (Some(live), None) = (observed.at(&stand_ins), echo.at(&stand_ins)) {
+                edits.push((stand_ins, Some(self.removed_from(&live))));
+            }
         }
         edited(observed, edits)
     }

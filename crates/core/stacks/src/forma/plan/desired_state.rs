@@ -4,7 +4,8 @@
 //! add its records to the result, which [`prepare`](FormaPlanner::prepare) gives the inputs of the guards.
 
 use super::checks::CommandChecks;
-use super::command::{Command, Dependents};
+use super::command::{Apply, Command, Dependents};
+use super::kept_drift::KeptDrift;
 use super::{FormaPlanInput, forced};
 use crate::forma::{FormaPlanner, generators};
 use formwork_control_core::error::ControlError;
@@ -48,6 +49,14 @@ impl FormaPlanner {
                     self.pipeline.assessor.fill_kept_parts(&mut input.desired, &input.rows, matched).await?;
                 input.sources.add(used);
             }
+            let kept = match &command {
+                Command::Apply(Apply { request, .. })
+                    if request.forma.selection.keep_drift && !request.options.force =>
+                {
+                    Box::pin(self.keep_drift(p, &request.forma, &mut input)).await?
+                }
+                _ => KeptDrift::default(),
+            };
             let mut output = self.first_plan(p, &mut input, &command).await?;
             if choices.dependents != Dependents::Stay {
                 let on_failure = match &command {
@@ -56,6 +65,7 @@ impl FormaPlanner {
                 };
                 output = self.with_cascade(p, &mut input, output, on_failure).await?;
             }
+            output.warnings.extend(kept.into_warnings(&output.plan)?);
             self.check_accepted(p, &input.desired, &output.plan).await?;
             let consent = forced::consent(&command, &output.plan)?;
             Ok(PlannedState { input, output, consent, command })
@@ -77,6 +87,12 @@ impl FormaPlanner {
         // The guards must see the excluded rows too.
         input.rows.extend(input.exclusion.into_rows());
         let mut prepared = self.pipeline.assessor.prepare(output, input.rows).await?;
+        if choices.stops_for_drift {
+            let observer = &self.pipeline.observer;
+            prepared.remains = observer
+                .remains(p, &input.desired, &input.relocations, &prepared.rows, &input.observed)
+                .await?;
+        }
         if choices.reports_reads {
             self.pipeline.observer.report_unread(&mut input.consultation, &mut prepared).await?;
         }

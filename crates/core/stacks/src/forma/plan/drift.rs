@@ -4,7 +4,7 @@ use super::forced::names_in_flags;
 use crate::forma::Rotate;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Diagnostics, Json, Path, Plan, Row, WireCode, as_text, same,
+    Diagnostic, DiagnosticCode, Diagnostics, Json, Path, Plan, Row, RowRef, WireCode, as_text, same,
 };
 use formwork_deploy::assess::GuardContext;
 use formwork_deploy::assess::assessment::Intent;
@@ -18,9 +18,30 @@ const MAX_FLAGS: usize = 5;
 
 /// The error for an apply that would overwrite drift. It reports each change at its source location.
 pub(super) fn drift_error(forma: &Forma, prepared: &PreparedPlan, unforced: &[&Overwrite]) -> ControlError {
-    error_with_hints(forma, prepared, unforced, |name, edit| {
+    let mut error = error_with_hints(forma, prepared, unforced, |name, edit| {
         format!("{edit}, `--force={name}` overwrites it")
-    })
+    });
+    if let Some(last) = error.diagnostics.last_mut() {
+        last.notes.extend(note_on_keeping(forma, &prepared.plan, unforced).map(str::to_owned));
+    }
+    error
+}
+
+/// Says why `--on-drift keep` has not helped, or that it would.
+fn note_on_keeping(forma: &Forma, plan: &Plan, unforced: &[&Overwrite]) -> Option<&'static str> {
+    if unforced.iter().any(|overwrite| matches!(overwrite.drift.found, DriftFound::Unreadable(_))) {
+        return None;
+    }
+    if forma.selection.keep_drift {
+        return Some("`--on-drift keep` keeps no resource that your edit changes or needs");
+    }
+    let is_drifted =
+        |row: &RowRef| unforced.iter().any(|overwrite| row.existing() == Some(&overwrite.drift.row));
+    let mut others = plan.steps.iter().filter(|step| step.action.has_effect() && !is_drifted(&step.row));
+    let has_own_change = others.any(|step| !step.references.iter().any(is_drifted));
+    let is_unedited = !forma.resources.is_empty() && unforced.iter().all(|overwrite| !overwrite.is_edited);
+    (has_own_change && is_unedited)
+        .then_some("`--on-drift keep` applies your other changes, and leaves the drift for later")
 }
 
 /// The error for a rollback that would overwrite drift. Its hints suit a command without a source.
@@ -66,16 +87,25 @@ fn error_with_hints(
         described.join(", "),
     );
     let mut found = Diagnostics::default();
-    for (Overwrite { drift, .. }, name) in unforced.iter().zip(&names) {
+    for (overwrite, name) in unforced.iter().zip(&names) {
+        let drift = &overwrite.drift;
         let at = declared_at(forma, &prepared.plan, &prepared.rows, drift);
         for (path, message) in drift_messages(drift) {
             let is_omitted = path.is_some_and(|path| is_unset(&prepared.rows, drift, path));
             let path = path.map_or_else(|| at.clone(), |path| at.key("Properties").join(path));
             let place = forma.source_map.place(&path);
-            let error = Diagnostic::error(DiagnosticCode::Drifted, path, message).at(place);
+            let mut error = Diagnostic::error(DiagnosticCode::Drifted, path, message).at(place);
+            if !at.is_root() {
+                error.notes.extend(notes_on_renaming(&prepared.plan, overwrite, name));
+            }
             // Only the client has the source, and can tell whether `drift --absorb` could make the edit.
-            let edit = if prepared.plan.is_group(&drift.resource_type) {
+            let edit = if matches!(drift.found, DriftFound::Unreadable(_)) {
+                "try again once it can be read"
+            } else if prepared.plan.is_group(&drift.resource_type) {
                 "an edit of the module's inputs keeps the change"
+            } else if !overwrite.mixed_parts.is_empty() {
+                error.notes.push(format!("it differs only on `{}`", overwrite.mixed_parts.join("`, `")));
+                "`--on-drift keep` keeps the change"
             } else if is_omitted {
                 "setting the value in the forma keeps it, `ignoreChanges` leaves it to others"
             } else {
@@ -85,6 +115,22 @@ fn error_with_hints(
         }
     }
     ControlError::new(WireCode::Drifted, message).with_diagnostics(found.errors().cloned())
+}
+
+/// The way to follow an object that is gone while its declaration has changed, as after a rename by hand.
+fn notes_on_renaming(plan: &Plan, overwrite: &Overwrite, name: &str) -> Vec<String> {
+    let drift = &overwrite.drift;
+    if !overwrite.is_edited || !matches!(drift.found, DriftFound::Gone) {
+        return Vec::new();
+    }
+    let import = r#"if it was renamed, add `formwork { importId = "…" }` with its new id"#;
+    // Such a plugin's ids do not show whether an `importId` names the old object.
+    let detail = if plan.abilities(&drift.resource_type).imports {
+        format!("and run `formwork state rm {name}`")
+    } else {
+        format!("its old id is `{}`", drift.physical_resource_id)
+    };
+    vec![import.to_owned(), detail]
 }
 
 /// Whether a drifted property is one that the last reconcile omitted.

@@ -17,6 +17,7 @@ mod exclusion;
 mod failed_outputs;
 mod forced;
 pub(super) mod former_rows;
+mod kept_drift;
 pub(super) mod left_behind;
 pub(super) mod losses;
 pub(super) mod misspelt_stacks;

@@ -7,8 +7,8 @@ use crate::forma::stacks::{NamedStack, StackDoc, StackRecord};
 use crate::forma::{ApplyForma, FormaPlanner};
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{
-    Desired, Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, ErrorCode, ExprLeaf, Mode, Path, Row,
-    Stored, is_target_stack, stricter,
+    Desired, Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, ErrorCode, ExprLeaf, Mode,
+    Observation, Path, Row, Stored, is_target_stack, stricter,
 };
 use formwork_deploy::effects::Clearance;
 use formwork_deploy::import::import_calls::Instances;
@@ -212,16 +212,20 @@ impl FormaPlanner {
         {
             return Ok(false);
         }
-        // Add placeholder rows for the new targets, only for the duration of the reads.
-        let stored = input.rows.len();
+        let mut rows = input.rows.clone();
+        // A resource whose object is gone may import another.
+        for row in &mut rows {
+            if instances.is_empty() && matches!(input.observed.get(&row.id), Some(Observation::Gone { .. })) {
+                row.current = None;
+            }
+        }
         let (new_targets, redactor) = self.new_targets(&input.desired, &input.rows);
-        input.rows.extend(new_targets);
+        rows.extend(new_targets);
         let imports = self
             .pipeline
             .importer
-            .imports(p, &mut input.desired, &input.rows, instances, Imports::new(), &input.consultation.fresh)
+            .imports(p, &mut input.desired, &rows, instances, Imports::new(), &input.consultation.fresh)
             .await;
-        input.rows.truncate(stored);
         input.imports = imports?;
         // Neither the values that were read nor the error messages may reveal a secret.
         crate::forma::secrets::import_secrets::conceal(&mut input.imports, &input.desired, &self.key);

@@ -40,11 +40,15 @@ pub(in crate::forma) fn forced(
     decisions: &Decisions,
     project: &ProjectId,
 ) -> BTreeSet<(StackId, Label)> {
-    let found =
-        forma.selection.force.iter().filter_map(|name| named(forma, std::slice::from_ref(name), "").ok());
     let calls = requests::requested(forma, decisions).unwrap_or_default().into_keys();
-    let resources = found.flatten().chain(calls).map(|at| &forma.resources[at]);
+    let resources = forced_by_name(forma).into_iter().chain(calls).map(|at| &forma.resources[at]);
     resources.map(|resource| (stack_id(project, &resource.stack), resource.label.clone())).collect()
+}
+
+/// The indices of the declared resources that `--force=LABEL` names.
+pub(super) fn forced_by_name(forma: &Forma) -> Vec<usize> {
+    let names = forma.selection.force.iter();
+    names.filter_map(|name| named(forma, std::slice::from_ref(name), "").ok()).flatten().collect()
 }
 
 /// Visits the stack, type and label of each resource that a value refers to.

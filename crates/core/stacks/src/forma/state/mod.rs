@@ -4,8 +4,8 @@
 //! objects and reaped targets.
 
 pub mod address;
+pub mod divergences;
 pub mod from_rows;
-pub mod last_sync;
 pub mod reaped;
 pub mod state_move;
 pub mod unmanaged;

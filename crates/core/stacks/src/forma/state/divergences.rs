@@ -1,4 +1,4 @@
-//! Compares a forma with the stored state and with what the last sync found. No provider is called, and no plan comes of it.
+//! Compares a forma with the stored state and with its objects. No plan comes of it, so no guard can refuse it.
 
 use crate::forma::Formae;
 use crate::forma::plan::FormaPlanInput;
@@ -10,7 +10,8 @@ use formwork_core_model::{
 };
 use formwork_deploy::describe::changes::PlanChange;
 use formwork_deploy::describe::known_drift::KnownDrift;
-use formwork_deploy::effects::Purpose;
+use formwork_deploy::effects::{Clearance, Purpose};
+use formwork_deploy::secrets::pasted::SecretSources;
 use formwork_forma_model::{DesireRequest, Forma, desired};
 use formwork_identity::Principal;
 use formwork_planner::{Opinions, Question, Round, plan_with};
@@ -36,8 +37,17 @@ pub struct Divergence {
     pub is_protected: bool,
 }
 
+/// The source of the objects' values.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DivergenceBasis {
+    /// No provider is called.
+    LastSync,
+    /// They are read at the stored targets.
+    Live,
+}
+
 impl Formae {
-    /// The resources of a forma that had drifted at the last sync, and those that their schemas say an apply would replace.
+    /// The resources of a forma that have drifted, and those that their schemas say an apply would replace.
     /// Requires permission to plan, which shows the same data.
     ///
     /// # Errors
@@ -47,6 +57,7 @@ impl Formae {
         p: &'a Principal,
         project: Option<&'a ProjectId>,
         forma: &'a Forma,
+        basis: DivergenceBasis,
     ) -> BoxFuture<'a, Result<Vec<Divergence>, ControlError>> {
         Box::pin(async move {
             let project = authorise::project_of(p, project)?;
@@ -64,23 +75,75 @@ impl Formae {
             (input.rows, input.known) = self.planner.stored_rows(&input).await?;
             // Authorise again, since the loaded rows show what the references lead to.
             p.authorise_declared(&input.desired, &input.rows).await?;
-            // Use the last sync's observations in place of reads.
-            for stack in input.desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id)) {
-                let known = KnownDrift::load(&*self.reader, &stack.id).await?;
-                let rows = input.rows.iter().filter(|row| row.stack == stack.id);
-                input.observed.extend(rows.filter_map(|row| Some((row.id.clone(), recorded(row, &known)?))));
+            match basis {
+                DivergenceBasis::LastSync => self.add_last_sync(&mut input).await?,
+                DivergenceBasis::Live => self.add_reads(&p, &mut input).await?,
             }
-            let protected = lift_safeguards(&mut input);
-            let Round { result, questions } = plan_with(&input.request(&self.planner), &Opinions::default());
-            let plan = result.map_err(|found| crate::forma::plan::safeguards::unplannable(&found))?.plan;
-            let changes = self.pipeline.describer.unchecked_changes(&plan, &input.rows, &input.observed);
-            let has_drifted =
-                |step: &&Step| matches!(&step.row, RowRef::Existing(id) if input.observed.contains_key(id));
-            let drifted = plan.steps.iter().filter(has_drifted).collect();
-            let comparison =
-                Comparison { formae: self, plan: &plan, input: &input, questions, drifted, protected };
-            Ok(changes.into_iter().filter_map(|change| comparison.divergence(change)).collect())
+            self.compare(&p, input, basis).await
         })
+    }
+
+    /// Uses the last sync's observations in place of reads.
+    async fn add_last_sync(&self, input: &mut FormaPlanInput) -> Result<(), ControlError> {
+        for stack in input.desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id)) {
+            let known = KnownDrift::load(&*self.reader, &stack.id).await?;
+            let rows = input.rows.iter().filter(|row| row.stack == stack.id);
+            input.observed.extend(rows.filter_map(|row| Some((row.id.clone(), recorded(row, &known)?))));
+        }
+        Ok(())
+    }
+
+    async fn add_reads(&self, p: &Clearance, input: &mut FormaPlanInput) -> Result<(), ControlError> {
+        input.desired.stacks.retain(|stack| !is_target_stack(&stack.id));
+        self.pipeline.versions.check_declared(&input.desired).await?;
+        input.consultation = self.pipeline.consultant.consultation(p, None);
+        self.planner.load(p, input).await?;
+        for seen in input.observed.values() {
+            if let Observation::Failed { message, .. } = seen {
+                return Err(ControlError::validation(format!("An object could not be read: {message}")));
+            }
+        }
+        Ok(())
+    }
+
+    /// Finds the divergences of a loaded input.
+    async fn compare(
+        &self,
+        p: &Clearance,
+        mut input: FormaPlanInput,
+        basis: DivergenceBasis,
+    ) -> Result<Vec<Divergence>, ControlError> {
+        let is_live = basis == DivergenceBasis::Live;
+        let protected = lift_safeguards(&mut input);
+        // A provider may refuse to undo the drift. The schemas then decide.
+        let consulted = if is_live { self.planner.consulted_plan(p, &mut input).await.ok() } else { None };
+        let Round { result, questions } = match consulted {
+            Some(output) => Round { result: Ok(output), questions: Vec::new() },
+            None => plan_with(&input.request(&self.planner), &Opinions::default()),
+        };
+        let output = result.map_err(|found| crate::forma::plan::safeguards::unplannable(&found))?;
+        let observer = &self.pipeline.observer;
+        let mut prepared = self.pipeline.assessor.prepare(output, input.rows.clone()).await?;
+        prepared.observed.clone_from(&input.observed);
+        if is_live {
+            prepared.remains =
+                observer.remains(p, &input.desired, &input.relocations, &input.rows, &input.observed).await?;
+        }
+        let changes = self.pipeline.assessor.changes(&prepared).await?;
+        let plan = &*prepared.plan;
+        let is_observed =
+            |step: &&Step| matches!(&step.row, RowRef::Existing(id) if input.observed.contains_key(id));
+        let drifted: Vec<&Step> = plan.steps.iter().filter(is_observed).collect();
+        let stacks = drifted.iter().map(|step| step.stack.clone()).collect();
+        let sources = if is_live { SecretSources::StateAndProviders } else { SecretSources::State };
+        let secrets = observer.stack_secrets(p, &plan.project, &input.rows, &stacks, sources).await;
+        let comparison = Comparison { formae: self, plan, input: &input, questions, drifted, protected };
+        let mut found: Vec<_> =
+            changes.into_iter().filter_map(|change| comparison.divergence(change)).collect();
+        for drift in found.iter_mut().filter_map(|divergence| divergence.drift.as_mut()) {
+            secrets.conceal_amendments(drift);
+        }
+        Ok(found)
     }
 }
 
@@ -118,7 +181,7 @@ fn lift_safeguards(input: &mut FormaPlanInput) -> BTreeSet<RowId> {
     protected
 }
 
-/// A plan made without providers, from which divergences are read.
+/// A plan from which divergences are read.
 struct Comparison<'a> {
     formae: &'a Formae,
     plan: &'a Plan,

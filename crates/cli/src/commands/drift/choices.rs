@@ -1,0 +1,89 @@
+//! The ways on from a change that `drift --absorb` has not written into a forma.
+
+use crate::ui::text::shell_word;
+use formwork_absorb::{Absorbed, Change, ChangeOutcome, Drifted, Obstacle};
+use formwork_core_model::{Amendment, Segment};
+use formwork_forma::Forma;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Words the choices for the changes of one run.
+pub(super) struct Choices<'a> {
+    forma: &'a Forma,
+    /// The command line that applies the forma.
+    apply: String,
+    /// The names of the resources whose drift is left, each with whether its declaration has an edit.
+    left: BTreeMap<String, bool>,
+}
+
+impl<'a> Choices<'a> {
+    pub(super) fn new(forma: &'a Forma, apply: String, absorbed: &Absorbed<'_>) -> Self {
+        let mut left = BTreeMap::new();
+        for outcomes in
+            absorbed.outcomes.chunk_by(|one, other| std::ptr::eq(one.change.resource, other.change.resource))
+        {
+            let is_edited = |outcome: &ChangeOutcome<'_>| {
+                outcome.refusal.as_ref().is_none_or(|refusal| refusal.obstacle == Obstacle::Conflict)
+            };
+            if outcomes.iter().any(|outcome| outcome.refusal.is_some()) {
+                left.insert(name(forma, outcomes[0].change.resource), outcomes.iter().any(is_edited));
+            }
+        }
+        Self { forma, apply, left }
+    }
+
+    /// A line for each choice.
+    pub(super) fn of(&self, ChangeOutcome { change, refusal, .. }: &ChangeOutcome<'_>) -> Vec<String> {
+        let Some(refusal) = refusal else { return Vec::new() };
+        let apply = &self.apply;
+        let own = name(self.forma, change.resource);
+        // The drift of the others must not stop the command, and that of an edited resource cannot be kept.
+        let mut keeping = " --on-drift keep".to_owned();
+        for (other, _) in self.left.iter().filter(|(other, is_edited)| **is_edited && **other != own) {
+            keeping.extend([" --exclude ", other]);
+        }
+        let ignore = format!("add `ignoreChanges {{ {} }}` to the resource", ignored_paths(*change));
+        let keep = match &refusal.obstacle {
+            Obstacle::Variable { name, value } => {
+                format!("apply with `-p {}`", shell_word(&format!("{name}={value}")))
+            }
+            // An ignored value is shown and stored as any other.
+            Obstacle::Secret => format!("declare the live value as a secret, or run `{apply}{keeping}`"),
+            Obstacle::Mixed | Obstacle::InModule => format!("run `{apply}{keeping}`"),
+            _ if change.property.is_none() => format!("run `{apply}{keeping}`"),
+            Obstacle::OtherStacks(_) => format!("make the value a variable, or {ignore}"),
+            Obstacle::Shared(_) => format!("give it a value of its own, or {ignore}"),
+            _ => format!("edit the code, or {ignore}"),
+        };
+        let others = if self.left.len() > 1 { &keeping } else { "" };
+        vec![format!("to keep it, {keep}"), format!("to undo it, run `{apply} --force={own}{others}`")]
+    }
+}
+
+/// The word that names a resource in a flag: its label or, if another has it too, its address.
+fn name(forma: &Forma, Drifted { stack, type_name, label, .. }: &Drifted) -> String {
+    if forma.resources.iter().filter(|resource| resource.label.as_str() == label).count() == 1 {
+        return shell_word(label);
+    }
+    shell_word(&format!("{}/{type_name}/{label}", stack.as_deref().unwrap_or_default()))
+}
+
+/// The quoted paths that cover a change. Each ends before its first list, or key that would need quotes.
+fn ignored_paths(change: Change<'_>) -> String {
+    let name = change.property.map_or("", |property| &property.name);
+    let path = |amendment: &Amendment| {
+        let mut path = name.to_owned();
+        for segment in amendment.path.segments().iter().skip(1) {
+            match segment {
+                Segment::Key(key)
+                    if key.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '_') =>
+                {
+                    path.extend([".", key]);
+                }
+                _ => break,
+            }
+        }
+        format!("\"{path}\"")
+    };
+    let paths: BTreeSet<String> = change.amendments().iter().map(path).collect();
+    if paths.is_empty() { format!("\"{name}\"") } else { Vec::from_iter(paths).join("; ") }
+}

@@ -1,0 +1,58 @@
+//! A grant on all tables stops an apply for a revoked privilege, but not for a new table.
+
+use super::containment::Project;
+
+const GRANT: &str = r#"new database.GrantOnAll { label = "all"; objectType = "TABLES"; database = "postgres"; schema = "public"
+role = "reader"; privileges { "SELECT" } }"#;
+
+fn granted() -> Option<Project> {
+    let project = Project::new()?;
+    project.server.execute(
+        "postgres",
+        "CREATE ROLE reader; CREATE ROLE other; CREATE TABLE orders (); CREATE TABLE users ()",
+    );
+    project.apply("shop", &[GRANT], &[]).ok();
+    Some(project)
+}
+
+fn may_read(project: &Project, table: &str) -> bool {
+    project
+        .server
+        .ask("postgres", &format!("SELECT has_table_privilege('reader', '{table}', 'select')::text"))
+        == "true"
+}
+
+#[track_caller]
+fn assert_absorbs_nothing(project: &Project, exit: i32) {
+    let report = project.home.run(&["drift", "--absorb", "--file", "shop.pkl", "--yes"]).exits(exit).json();
+    assert_eq!(report["files"], serde_json::json!([]));
+}
+
+#[test]
+fn a_new_table_gets_the_privileges_with_a_plain_apply() {
+    let Some(project) = granted() else { return };
+    project
+        .server
+        .execute("postgres", "CREATE TABLE items (); CREATE TABLE carts (); GRANT INSERT ON carts TO other");
+    assert_absorbs_nothing(&project, 0);
+    project.apply("shop", &[GRANT], &[]).ok();
+    project.server.execute("postgres", "CREATE TABLE later ()");
+    project.apply("shop", &[GRANT], &["--on-drift", "keep"]).ok();
+    assert!(["items", "carts", "later"].iter().all(|table| may_read(&project, table)));
+}
+
+#[test]
+fn a_privilege_that_was_revoked_on_one_table_is_neither_granted_again_nor_absorbed() {
+    let Some(project) = granted() else { return };
+    let with_defaults =
+        "ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT SELECT ON TABLES TO reader; CREATE TABLE wages ()";
+    for (before, table) in [("CREATE TABLE items ()", "users"), (with_defaults, "wages")] {
+        project.server.execute("postgres", &format!("{before}; REVOKE SELECT ON {table} FROM reader"));
+        let said = project.apply("shop", &[GRANT], &[]).exits(3).stderr;
+        assert!(said.contains(&format!("{table}`")) && !said.contains("--absorb"), "{said}");
+        assert_absorbs_nothing(&project, 3);
+        project.apply("shop", &[GRANT], &["--on-drift", "keep"]).ok();
+        assert!(!may_read(&project, table) && may_read(&project, "orders"));
+        project.apply("shop", &[GRANT], &["--force=all"]).ok();
+    }
+}

@@ -1,0 +1,70 @@
+//! Masks the live values that contain a secret of the source. The server has masked those that it knows, but has only
+//! the digests of most of these.
+
+use crate::forma::host::FormaHost;
+use formwork_absorb::Drifted;
+use formwork_core_model::{Amend, Amendment, ExprLeaf, Json, Part, Path, Secret, Unabsorbed, mask};
+use formwork_forma::Forma;
+use formwork_secret::{Redactor, for_each_text};
+
+/// The shortest secret that is searched for, in bytes. Shorter ones occur by chance.
+const SHORTEST: usize = 6;
+
+/// Masks each drifted property whose live value contains one of a forma's secrets. Returns whether there was one.
+pub fn conceal_secrets(host: &FormaHost, forma: &Forma, drifted: &mut [Drifted]) -> bool {
+    if drifted.is_empty() {
+        return false;
+    }
+    let secrets = secrets_of(host, forma);
+    let mut has_masked = false;
+    for resource in drifted {
+        let Unabsorbed::Changed(properties) = &mut resource.drift else { continue };
+        // A word that the resource declares in the clear is no secret there.
+        let public = resource.declared.to_string();
+        let mut redactor = Redactor::new();
+        for secret in secrets.iter().filter(|secret| !public.contains(secret.expose())) {
+            redactor.add(secret);
+        }
+        for property in properties {
+            let written = serde_json::json!(property.amendments).to_string();
+            if redactor.redact(&written) != written {
+                property.amendments =
+                    vec![Amendment { path: Path::of([&property.name]), op: Amend::Replace(mask()) }];
+                has_masked = true;
+            }
+        }
+    }
+    has_masked
+}
+
+/// The values of a forma's secret variables, and the secrets in its resources and targets.
+fn secrets_of(host: &FormaHost, forma: &Forma) -> Vec<Secret<String>> {
+    let mut found = Vec::new();
+    if forma.has_secret_variables() {
+        found.extend(host.findings().into_secrets());
+    }
+    let targets = forma.targets.iter().map(|target| &target.config);
+    for value in forma.resources.iter().map(|resource| &resource.properties).chain(targets) {
+        value.for_each_leaf(&mut |_, leaf| add_secrets(leaf, &mut found));
+    }
+    found.retain(|secret| secret.expose().len() >= SHORTEST);
+    found
+}
+
+fn add_secrets(leaf: &ExprLeaf, found: &mut Vec<Secret<String>>) {
+    let mut add = |secret: &Secret<Json>| {
+        for_each_text(secret.expose(), &mut |text| found.push(Secret::new(text.to_owned())));
+    };
+    match leaf {
+        ExprLeaf::Secret(secret) => add(secret),
+        ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
+            for part in parts {
+                if let Part::Secret(secret) = part {
+                    add(secret);
+                }
+            }
+        }
+        ExprLeaf::Once(inner) => inner.for_each_leaf(&mut |_, leaf| add_secrets(leaf, found)),
+        ExprLeaf::Ref(_) | ExprLeaf::KeepPrevious => {}
+    }
+}

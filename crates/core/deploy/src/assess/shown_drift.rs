@@ -1,0 +1,69 @@
+//! Makes the drift in a plan's changes agree with the drift that the plan would overwrite.
+//!
+//! Clients absorb the former, so it must have neither differences that are nobody's change nor secrets.
+
+use super::overwrite::Overwrite;
+use super::prepared::PreparedPlan;
+use crate::describe::changes::PlanChange;
+use crate::describe::drift::{DriftChange, DriftFound};
+use crate::effects::Clearance;
+use crate::secrets::pasted::SecretSources;
+use crate::stages::Assessor;
+use formwork_control_core::error::ControlError;
+use formwork_core_model::{Amend, Amendment, DriftedProperty, Segment, Unabsorbed};
+use std::collections::BTreeMap;
+
+impl Assessor {
+    /// Gives a plan the secrets that its drift may contain.
+    pub(super) async fn load_stack_secrets(
+        &self,
+        clearance: &Clearance,
+        prepared: &mut PreparedPlan,
+    ) -> Result<(), ControlError> {
+        if prepared.is_unattended {
+            return Ok(());
+        }
+        let mut overwrites = self.overwrites(prepared).await?;
+        overwrites.retain(|overwrite| overwrite.drift.may_have_secret());
+        let stacks = overwrites.into_iter().map(|overwrite| overwrite.resource.0).collect();
+        let project = &prepared.plan.project;
+        let sources = SecretSources::StateAndProviders;
+        prepared.stack_secrets =
+            self.observer.stack_secrets(clearance, project, &prepared.rows, &stacks, sources).await;
+        Ok(())
+    }
+
+    /// One change for each resource, with the drift that it would overwrite.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub async fn changes(&self, prepared: &PreparedPlan) -> Result<Vec<PlanChange>, ControlError> {
+        let overwrites = self.overwrites(prepared).await?;
+        let overwrites: BTreeMap<_, _> =
+            overwrites.iter().map(|overwrite| (&overwrite.drift.row, overwrite)).collect();
+        let mut changes = self.describer.changes(prepared);
+        for change in &mut changes {
+            let row = change.details.steps.iter().find_map(|id| prepared.plan.step(*id)?.row.existing());
+            let Some(overwrite) = row.and_then(|row| overwrites.get(row)) else {
+                change.drift = None;
+                continue;
+            };
+            // Its provider has reported an edited object as gone.
+            if let (Some(Unabsorbed::Gone), DriftFound::Changed(found)) =
+                (&change.drift, &overwrite.drift.found)
+            {
+                let properties = found.iter().filter_map(|found| replacement(found, overwrite));
+                change.drift = Some(Unabsorbed::Changed(properties.collect()));
+            }
+            prepared.stack_secrets.conceal_change(change, &self.key);
+        }
+        Ok(changes)
+    }
+}
+
+/// The edit that declares a property's whole live value.
+fn replacement(change: &DriftChange, overwrite: &Overwrite) -> Option<DriftedProperty> {
+    let [Segment::Key(name)] = change.path.segments() else { return None };
+    let amendment = Amendment { path: change.path.clone(), op: Amend::Replace(change.is.clone()?) };
+    Some(DriftedProperty { name: name.clone(), conflict: overwrite.is_edited, amendments: vec![amendment] })
+}
