@@ -61,7 +61,13 @@ impl Editor {
         let config = Config { resources: Vec::new(), generation: 1 };
         let mut editor =
             Self { dice: Dice::new(seed), applied: config.clone(), config, uses_aws, last_number: 0 };
-        for _ in 0..FIRST_RESOURCES {
+        // Few sequences use AWS, so each begins with a policy document.
+        if uses_aws {
+            editor.declare(Kind::Topic, Value::OwnName);
+            let policy = Value::Read { id: editor.config.resources[0].id, number: editor.number() };
+            editor.declare(Kind::Object, policy);
+        }
+        while editor.config.resources.len() < FIRST_RESOURCES {
             editor.add();
         }
         editor

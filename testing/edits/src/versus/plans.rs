@@ -29,6 +29,16 @@ struct Sides {
     after_sensitive: Value,
 }
 
+impl Sides {
+    /// Whether a text contains the old or the new value of a sensitive attribute. Only Formwork masks such a copy.
+    fn reveals_secret(&self, text: &str) -> bool {
+        let marked =
+            self.after_sensitive.as_object().into_iter().flatten().filter(|(_, mark)| **mark == true);
+        let values = marked.flat_map(|(name, _)| [&self.before[name], &self.after[name]]);
+        values.filter_map(Value::as_str).any(|secret| !secret.is_empty() && text.contains(secret))
+    }
+}
+
 /// A new value that OpenTofu's plan shows, or a new line of one.
 pub(super) struct ChangedValue {
     label: String,
@@ -56,7 +66,7 @@ pub(super) fn changed_values(plan: &TofuPlan) -> Vec<ChangedValue> {
             }
             let old = texts(&change.before[attribute], &Value::Null);
             for text in texts(after, &change.after_sensitive[attribute]) {
-                if !old.contains(&text) {
+                if !old.contains(&text) && !change.reveals_secret(&text) {
                     let attribute = attribute.clone();
                     values.push(ChangedValue {
                         label: name.clone(),
