@@ -172,10 +172,14 @@ impl TestPostgres {
     /// # Panics
     /// If the server's rules can't be written.
     pub fn require_password(&self, role: &str) {
+        // Tests share a server, so neither it nor another test may see a partly written file.
+        static EDITING: std::sync::Mutex<()> = std::sync::Mutex::new(());
+        let _editing = EDITING.lock();
         let path = self.directory.join("data/pg_hba.conf");
         let rules = std::fs::read_to_string(&path).unwrap_or_default();
         let rules = format!("local all {role} scram-sha-256\n{rules}");
-        let written = std::fs::write(&path, rules);
+        let draft = path.with_extension("new");
+        let written = std::fs::write(&draft, rules).and_then(|()| std::fs::rename(&draft, &path));
         assert!(written.is_ok(), "{written:?}");
         self.ask("postgres", "SELECT pg_reload_conf()::text");
     }
