@@ -3,6 +3,7 @@
 use super::address::{Address, ObjectName};
 use crate::call::{Call, if_database_exists};
 use crate::failure::Failure;
+use crate::id::Id;
 
 /// The objects of a database that users made, with the extension and the table that each belongs to.
 const OBJECTS: &str = "WITH s AS (SELECT oid, nspname::text FROM pg_namespace \
@@ -90,4 +91,15 @@ pub(super) async fn has_rows(call: &Call, table: &Address) -> Result<bool, Failu
     let has_rows = crate::kinds::has_rows(&session, &table.object.schema, &table.object.name).await?;
     session.roll_back().await?;
     Ok(has_rows)
+}
+
+/// Whether a `GrantOnAll` would cover the object of a grant.
+pub(super) async fn is_coverable(call: &Call, grant: &Address) -> Result<bool, Failure> {
+    let Some(role) = grant.roles.first() else { return Ok(false) };
+    let Some(session) = if_database_exists(call.begin_read(&grant.database).await)? else { return Ok(false) };
+    let ObjectName { keyword, schema, name, arguments } = &grant.object;
+    let id = Id::of([&grant.database, keyword, schema, name, arguments, role].map(String::as_str));
+    let is_coverable = crate::kinds::is_coverable(&session, &id).await?;
+    session.roll_back().await?;
+    Ok(is_coverable)
 }

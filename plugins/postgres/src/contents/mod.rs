@@ -49,7 +49,12 @@ pub(crate) async fn contents(call: &Call, request: &ContentsRequest) -> Result<V
         let is_near = |other: &&Remaining<'_>| whole.kind == "Role" || other.address.database == *database;
         let near: Vec<&Remaining<'_>> = remaining.iter().filter(is_near).collect();
         if matches!(whole.kind.as_str(), "Grant" | "GrantOnAll") {
-            contents.managed = overlapping_grants(whole, &deleted, &near);
+            for other in overlapping_grants(whole, &deleted, &near) {
+                let single = if whole.kind == "Grant" { whole } else { &other.address };
+                if catalog::is_coverable(call, single).await? {
+                    contents.managed.push(other.index);
+                }
+            }
             "shares its privileges with".clone_into(&mut contents.relation);
             all.push(contents);
             continue;
@@ -83,8 +88,12 @@ pub(crate) async fn contents(call: &Call, request: &ContentsRequest) -> Result<V
     Ok(all)
 }
 
-/// The remaining grants that lose privileges with a deleted one.
-fn overlapping_grants(grant: &Address, deleted: &[(usize, Address)], near: &[&Remaining<'_>]) -> Vec<usize> {
+/// The remaining grants that may lose privileges with a deleted one.
+fn overlapping_grants<'a>(
+    grant: &Address,
+    deleted: &[(usize, Address)],
+    near: &[&'a Remaining<'a>],
+) -> Vec<&'a Remaining<'a>> {
     let is_its_object = |other: &Address| {
         other.kind != grant.kind && (&other.database, &other.object) == (&grant.database, &grant.object)
     };
@@ -97,7 +106,7 @@ fn overlapping_grants(grant: &Address, deleted: &[(usize, Address)], near: &[&Re
             && near.iter().any(|other| other.address == state.address && !other.desired.is_null())
     };
     let overlapping = near.iter().filter(|other| other.address.covers(grant) || grant.covers(&other.address));
-    overlapping.filter(|other| !is_superseded(other)).map(|other| other.index).collect()
+    overlapping.filter(|other| !is_superseded(other)).copied().collect()
 }
 
 /// The catalog's knowledge of a deleted object, as far as it is needed.

@@ -155,6 +155,15 @@ impl ResolvedGrant {
     }
 }
 
+/// Whether the object of a grant is one that a `GrantOnAll` for its role would cover.
+pub(crate) async fn is_coverable(session: &Session, id: &Id) -> Result<bool, Failure> {
+    let Ok(found) = Key::of_id(id)?.find(session).await? else { return Ok(false) };
+    let (table, ..) = found.kind.catalog();
+    let in_extension =
+        format!("SELECT FROM pg_depend WHERE classid = '{table}'::regclass AND objid = $1 AND deptype = 'e'");
+    Ok(!found.is_of_owner() && !session.any(&in_extension, &[&found.oid]).await?)
+}
+
 impl Properties {
     /// Checks that the declared names fit the type of object, and returns them.
     fn key(&self) -> Result<Key<'_>, Failure> {

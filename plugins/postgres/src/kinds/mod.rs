@@ -20,6 +20,7 @@ mod securable;
 mod settings;
 mod table;
 
+pub(crate) use grant::is_coverable;
 pub(crate) use table::has_rows;
 
 use crate::call::Call;

@@ -84,13 +84,17 @@ async fn each_type_names_what_its_drop_would_take_or_fail_on() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_grant_and_a_grant_on_all_share_their_privileges() {
     let Some(fixture) = Fixture::new().await else { return };
-    let one = (GRANT, "shop/TABLE/app/t//reader");
-    let all = ("POSTGRES::Database::GrantOnAll", "shop/app/TABLES/reader");
-    let mut remaining = [one, all, (all.0, "shop/app/TABLES/writer"), (all.0, "shop/app/SEQUENCES/reader")]
-        .map(|(kind, id)| ManagedObject::new(kind.into(), Some(id.into()), Fate::Remains))
-        .to_vec();
+    fixture.sql("CREATE TABLE app.t (); CREATE TABLE app.e (); CREATE EXTENSION citext; ALTER EXTENSION citext ADD TABLE app.e").await;
+    let id = |rest: &str| format!("{}/{rest}", fixture.database.replace(' ', "%20"));
+    let one = (GRANT, &*id("TABLE/app/t//public"));
+    let all = ("POSTGRES::Database::GrantOnAll", &*id("app/TABLES/public"));
+    let of_extension = (GRANT, &*id("TABLE/app/e//public"));
+    let mut remaining =
+        [one, all, of_extension, (all.0, &*id("app/TABLES/writer")), (all.0, &*id("app/SEQUENCES/public"))]
+            .map(|(kind, id)| ManagedObject::new(kind.into(), Some(id.into()), Fate::Remains))
+            .to_vec();
     assert_eq!(contents(&fixture, one, &remaining).await.1, [all.1]);
     assert_eq!(contents(&fixture, all, &remaining).await.1, [one.1]);
-    remaining.push(ManagedObject::new(TABLE.into(), Some("shop/app/t".into()), Fate::Deleted));
+    remaining.push(ManagedObject::new(TABLE.into(), Some(id("app/t").into()), Fate::Deleted));
     assert!(contents(&fixture, one, &remaining).await.1.is_empty(), "the table goes too");
 }

@@ -10,9 +10,9 @@ use crate::stages::Locator;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::target::TargetView;
 use formwork_core_model::{
-    Action, Catalog as _, Failure, InputLeaf, Json, NativeId, Plan, ProjectId, Row, RowId, SecretSlots,
-    StackId, Step, StepId, Stored, StoredLeaf, TargetAddress, TargetName, TypeName, is_target_stack,
-    target_stack,
+    Action, Catalog as _, DeletionPolicy, Failure, InputLeaf, Json, NativeId, Plan, ProjectId, Row, RowId,
+    SecretSlots, StackId, Step, StepId, Stored, StoredLeaf, TargetAddress, TargetName, TypeName,
+    is_target_stack, target_stack,
 };
 use formwork_engine::{Endpoint, Engine, ScopeRecord};
 use formwork_plugin::Scope;
@@ -282,6 +282,15 @@ impl<'a> Scopes<'a> {
             .map(|object| (&object.target.name, Some(&object.echo)))
             .chain(intent.map(|intent| (&intent.target.name, None)))
             .collect();
+        // A `place` never counts against a safeguard, or against a stack that the caller may not plan.
+        let is_unguarded =
+            row.current.as_ref().is_some_and(|object| object.deletion_policy == DeletionPolicy::Delete);
+        let trusts_source = match self.clearance {
+            Some(clearance) if is_unguarded && project == *wanted.0.project => {
+                clearance.reach().await?.includes(&row.stack)
+            }
+            _ => false,
+        };
         for (target, echo) in owned {
             let theirs = Location { project: &project, stack: &row.stack, target };
             // A new target says nothing about where an existing object is, even if it has the name of that one's
@@ -293,7 +302,7 @@ impl<'a> Scopes<'a> {
             if plans {
                 self.prefer_record(&target).await?;
             }
-            if !self.are_apart([wanted, (theirs, echo)], plans).await? {
+            if !self.are_apart([wanted, (theirs, echo)], plans, trusts_source).await? {
                 return Ok(false);
             }
         }
@@ -305,9 +314,10 @@ impl<'a> Scopes<'a> {
         &mut self,
         objects: [(Location<'_>, Option<&Stored>); 2],
         plans: bool,
+        trusts_source: bool,
     ) -> Result<bool, ControlError> {
         Ok(self.differ(objects[0].0, objects[1].0).await?
-            || plans && self.are_addressed_apart(objects, true).await?)
+            || plans && self.are_addressed_apart(objects, trusts_source).await?)
     }
 
     /// Uses only the recorded scope of a provider's target, if it has one. The target may lead wherever this process's variables
@@ -403,7 +413,7 @@ impl Locator {
                 // The plan itself may adopt the same id in another place.
                 for other in steps {
                     let objects = [wanted, (location(plan, other), other.before.as_ref())];
-                    if scopes.are_apart(objects, plan.abilities(type_name).plans).await? {
+                    if scopes.are_apart(objects, plan.abilities(type_name).plans, true).await? {
                         rows.extend(other.row.id(minted).cloned());
                     }
                 }

@@ -330,7 +330,7 @@ fn relabelled<'r>(plan: &Plan, rows: &[Row], dependents: &'r [Dependent]) -> Row
     let referred: BTreeSet<&RowId> =
         dependents.iter().flat_map(|dependent| &dependent.row.references).collect();
     let mut known = Rows::new();
-    for step in plan.steps.iter().filter(|step| matches!(step.action, Action::Update | Action::Replace)) {
+    for step in &plan.steps {
         if let Some(&id) = step.row.existing().and_then(|id| referred.get(id))
             && let Some(row) = rows.iter().find(|row| row.id == *id && row.label != step.label)
         {
