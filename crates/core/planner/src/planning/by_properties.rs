@@ -115,6 +115,10 @@ impl Comparison<'_, '_> {
         match (self.value(path, declared), digest) {
             (Some(value), Some(digest)) => return digest == digest_of(self.world.request.key, &value),
             (Some(value), None) if same(&value, &sent.comparable()) => return true,
+            // A map may be declared as one secret, and have been sent as several, as by an import.
+            (Some(value), None) if matches!(declared, Expr::Leaf(_)) => {
+                return self.equals(path, &Expr::Plain(value), sent);
+            }
             (None, Some(_)) => return self.has_same_sources(declared, sent),
             _ => {}
         }

@@ -253,3 +253,17 @@ async fn a_distinct_resource_does_not_lose_its_object_to_an_equal_one() {
     scene.apply(without).await;
     assert_eq!(scene.members(), ["one/g/m"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_relabelled_map_of_secrets_equals_a_secret_map() {
+    let scene = Scene::new().await;
+    let secret = |value: Json| json!({ "$value": value, "$visibility": "Opaque", "$strategy": "Update" });
+    scene
+        .apply(shop(&json!({ "a": { "members": ["m"], "note": { "key": secret(json!("hidden")) } } })))
+        .await;
+    let before = scene.members();
+    scene
+        .apply(shop(&json!({ "b": { "members": ["m"], "note": secret(json!({ "key": "hidden" })) } })))
+        .await;
+    assert_eq!(scene.members(), before);
+}
