@@ -4,10 +4,11 @@
 
 use crate::failure::Failure;
 use formwork_model::Json;
+use rustix::fs::{Mode, OFlags};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::ErrorKind;
+use std::io::{BufReader, ErrorKind, Read as _};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
@@ -15,6 +16,7 @@ use std::time::UNIX_EPOCH;
 /// The attributes with the path of a file that an object writes.
 const PATHS: [&str; 2] = ["filename", "output_path"];
 const PROJECT_FILE: &str = "formwork.json";
+const MAX_PROJECT_BYTES: u64 = 1 << 20;
 /// Follows the project's directory in a path from `paths.inCheckout`.
 const END_OF_CHECKOUT: &str = "/./";
 
@@ -38,6 +40,16 @@ fn identity(directory: &Path) -> Option<String> {
     Some(format!("{}:{}", metadata.ino(), age.unwrap_or_default().as_nanos()))
 }
 
+/// Reads a project's file. A module may have left a pipe or a link to a device under that name.
+fn project_settings(root: &Path) -> Option<Json> {
+    let flags = OFlags::RDONLY | OFlags::NONBLOCK | OFlags::NOCTTY | OFlags::CLOEXEC;
+    let file = fs::File::from(rustix::fs::open(root.join(PROJECT_FILE), flags, Mode::empty()).ok()?);
+    if !file.metadata().ok()?.is_file() {
+        return None;
+    }
+    serde_json::from_reader(BufReader::new(file.take(MAX_PROJECT_BYTES))).ok()
+}
+
 impl Directory {
     /// Describes a directory. Its root is the checkout that the path names, or else the nearest enclosing project or
     /// repository.
@@ -50,8 +62,7 @@ impl Directory {
         let root = project
             .as_deref()
             .or_else(|| with(PROJECT_FILE).or_else(|| with("PklProject")).or_else(|| with(".git")));
-        let file = root
-            .and_then(|root| serde_json::from_slice::<Json>(&fs::read(root.join(PROJECT_FILE)).ok()?).ok());
+        let file = root.and_then(project_settings);
         let text = |directory: &Path| directory.to_string_lossy().into_owned();
         Self {
             path: text(&path),
@@ -121,6 +132,14 @@ impl Directory {
 mod tests {
     use super::*;
     use serde_json::json;
+
+    #[test]
+    fn a_pipe_is_no_project_file() {
+        let top = tempfile::tempdir().expect("a directory");
+        let made = std::process::Command::new("mkfifo").arg(top.path().join(PROJECT_FILE)).status();
+        assert!(made.expect("it runs").success());
+        assert_eq!(Directory::of(top.path()).project, None);
+    }
 
     #[test]
     fn another_directory_is_refused_unless_it_is_the_same_one_in_a_clone() {

@@ -1,5 +1,5 @@
 //! Tells apart the cases in which the provider `local` reports a file as gone: somebody has deleted it, somebody has
-//! edited it, or this checkout never had it.
+//! edited it, or this checkout never had it. Also notices a delete that failed, which that provider never reports.
 
 use crate::directory::Directory;
 use crate::object::StoredObject;
@@ -7,7 +7,8 @@ use crate::object_names::{FILENAME, usual_type};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use formwork_model::{Json, OMITTED_SECRETS, sha256_hex};
 use serde_json::json;
-use std::path::Path;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
 
 /// The member of a read's prior properties that asks what is left of an object, and of the response that says so.
 pub(crate) const REMAINS: &str = "$remains";
@@ -19,6 +20,41 @@ const MAX_BYTES: u64 = 1 << 20;
 /// The path of an object, if it is such a file.
 pub(crate) fn path_of<'a>(provider_type: &str, attributes: &'a Json) -> Option<&'a str> {
     attributes[FILENAME].as_str().filter(|_| usual_type(provider_type) == "local_file")
+}
+
+/// A file as it was before a delete.
+pub(crate) struct SeenFile {
+    path: PathBuf,
+    version: (u64, i64, i64),
+}
+
+impl SeenFile {
+    /// `None` if there is no file.
+    pub(crate) fn at(path: PathBuf) -> Option<Self> {
+        Some(Self { version: version_of(&path)?, path })
+    }
+
+    /// Whether it is still there. A file that something has written since is another one.
+    pub(crate) fn is_untouched(&self) -> bool {
+        version_of(&self.path) == Some(self.version)
+    }
+}
+
+fn version_of(path: &Path) -> Option<(u64, i64, i64)> {
+    let found = path.symlink_metadata().ok().filter(|found| found.is_file() || found.is_symlink())?;
+    Some((found.ino(), found.ctime(), found.ctime_nsec()))
+}
+
+/// The message for files that a delete has left.
+pub(crate) fn not_deleted(files: &str) -> String {
+    let cause = if crate::confinement::policy().is_some() {
+        " The server confines providers and modules: they cannot delete a file directly in a directory above a protected one."
+    } else {
+        ""
+    };
+    format!(
+        "the provider reported no error, but did not delete {files}.{cause} Delete it yourself, and try again"
+    )
 }
 
 /// What is left of a file that is reported as gone; `None` if it was deleted. `prior` has its public properties.

@@ -1,5 +1,6 @@
 //! The environment, the directory and the limits with which a bridge runs its provider.
 
+use formwork_sandbox::Sandbox;
 use rustix::process::{Resource, getrlimit};
 use serde::Deserialize;
 use std::ffi::OsString;
@@ -23,6 +24,8 @@ pub struct Options {
     pub directory: Option<PathBuf>,
     /// The names of the variables that are set for Formwork, and that the provider does not get.
     pub withheld: Vec<String>,
+    /// The provider's sandbox, in place of the server's usual one.
+    pub sandbox: Option<Sandbox>,
     /// The limits.
     pub limits: Limits,
 }
@@ -36,6 +39,7 @@ impl Options {
             withheld: withheld.split_whitespace().map(str::to_owned).collect(),
             environment: std::env::vars_os().filter(is_passed).collect(),
             directory: std::env::var_os("PWD").map(PathBuf::from),
+            sandbox: None,
             limits,
         }
     }

@@ -560,7 +560,7 @@ impl ResourcePlugin for Hosted {
         mut request: UpdateRequest,
         private: Option<Private>,
     ) -> Result<WithPrivate<ProgressResult>, PluginError> {
-        let named_in = NamedIn::Properties(request.desired_properties.expose());
+        let named_in = NamedIn::Change(request.desired_properties.expose(), private.as_ref());
         let _code = self.attach_code(context, named_in, &mut request.target_config).await?;
         if !self.abilities(&request.resource_type).keeps_private() {
             return self.update(context, request).await.map(WithPrivate::from);
@@ -600,7 +600,7 @@ impl ResourcePlugin for Hosted {
         context: &CallContext,
         mut request: PlanChangeRequest,
     ) -> Result<Opinion, PluginError> {
-        let named_in = NamedIn::Properties(request.properties.expose());
+        let named_in = NamedIn::Change(request.properties.expose(), request.private.as_ref());
         let _code = self.attach_code(context, named_in, &mut request.target_config).await?;
         self.supervisor.log_redactor().learn_at(&request.secret_paths, request.properties.expose());
         let message = pb::PlanChangeRequest::from((context, request));

@@ -22,6 +22,8 @@ pub struct CodeRequest<'a> {
     pub target: &'a str,
     /// The checksum of its module.
     pub checksum: &'a str,
+    /// The checksum of the module that last wrote its state.
+    pub stored_checksum: Option<&'a str>,
     /// Whether sent code may have written its state, even if that module is installed.
     pub has_attempted_sent_code: bool,
 }
@@ -47,6 +49,8 @@ pub trait CodeSupply: Send + Sync {
 #[derive(Clone, Copy)]
 pub(crate) enum NamedIn<'a> {
     Properties(&'a Json),
+    /// The new properties of a call that may have a state.
+    Change(&'a Json, Option<&'a Private>),
     State(Option<&'a Private>),
 }
 
@@ -79,20 +83,28 @@ pub(crate) async fn attach(
 ) -> Result<Option<NamedTempFile>, String> {
     let state: CallState = match named_in {
         // The plugin reports a state that cannot be read.
-        NamedIn::State(Some(private)) => serde_json::from_slice(private.expose()).unwrap_or_default(),
+        NamedIn::State(Some(private)) | NamedIn::Change(_, Some(private)) => {
+            serde_json::from_slice(private.expose()).unwrap_or_default()
+        }
         _ => CallState::default(),
     };
     let properties = match named_in {
-        NamedIn::Properties(properties) => properties,
+        NamedIn::Properties(properties) | NamedIn::Change(properties, _) => properties,
         NamedIn::State(_) => &state.call["properties"],
     };
     let request = CodeRequest {
         project,
         target: config.expose()[TARGET].as_str().unwrap_or_default(),
         checksum: properties["checksum"].as_str().unwrap_or_default(),
+        stored_checksum: state.call["properties"]["checksum"].as_str(),
         has_attempted_sent_code: state.has_attempted_sent_code,
     };
     let Some(delivery) = supply.deliver(request).await? else { return Ok(None) };
+    // Without its label, the target would share a directory with others.
+    if !config.expose()[TARGET].is_string() {
+        return Err("code that was sent needs a target with `Targets`. Add that member, even if it is empty"
+            .to_owned());
+    }
     let mut members = config.expose().as_object().cloned().unwrap_or_default();
     members.insert(CODE.to_owned(), delivery.description.into_exposed());
     *config = Secret::new(members.into());

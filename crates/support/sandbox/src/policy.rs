@@ -5,7 +5,7 @@ use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::os::unix::ffi::OsStrExt as _;
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 
 /// The files that every sandbox of a server protects. All paths are absolute, and need not exist.
@@ -41,6 +41,12 @@ impl Policy {
         Ok(all)
     }
 
+    /// A private path that contains a directory. No confined program can read a file there.
+    pub fn private_around(&self, directory: &Path) -> Option<PathBuf> {
+        let directory = directory.canonicalize().ok()?;
+        crate::paths::with_links(&self.private).into_iter().find(|path| directory.starts_with(path))
+    }
+
     /// A protected path that is in a directory, or contains it. No confined program can create a file directly there.
     pub fn obstacle_in(&self, directory: &Path) -> Option<PathBuf> {
         let directory = directory.canonicalize().ok()?;
@@ -50,20 +56,40 @@ impl Policy {
     }
 }
 
-/// Adds an existing file to a policy's [list](Policy::list).
+/// Adds a file to a policy's [list](Policy::list). It is private whenever it exists.
 ///
 /// # Errors
-/// The file cannot be found, or the list cannot be written.
+/// The list cannot be written.
 pub fn add_to_list(list: &Path, file: &Path) -> io::Result<()> {
-    let entry = [file.canonicalize()?.as_os_str().as_bytes(), b"\0"].concat();
+    let file = file.canonicalize().or_else(|_| std::path::absolute(file))?;
+    let entry = [file.as_os_str().as_bytes(), b"\0"].concat();
     // Even a known path is added, because running programs are replaced when the list changes.
-    File::options().append(true).create(true).mode(0o600).open(list)?.write_all(&entry)
+    open_list(list)?.write_all(&entry)
+}
+
+/// Opens a list for appending. A new one goes to its directory's owner, so that the server can read one that root made.
+fn open_list(list: &Path) -> io::Result<File> {
+    let created = match File::options().append(true).create_new(true).mode(0o600).open(list) {
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
+            return File::options().append(true).open(list);
+        }
+        created => created?,
+    };
+    if created.metadata()?.uid() == 0 {
+        fchown(&created, Some(list.with_file_name(".").metadata()?.uid()), None)?;
+    }
+    Ok(created)
 }
 
 fn read_list(list: &Path) -> io::Result<Vec<PathBuf>> {
     let bytes = match fs::read(list) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-        read => read?,
+        Err(error) => {
+            let message =
+                format!("cannot read `{}`: {error}. Make the server's user its owner", list.display());
+            return Err(io::Error::new(error.kind(), message));
+        }
+        Ok(bytes) => bytes,
     };
     let entries = bytes.split(|byte| *byte == 0).filter(|entry| !entry.is_empty());
     let mut paths: Vec<PathBuf> = entries.map(|entry| OsStr::from_bytes(entry).into()).collect();

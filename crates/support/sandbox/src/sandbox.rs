@@ -1,7 +1,7 @@
 //! The files that one program may use.
 
 use crate::Policy;
-use crate::paths::all_but;
+use crate::paths::{all_but, with_links};
 use serde::{Deserialize, Serialize};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -44,12 +44,21 @@ pub struct Sandbox {
 
 /// The state of the files from which a sandbox was built. A running program cannot be given another sandbox.
 #[derive(Debug)]
-pub struct Revision(Vec<(PathBuf, Option<SystemTime>)>);
+pub struct Revision {
+    list: (PathBuf, Option<SystemTime>),
+    directories: Vec<(PathBuf, Option<SystemTime>)>,
+}
 
 impl Revision {
     /// Whether a program that started now would get the same sandbox, as far as that matters.
     pub fn is_current(&self) -> bool {
-        self.0.iter().all(|(path, time)| modified(path) == *time)
+        self.has_current_list() && self.directories.iter().all(|(path, time)| modified(path) == *time)
+    }
+
+    /// Whether no file has become private since.
+    pub fn has_current_list(&self) -> bool {
+        let (path, time) = &self.list;
+        modified(path) == *time
     }
 }
 
@@ -94,8 +103,22 @@ impl Sandbox {
         // Beside a protected path, a program can use only the entries that existed at its start.
         let closed =
             directory.filter(|directory| !self.is_strict() && self.policy.obstacle_in(directory).is_some());
-        let watched = closed.into_iter().chain([self.policy.list.as_path()]);
-        Revision(watched.map(|path| (path.to_owned(), modified(path))).collect())
+        let mut watched: Vec<PathBuf> = closed.into_iter().map(Path::to_owned).collect();
+        if !self.is_strict() {
+            // Tokens and settings are replaced in these. Other ancestors, such as `/tmp`, change too often.
+            let usual = self
+                .policy
+                .homes
+                .iter()
+                .filter_map(|home| home.canonicalize().ok())
+                .chain([PathBuf::from("/etc")]);
+            let private = with_links(&self.policy.all_private().unwrap_or_default());
+            watched.extend(
+                usual.filter(|above| private.iter().any(|path| path != above && path.starts_with(above))),
+            );
+        }
+        let with_time = |path: &PathBuf| (path.clone(), modified(path));
+        Revision { list: with_time(&self.policy.list), directories: watched.iter().map(with_time).collect() }
     }
 
     /// Does some work on a new thread that is in the sandbox. The processes that it starts stay there.

@@ -2,7 +2,7 @@
 
 use crate::{Grant, Kernel, Policy, Sandbox, add_to_list};
 use std::fs;
-use std::os::unix::fs::symlink;
+use std::os::unix::fs::{MetadataExt as _, chown, symlink};
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::PathBuf;
 use std::process::Command;
@@ -138,4 +138,31 @@ fn an_older_kernel_has_more_gaps_and_no_strict_sandbox() {
     let kernels = [1, 5, 8, 9].map(|version| Kernel { version });
     assert_eq!(kernels.map(|kernel| kernel.gaps().len()), [5, 3, 2, 1]);
     assert_eq!(kernels.map(Kernel::confines_strictly), [false, false, false, true]);
+}
+
+#[test]
+fn a_list_that_root_creates_belongs_to_its_directorys_owner() {
+    let data = tempfile::tempdir().unwrap();
+    if chown(data.path(), Some(4321), None).is_err() {
+        eprintln!("skipped: it needs root");
+        return;
+    }
+    let list = data.path().join("list");
+    add_to_list(&list, &data.path().join("backup")).unwrap();
+    assert_eq!(list.metadata().unwrap().uid(), 4321);
+}
+
+#[test]
+fn a_new_file_in_the_home_outdates_a_sandbox() {
+    let home = tempfile::tempdir().unwrap();
+    fs::File::open(home.path()).unwrap().set_modified(std::time::UNIX_EPOCH).unwrap();
+    let policy = Policy {
+        private: vec![home.path().join("data")],
+        homes: vec![home.path().to_owned()],
+        ..Policy::default()
+    };
+    let revision = Sandbox::new(Arc::new(policy)).revision(None);
+    assert!(revision.is_current());
+    fs::write(home.path().join("token"), "text").unwrap();
+    assert!(!revision.is_current() && revision.has_current_list());
 }

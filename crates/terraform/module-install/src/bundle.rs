@@ -405,10 +405,11 @@ impl Fetcher {
                 } else {
                     let key = pin_key(&call.source, call.version.as_deref());
                     if !remote.contains_key(&key) {
-                        let fetched = self.fetch_called(&visit, &call, &key).await?;
+                        let top = (remote.len() + 1).to_string();
+                        let fetched = self.fetch_called(&visit, &call, &key, &top).await?;
                         let version = fetched.version.clone();
                         let is_on_this_machine = fetched.is_on_this_machine;
-                        let directory = bundle.add(&(remote.len() + 1).to_string(), key.clone(), fetched);
+                        let directory = bundle.add(&top, key.clone(), fetched);
                         remote.insert(key.clone(), CalledModule { directory, version, is_on_this_machine });
                     }
                     remote[&key].clone()
@@ -434,12 +435,13 @@ impl Fetcher {
         Ok(())
     }
 
-    /// Fetches the package of a call whose source is not relative.
+    /// Fetches the package of a call whose source is not relative. `top` will be its name in the bundle.
     async fn fetch_called(
         &self,
         visit: &PendingModule,
         call: &Call,
         key: &str,
+        top: &str,
     ) -> Result<Fetched, ModuleError> {
         let source: Source = call.source.parse().map_err(|error: ModuleError| {
             ModuleError::unusable(&visit.shown, format!("in its call `{}`, {error}", call.name))
@@ -454,7 +456,7 @@ impl Fetcher {
         match &self.offline {
             Some(donor) => {
                 let names = [&visit.key[..], std::slice::from_ref(&call.name)].concat().join(".");
-                self.reuse(donor, &call.source, &names, key)
+                self.reuse(donor, &call.source, &names, key, top)
             }
             None => self.fetch(&call.source, &source, &constraint, key).await,
         }

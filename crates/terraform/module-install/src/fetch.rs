@@ -177,7 +177,7 @@ impl Fetched {
 }
 
 /// Replaces a leading `*` in a subdirectory by the package's only top-level directory, if it has exactly one.
-fn expanded(package: &Package, subdirectory: &str) -> String {
+pub(crate) fn expanded(package: &Package, subdirectory: &str) -> String {
     let tops: BTreeSet<&str> =
         package.files.keys().filter_map(|path| Some(path.split_once('/')?.0)).collect();
     match (subdirectory.strip_prefix('*'), tops.first()) {

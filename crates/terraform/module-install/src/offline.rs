@@ -1,8 +1,9 @@
 //! Bundles a module without a download, from the remote packages that another bundle has.
 
 use crate::bundle::MAIN;
-use crate::fetch::Fetched;
+use crate::fetch::{Fetched, expanded};
 use crate::{Bundle, Fetcher, ModuleError};
+use formwork_hcl::Package;
 use formwork_plugin_terraform::module::manifest::{Call, InTerraform};
 use formwork_plugin_terraform::module::packed;
 use futures_util::FutureExt as _;
@@ -42,6 +43,16 @@ fn split(directory: &str) -> (&str, &str) {
     directory.split_once('/').unwrap_or((directory, ""))
 }
 
+/// Whether a package's directory follows from the source that calls it, which the checksum covers. A registry may add
+/// only a directory that wraps the whole package.
+fn is_named_by(source: &crate::Source, package: &Package, directory: &str) -> bool {
+    let is_at = |path: &str| Path::new(".").join(path) == Path::new(".").join(directory);
+    let wrapper = split(directory).0;
+    let is_wrapped = package.files.keys().all(|path| split(path).0 == wrapper);
+    is_at(&expanded(package, &source.subdirectory))
+        || is_wrapped && is_at(&format!("{wrapper}/{}", source.subdirectory))
+}
+
 impl Bundle {
     /// Its calls, as either program reads them.
     fn calls(&self) -> impl Iterator<Item = &Call> {
@@ -73,19 +84,28 @@ impl Fetcher {
     }
 
     /// The donor's package for a call: the one with the checksum under `key` if the module is locked, and otherwise
-    /// that of the call with the same `names`.
+    /// that of the call with the same `names`. That must be the package `expected_top`, so that none is copied twice.
     pub(crate) fn reuse(
         &self,
         donor: &Bundle,
         source: &str,
         names: &str,
         key: &str,
+        expected_top: &str,
     ) -> Result<Fetched, ModuleError> {
         let pin = self.pins.get(key);
         let is_locked = self.locked.is_some();
         for call in donor.calls().filter(|call| call.source == source && (is_locked || call.key == names)) {
             let (top, directory) = split(&call.directory);
+            if !is_locked && top != expected_top {
+                continue;
+            }
             let package = donor.files.below(top);
+            if !is_locked && !is_named_by(&source.parse::<crate::Source>()?, &package, directory) {
+                let reason = "its address does not name its directory in the package, so it cannot be sent. Run \
+                              `formwork module install` on the server";
+                return Err(ModuleError::unusable(source, reason));
+            }
             let checksum = package.checksum();
             let has_version = call.version.is_none() || call.version.as_ref() == pin;
             if !is_locked || has_version && self.checksums.get(key) == Some(&checksum) {

@@ -70,6 +70,8 @@ struct Object {
     owner: u32,
     /// Whether nothing was ever granted or revoked on it.
     is_untouched: bool,
+    /// Whether its privileges are the initial ones again, which only a revoke brings about.
+    is_reverted: bool,
     held: PrivilegeSet,
 }
 
@@ -99,7 +101,7 @@ impl ResolvedSchemaGrant {
         };
         let sql = format!(
             "SELECT o.oid, o.oid::{alias}::text, {owner}, a.privilege_type, a.is_grantable, \
-               {acl} IS NULL FROM {table} AS o \
+               {acl} IS NULL, ({acl} = acldefault('{letter}', {owner})) IS TRUE FROM {table} AS o \
              LEFT JOIN LATERAL aclexplode(coalesce({acl}, acldefault('{letter}', {owner}))) AS a ON a.grantee = $2 \
              WHERE {schema} = $1 AND {owner} <> $2 AND {filter} AND NOT EXISTS (SELECT FROM pg_depend \
                WHERE classid = '{table}'::regclass AND objid = o.oid AND deptype = 'e')"
@@ -116,6 +118,7 @@ impl ResolvedSchemaGrant {
 
                 owner,
                 is_untouched: row.try_get(5)?,
+                is_reverted: row.try_get(6)?,
                 held: PrivilegeSet::default(),
             });
             if let Some(privilege) = row.try_get::<_, Option<String>>(3)? {
@@ -136,7 +139,7 @@ impl ResolvedSchemaGrant {
         if object.is_untouched {
             return Ok(true);
         }
-        if newest.is_none_or(|newest| u64::from(object.oid) <= newest) {
+        if object.is_reverted || newest.is_none_or(|newest| u64::from(object.oid) <= newest) {
             return Ok(false);
         }
         // Default privileges that it lacks have been revoked.

@@ -13,7 +13,9 @@ use super::opinion::plan;
 use crate::calls::{Applied, Planned, ProviderSession};
 use crate::declared::CheckedDeclaration;
 use crate::failure::Failure;
+use crate::local_files::{SeenFile, not_deleted};
 use crate::object::{ImportKey, Notes, Object};
+use crate::object_names::{FILENAME, usual_type};
 use crate::receipts::{ChangeOutcome, ChangeStart};
 use crate::value::changes::same;
 use crate::value::{Value, omitted, state_json};
@@ -256,10 +258,20 @@ impl Bridge {
         } else {
             Planned::deletion(&prior)
         };
+        let file = match prior.state.get(FILENAME) {
+            Value::String(name) if usual_type(&session.kind.name) == "local_file" => {
+                let target = self.target(&request.target_config)?;
+                SeenFile::at(self.directory(&target).join(name))
+            }
+            _ => None,
+        };
         let (code, message) = match job.apply(&mut session, &prior, &planned, ChangeStart::default()).await?.1
         {
             Ok(Applied { errors, .. }) if !errors.is_empty() => {
                 (Code::InvalidRequest, Failure::Rejected(errors).to_string())
+            }
+            Ok(_) if file.as_ref().is_some_and(SeenFile::is_untouched) => {
+                return Ok(failed(Operation::Delete, Code::InvalidRequest, not_deleted("the file")));
             }
             Ok(Applied { object, .. }) if object.state.is_null() => return Ok(deleted),
             Ok(_) => (Code::InvalidRequest, "the provider reported no error, but kept the object".to_owned()),

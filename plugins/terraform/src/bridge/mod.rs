@@ -156,8 +156,9 @@ impl Bridge {
 
     /// How to start the provider. `own` is a target's working directory.
     fn launch(&self, own: Option<&PathBuf>) -> Launch {
-        let Options { environment, directory, limits, .. } = &self.0.options;
+        let Options { environment, directory, sandbox, limits, .. } = &self.0.options;
         Launch {
+            sandbox: sandbox.clone().or_else(crate::confinement::sandbox),
             environment: environment.clone(),
             directory: directory.iter().chain(own).cloned().reduce(|base, relative| base.join(relative)),
             start_timeout: duration(limits.start_timeout_seconds),

@@ -433,7 +433,7 @@ pub(super) fn unapproved(
 fn is_approved(change: &Change, approved: &[&Approved]) -> bool {
     let allows = |approval: &&Approved| {
         if approval.is_open {
-            return approval.path.contains(&change.path);
+            return approval.path.contains(&change.path) && has_shown_elements(change, approved);
         }
         // A change that an unknown value caused may turn out to be smaller.
         let is_less = is_action(&change.path)
@@ -447,6 +447,22 @@ fn is_approved(change: &Change, approved: &[&Approved]) -> bool {
     };
     approved.iter().any(allows)
         || !change.parts.is_empty() && change.parts.iter().all(|part| is_approved(part, approved))
+}
+
+/// Whether a list that was partly known still has the scalar elements that were shown, and has not grown.
+fn has_shown_elements(change: &Change, approved: &[&Approved]) -> bool {
+    let mut count = 0;
+    let elements = change.after.as_array().map_or(&[][..], Vec::as_slice);
+    for approval in approved {
+        let below = approval.path.segments().strip_prefix(change.path.segments());
+        let Some([Segment::Index(index), rest @ ..]) = below else { continue };
+        count = count.max(index + 1);
+        let is_scalar = rest.is_empty() && !approval.after.is_object() && !is_blank(&approval.after);
+        if is_scalar && !elements.iter().any(|element| same(element, &approval.after)) {
+            return false;
+        }
+    }
+    count == 0 || elements.len() <= count
 }
 
 #[cfg(test)]
@@ -512,6 +528,21 @@ mod tests {
         let changes = planned(&["create"], &Json::Null, &after, &json!({ "sources": [false, true] }));
         let shown: Json = changes[1].shown_in_parts().map(|change| change.after).collect();
         assert_eq!(shown, json!([null, "0.0.0.0/0", null]));
+    }
+
+    #[test]
+    fn the_known_elements_of_a_partly_unknown_list_are_binding() {
+        let plan = |list: Json, unknown: Json| {
+            planned(&["create"], &Json::Null, &json!({ "sources": list }), &json!({ "sources": unknown }))
+        };
+        let first = plan(json!(["a", null]), json!([false, true]));
+        let shown = first.iter().flat_map(Change::shown_in_parts);
+        let entries =
+            shown.map(|part| json!({ "path": part.path, "after": part.after, "is_open": part.unknown }));
+        let approved: Vec<Approved> = serde_json::from_value(entries.collect()).expect("approvals");
+        let passes = |list| unapproved(&plan(list, Json::Null), &approved, &BTreeMap::new()).is_none();
+        assert!(passes(json!(["b", "a"])));
+        assert!(!passes(json!(["b", "c"])) && !passes(json!(["a", "b", "c"])));
     }
 
     #[test]

@@ -10,7 +10,7 @@ use crate::secrets::Secrets;
 use formwork_model::module_call::{ACTION, Approved, InnerAction, RESOURCES, inner_path};
 use formwork_model::{Json, Path, Segment, same};
 use serde_json::json;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The reads in the output of `show -json`. Each is listed like a new object. `block_of` finds a data source's schema.
 pub(super) fn of_plan(
@@ -56,27 +56,83 @@ pub(super) fn of_plan(
 ///
 /// A read that the plan does not list is not judged, since the plans of earlier releases list none.
 pub(super) fn unapproved(parts: &[Part], approved: &[Approved]) -> Option<String> {
-    let mut by_address: BTreeMap<&str, Vec<&Approved>> = BTreeMap::new();
-    for entry in approved {
-        by_address.entry(inner_path(&entry.path).map_or("", |(address, _)| address)).or_default().push(entry);
-    }
-    parts.iter().find_map(|part| {
-        let (address, [Segment::Key(name), ..]) = inner_path(&part.path)? else { return None };
-        // A block without any value may have had an unknown one.
-        let value = part.value.as_ref().filter(|value| !value.is_object())?;
-        let path = without_indices(&part.path);
-        let allows = |approval: &&Approved| {
-            (approval.is_open || same(&approval.after, value))
-                && without_indices(&approval.path).contains(&path)
-        };
-        let is_allowed = by_address.get(address)?.iter().any(allows);
-        (!is_allowed).then(|| format!("read `{address}` with another `{name}`"))
+    let shown =
+        by_address(approved.iter().map(|entry| (&entry.path, (!entry.is_open).then_some(&entry.after))));
+    let planned = by_address(parts.iter().map(|part| (&part.path, part.value.as_ref())));
+    planned.iter().find_map(|(address, later)| {
+        let name = shown.get(address)?.differing_member(later)?;
+        Some(format!("read `{address}` with another `{name}`"))
     })
 }
 
-/// The elements of a set change places when their values become known.
-fn without_indices(path: &Path) -> Path {
-    path.segments().iter().filter(|segment| matches!(segment, Segment::Key(_))).cloned().collect()
+/// A value that is put together from its parts. The default is a value that is not set.
+#[derive(Default)]
+struct Assembled<'a> {
+    /// Whether it is unknown or secret.
+    is_open: bool,
+    scalar: Option<&'a Json>,
+    members: BTreeMap<&'a str, Self>,
+    elements: BTreeMap<usize, Self>,
+}
+
+/// Puts the parts of each object together. A part without a value is open.
+fn by_address<'a>(
+    parts: impl Iterator<Item = (&'a Path, Option<&'a Json>)>,
+) -> BTreeMap<&'a str, Assembled<'a>> {
+    let mut objects: BTreeMap<&str, Assembled<'a>> = BTreeMap::new();
+    for (path, value) in parts {
+        let Some((address, segments)) = inner_path(path) else { continue };
+        let mut node = objects.entry(address).or_default();
+        for segment in segments {
+            node = match segment {
+                Segment::Key(key) => node.members.entry(&**key).or_default(),
+                Segment::Index(index) => node.elements.entry(*index).or_default(),
+            };
+        }
+        node.is_open = value.is_none();
+        // A block without any value may have had an unknown one.
+        node.scalar = value.filter(|value| !value.is_object());
+    }
+    objects
+}
+
+impl<'a> Assembled<'a> {
+    /// Whether a later value differs from this one only in parts that are open.
+    fn allows(&self, later: &Self) -> bool {
+        self.is_open
+            || later.is_open
+            || same(self.scalar.unwrap_or(&Json::Null), later.scalar.unwrap_or(&Json::Null))
+                && self.differing_member(later).is_none()
+                && self.allows_elements(later)
+    }
+
+    /// The first member that a later value adds, removes or changes.
+    fn differing_member(&self, later: &Self) -> Option<&'a str> {
+        let unset = Self::default();
+        let names: BTreeSet<&'a str> = self.members.keys().chain(later.members.keys()).copied().collect();
+        names.into_iter().find(|name| {
+            !self.members.get(name).unwrap_or(&unset).allows(later.members.get(name).unwrap_or(&unset))
+        })
+    }
+
+    fn allows_elements(&self, later: &Self) -> bool {
+        let shown = &self.elements;
+        let planned = &later.elements;
+        if shown.len() == planned.len()
+            && shown.values().zip(planned.values()).all(|(old, new)| old.allows(new))
+        {
+            return true;
+        }
+        // The elements of a set change places, and may merge, when their values become known.
+        self.has_open_part()
+            && planned.len() <= shown.len()
+            && shown.values().all(|old| planned.values().any(|new| old.allows(new)))
+            && planned.values().all(|new| shown.values().any(|old| old.allows(new)))
+    }
+
+    fn has_open_part(&self) -> bool {
+        self.is_open || self.members.values().chain(self.elements.values()).any(Self::has_open_part)
+    }
 }
 
 #[cfg(test)]
@@ -108,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn a_later_plan_may_fill_in_arguments_but_not_add_any() {
+    fn a_later_plan_may_fill_in_arguments_but_not_add_remove_or_move_any() {
         let approval =
             |part: &Part| json!({ "path": part.path, "after": part.value, "is_open": part.value.is_none() });
         let approved: Vec<Approved> =
@@ -122,5 +178,10 @@ mod tests {
             Some("read `data.a_b.c` with another `statement`")
         );
         assert_eq!(unapproved(&later("*"), &[]), None);
+        let removed = json!([{ "allow": "send" }]);
+        let moved = json!([{ "allow": "send" }, { "allow": "get", "on": ["topic"] }]);
+        for statements in [removed, moved] {
+            assert!(unapproved(&read(&statements, &Json::Null), &approved).is_some(), "{statements}");
+        }
     }
 }

@@ -13,6 +13,7 @@ use super::providers::{ConfiguredProvider, Providers, key, short};
 use super::proxy::Sharing;
 use super::root::working_directory;
 use super::runner::{ResolvedCall, Runner};
+use super::sent::CODE;
 use super::stored::{CallState, contains_secret};
 use super::unsaved;
 use crate::directory::Directory;
@@ -36,6 +37,13 @@ pub(super) struct EditRequest<'a> {
     pub(super) private: Option<&'a Private>,
     /// Its target, with the edit and the parcel.
     pub(super) config: &'a Secret<Json>,
+}
+
+impl EditRequest<'_> {
+    /// Whether the call's providers run in the sandbox of sent code.
+    fn is_strict(self) -> bool {
+        self.config.expose().get(CODE).is_some()
+    }
 }
 
 /// The result of an edit.
@@ -148,6 +156,7 @@ impl Runner {
             instances: instances::take(&mut state, &selectors)?,
             directory: stored.directory.clone(),
             places: stored.places.clone(),
+            is_from_sent_code: request.is_strict(),
             ..Parcel::default()
         };
         parcel.kept = self.kept_among(&stored, &parcel.instances);
@@ -229,6 +238,10 @@ impl Runner {
     ) -> Result<EditOutcome, Failure> {
         let mut stored =
             if request.private.is_some() { self.settled_state(request)? } else { CallState::new() };
+        if parcel.is_from_sent_code && request.private.is_some() && !request.is_strict() {
+            return Err(leaves_sandbox());
+        }
+        stored.has_attempted_sent_code |= parcel.is_from_sent_code;
         // A parcel has origins only if it comes from another target.
         if parcel.origins.is_some() {
             let resolved = self.resolve_call(stored, request.config, Sharing::Alone).await?;
@@ -262,6 +275,9 @@ impl Runner {
 
     /// Turns a parcel's only object into the form in which a plain resource imports it.
     async fn convert(&self, request: EditRequest<'_>, mut parcel: Parcel) -> Result<EditOutcome, Failure> {
+        if parcel.is_from_sent_code {
+            return Err(leaves_sandbox());
+        }
         let instance = parcel.to_plain(request.id.as_str())?;
         self.versions_for(request, &parcel)?;
         let targets = self.0.providers.configured(request.config.expose(), &self.0.directory)?;
@@ -410,4 +426,12 @@ fn own_provider(instance: &Instance) -> Failure {
         "`{}` uses a `provider` block of its own module, so it cannot leave the call. Remove it from the state, and import it",
         instance.address
     ))
+}
+
+/// The error for a move after which a provider would act on sent code's state with the server's credentials.
+fn leaves_sandbox() -> Failure {
+    Failure::rejected(
+        "code that was sent wrote its state, so it can move only to another call of such code. Remove it from the state, \
+         and import it",
+    )
 }

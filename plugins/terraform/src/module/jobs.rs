@@ -11,6 +11,7 @@ use super::LONGEST_RUN;
 use super::call::Call;
 use super::changes;
 use super::journal::{Journal, Lock, Record};
+use super::left_files::LeftFiles;
 use super::on_destroy::{OnDestroy, SetAside};
 use super::program::Invocation;
 use super::proxy::Sharing;
@@ -335,7 +336,9 @@ impl Runner {
                 record.stored.call = Some(call);
                 record.stored.attempted_secrets.clear();
                 record.stored.edited.clear();
-                record.stored.has_attempted_sent_code = false;
+                // An installed module may keep entries that sent code wrote, and its checksum does not show that.
+                record.stored.has_attempted_sent_code =
+                    root.sent.as_ref().is_some_and(|sent| sent.modules().is_none());
                 record.stored.files = super::edited_files::digests(&module);
                 // The outcome is polled when the files of sent code are gone.
                 self.traits(&record.stored, root.sent.as_ref());
@@ -376,6 +379,7 @@ impl Runner {
         } else {
             Box::pin(self.0.proxies.open(root, &Sharing::Alone, journal.directory())).await
         };
+        let left_files = LeftFiles::watch(&record.stored, root, proxy.is_some());
         journal.reset_tally(id, true)?;
         let interrupt = async {
             let _ =
@@ -394,7 +398,10 @@ impl Runner {
             creates.update(&mut record.stored) || has_news
         };
         let report = {
-            let note = |event: Json| lock(creates).note(&event);
+            let note = |event: Json| {
+                left_files.note(&event);
+                lock(creates).note(&event);
+            };
             let invocation = Invocation {
                 arguments: arguments.as_slice(),
                 tally: Some(tally.as_path()),
@@ -425,6 +432,7 @@ impl Runner {
             root.secrets.add(secret);
         }
         report.into_result(root)?;
+        left_files.check()?;
         // A destroy must leave only the objects that were set aside, and an apply must have written a state.
         let is_whole = match record.operation {
             Operation::Delete => record.stored.attributes().len() == set_aside.count(),

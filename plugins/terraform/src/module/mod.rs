@@ -24,6 +24,7 @@ mod idle;
 mod instances;
 mod jobs;
 mod journal;
+mod left_files;
 pub mod manifest;
 mod on_destroy;
 mod outside;

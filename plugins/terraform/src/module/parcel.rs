@@ -27,6 +27,8 @@ pub(super) struct Parcel {
     pub(super) instances: Vec<Instance>,
     /// The secrets of their origin that they contain.
     pub(super) secrets: Vec<String>,
+    /// Whether code that was sent may have written them.
+    pub(super) is_from_sent_code: bool,
     /// The addresses of those that a destroy leaves.
     pub(super) kept: BTreeSet<String>,
     /// The directory at which their relative paths start.

@@ -9,10 +9,11 @@ use super::jobs::Request;
 use super::journal::Journal;
 use super::parts::Part;
 use super::proxy::{self, Sharing};
-use super::root::Module;
+use super::root::{Module, working_directory};
 use super::runner::{LONGEST_CALL, ModulePlan, ResolvedCall, Runner};
 use super::stored::CallState;
 use super::{LONGEST_RUN, TYPE, edited_files, identity, workspace};
+use crate::directory::Directory;
 use crate::failure::Failure;
 use crate::local_files::UNWRITTEN;
 use crate::provider::orphans;
@@ -67,6 +68,7 @@ impl Runner {
         let call = Call::new(request.properties.expose(), &request.unknown_paths, &request.secret_paths);
         let stored =
             request.native_id.as_ref().map(|id| self.latest(id, request.private.as_ref())).transpose()?;
+        let before = stored.as_ref().and_then(|stored| stored.directory.clone());
         let mut resolved = self
             .resolve_call(
                 stored.unwrap_or_else(CallState::new),
@@ -75,6 +77,7 @@ impl Runner {
             )
             .await?;
         resolved.has_pending_dependencies = request.pending_dependencies;
+        let hidden_files = self.check_filesets(&resolved, &call, before.as_ref())?;
         let planned = self.plan(&resolved, &call, context.operation.is_some()).await?;
         // A new call gets a marker, and an existing one the changes of its declaration.
         let mut all = match (&request.native_id, &resolved.stored.call) {
@@ -117,9 +120,39 @@ impl Runner {
         // A module's deprecations are not the user's to fix, so an empty plan stays quiet.
         if !all.is_empty() {
             opinion.warnings.extend(self.edited_files(&resolved, &call));
+            opinion.warnings.extend(hidden_files);
             opinion.warnings.extend(planned.warnings.iter().cloned());
         }
         Ok(opinion)
+    }
+
+    /// Checks sent code that lists files outside its module. `fileset` is empty where it may not read, and the plan would
+    /// then delete objects. Fails if the call loses its directory, and otherwise returns a warning.
+    fn check_filesets(
+        &self,
+        resolved: &ResolvedCall,
+        call: &Call,
+        before: Option<&Directory>,
+    ) -> Result<Option<String>, Failure> {
+        let Some(sent) = &resolved.sent else { return Ok(None) };
+        let module = self.module(resolved, call)?;
+        let mut arguments = module.sources.iter().flat_map(|source| source.text.split("fileset(").skip(1));
+        if arguments.all(|text| text.trim_start().trim_start_matches("\"${").starts_with("path.module")) {
+            return Ok(None);
+        }
+        let usual = working_directory(&self.0.directory, &resolved.targets, None);
+        let is_declared = resolved.targets.iter().any(|configured| configured.target.directory.is_some());
+        let is_expected = is_declared || before == Some(&Directory::of(&usual));
+        if is_expected && sent.working_directory(usual.clone()) != usual {
+            return Err(Failure::rejected(format!(
+                "the module uses `fileset`, but code that was sent would find no files in `{}`. Start the path with \
+                 `path.module`, or ask the server's operator to grant the target `write` on that directory",
+                usual.display()
+            )));
+        }
+        let warning =
+            "in code that was sent, `fileset` finds no files outside the module and its working directory";
+        Ok(Some(warning.to_owned()))
     }
 
     /// Names the files that have changed since a call last ran.

@@ -1,6 +1,7 @@
 //! Finds the installed providers for a module's run, and reads their configurations from the call's target.
 
 use super::proxy::Schemas;
+use super::sent::SentCode;
 use crate::Bridge;
 use crate::bridge::private_files;
 use crate::calls::Target;
@@ -16,6 +17,7 @@ use formwork_plugin::{HostPaths, ResourcePlugin as _, Scope};
 use formwork_secret::hex;
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
+use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 use std::ffi::OsString;
 use std::fs::File;
@@ -95,8 +97,8 @@ pub(super) struct Provider {
     pub(super) schemas: OnceCell<Schemas>,
     installation: Mutex<Installation>,
     types: Mutex<HashMap<String, Option<Arc<Block>>>>,
-    /// Opened when a target's scope is first needed.
-    bridge: Mutex<Option<Bridge>>,
+    /// Opened when a target's scope is first needed. Sent code has one for each target, by its own directory.
+    bridges: Mutex<HashMap<Option<PathBuf>, Bridge>>,
 }
 
 impl Provider {
@@ -155,18 +157,37 @@ impl ConfiguredProvider {
 
     /// The place that it leads to. `directory` is where relative paths start.
     pub(super) async fn scope(&self, directory: &Path) -> Result<Scope, Failure> {
-        self.provider.check().await?;
-        let bridge = {
-            let mut opened = lock(&self.provider.bridge);
-            if opened.is_none() {
-                *opened = Some(self.open_bridge(directory)?);
-            }
-            opened.clone()
-        };
-        match bridge {
-            Some(bridge) => bridge.scope_of(&self.declared).await,
-            None => Ok(Scope::default()),
+        self.scope_for(directory, None).await
+    }
+
+    /// Fails if sent code, which has only its target's grant, would reach another place than the one that the guards check.
+    pub(super) async fn check_place_of(&self, sent: &SentCode, directory: &Path) -> Result<(), Failure> {
+        let usual = self.scope(directory).await?;
+        if usual.is_empty() {
+            return Ok(());
         }
+        let problem = match self.scope_for(directory, Some(sent)).await {
+            Ok(own) if own.as_str() == usual.as_str() => return Ok(()),
+            Ok(own) if own.is_empty() => "cannot identify it".to_owned(),
+            Ok(own) => format!("would reach `{own}`"),
+            Err(failure @ Failure::Rejected(_)) => format!("cannot reach it: {failure}"),
+            Err(failure) => return Err(failure),
+        };
+        Err(Failure::rejected(format!(
+            "its target leads to `{usual}`, but code that was sent {problem}. Ask the server's operator to grant the \
+             target its credentials in `plugins.json`"
+        )))
+    }
+
+    /// The place that it leads to with the server's variables and files, or with those of `sent` code.
+    async fn scope_for(&self, directory: &Path, sent: Option<&SentCode>) -> Result<Scope, Failure> {
+        self.provider.check().await?;
+        let owner = sent.map(|sent| sent.own_directory().to_owned());
+        let bridge = match lock(&self.provider.bridges).entry(owner) {
+            Entry::Occupied(opened) => opened.get().clone(),
+            Entry::Vacant(free) => free.insert(self.open_bridge(directory, sent)?).clone(),
+        };
+        bridge.scope_of(&self.declared).await
     }
 
     /// Like [`Self::scope`], from a process that ends with the answer.
@@ -174,16 +195,18 @@ impl ConfiguredProvider {
     /// A plan asks once, before its runs need the memory.
     pub(super) async fn scope_once(&self, directory: &Path) -> Result<Scope, Failure> {
         self.provider.check().await?;
-        let bridge = self.open_bridge(directory)?;
+        let bridge = self.open_bridge(directory, None)?;
         let scope = bridge.scope_of(&self.declared).await;
         bridge.shut_down().await;
         scope
     }
 
     /// Opens the provider as a plugin of its own, which can ask for a scope.
-    fn open_bridge(&self, directory: &Path) -> Result<Bridge, Failure> {
-        let environment = self.provider.environment.clone();
-        let options = Options { environment, directory: Some(directory.to_owned()), ..Options::default() };
+    fn open_bridge(&self, directory: &Path, sent: Option<&SentCode>) -> Result<Bridge, Failure> {
+        let environment = sent.map_or(&self.provider.environment, |sent| &sent.environment).clone();
+        let sandbox = sent.map(|sent| sent.sandbox.clone());
+        let options =
+            Options { environment, sandbox, directory: Some(directory.to_owned()), ..Options::default() };
         Bridge::open(&self.provider.installed.directory, options).map_err(unreadable)
     }
 }
@@ -287,7 +310,7 @@ impl Providers {
             installation: Mutex::new(offered.program.clone()),
             schemas: OnceCell::new(),
             types: Mutex::default(),
-            bridge: Mutex::default(),
+            bridges: Mutex::default(),
         });
         opened.push(Arc::clone(&provider));
         Ok(Some(provider))
@@ -373,8 +396,10 @@ impl Providers {
 
     /// Stops the providers that were started to ask for scopes.
     pub(super) async fn shut_down(&self) {
-        let bridges: Vec<Bridge> =
-            lock(&self.opened).iter().filter_map(|provider| lock(&provider.bridge).take()).collect();
+        let bridges: Vec<Bridge> = lock(&self.opened)
+            .iter()
+            .flat_map(|provider| std::mem::take(&mut *lock(&provider.bridges)).into_values())
+            .collect();
         for bridge in bridges {
             bridge.shut_down().await;
         }

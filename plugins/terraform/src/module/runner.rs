@@ -306,11 +306,20 @@ impl Runner {
         }
         stored.places = places;
         let sent = self.receive(config, &stored)?;
+        if let Some(sent) = &sent {
+            for target in targets.iter().filter(|target| !target.provider.is_bare()) {
+                Box::pin(target.check_place_of(sent, &self.0.directory)).await?;
+            }
+        }
         let directory = Directory::of(&working_directory(&self.0.directory, &targets, sent.as_ref()));
         if let Some(before) = stored.directory.as_ref().filter(|before| **before != directory) {
             directory.check_since(before, &stored.attributes()).map_err(|failure| match sent {
- Some(_) => Failure::rejected(format!("{failure}. Code that was sent works there only if the operator grants its target `write` on that directory")),
- None => failure, })?;
+                Some(_) => Failure::rejected(format!(
+                    "{failure}. Code that was sent works there only if the operator grants its target `write` on that \
+                     directory"
+                )),
+                None => failure,
+            })?;
         }
         stored.directory = Some(directory);
         // The configuration is part of a cached plan's key. An operation reuses the plan of another request, so the

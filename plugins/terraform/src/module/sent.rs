@@ -7,7 +7,7 @@ use super::manifest::{FILES, MANIFEST_FILE};
 use super::workspace::RunDirectory;
 use crate::confinement;
 use crate::failure::Failure;
-use formwork_model::Json;
+use formwork_model::{Json, sha256_hex};
 use formwork_sandbox::{Grant, Sandbox};
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -39,6 +39,8 @@ pub(super) struct SentCode {
     /// Has the module, as the directory of installed modules would.
     unpacked: Option<RunDirectory>,
     directory: PathBuf,
+    /// Has the copy for `path.module`. No run of other code can change it.
+    pub(super) copy: PathBuf,
     writable: Vec<PathBuf>,
     pub(super) environment: Vec<(OsString, OsString)>,
     pub(super) sandbox: Sandbox,
@@ -54,13 +56,16 @@ impl SentCode {
         let unpacked = delivery
             .prepare(parent)
             .map_err(|error| Failure::Unavailable(format!("cannot unpack the module's code: {error}")))?;
+        let copies = delivery.copies();
+        let copy = delivery.copy();
         let Delivery { directory, mut environment, grant, .. } = delivery;
         environment.entry("PATH".to_owned()).or_insert_with(|| SYSTEM_PATH.to_owned());
         Ok(Some(Arc::new(Self {
             unpacked,
             writable: grant.write.clone(),
             environment: environment.into_iter().map(|(name, value)| (name.into(), value.into())).collect(),
-            sandbox: sandbox.strict(grant).writing(&directory),
+            sandbox: sandbox.strict(grant).writing(&directory).reading(&copies).writing(&copy),
+            copy,
             directory,
         })))
     }
@@ -84,9 +89,20 @@ impl SentCode {
 }
 
 impl Delivery {
-    /// Creates the target's directory, and unpacks the module.
+    /// The directory with the target's copies of modules. A state may name files in those of earlier versions.
+    fn copies(&self) -> PathBuf {
+        self.directory.with_extension("modules")
+    }
+
+    /// The directory for this module's copy. The checksum is not validated yet, so it is not used as a name.
+    fn copy(&self) -> PathBuf {
+        self.copies().join(sha256_hex(self.checksum.as_bytes()))
+    }
+
+    /// Creates the target's directories, and unpacks the module.
     fn prepare(&self, parent: &Path) -> io::Result<Option<RunDirectory>> {
         fs::create_dir_all(&self.directory)?;
+        fs::create_dir_all(self.copy())?;
         let Some(file) = &self.package else { return Ok(None) };
         let (manifest, package) =
             super::packed::unpack(&fs::read(file)?, &self.checksum).map_err(io::Error::other)?;

@@ -71,7 +71,7 @@ pub(super) struct CallState {
     /// The files of the module in the last run that succeeded.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) files: super::edited_files::FileDigests,
-    /// Whether code that was sent has run since then. The host reads this, and the checksum in `call`.
+    /// Whether sent code may have written the state, whatever the checksum in `call` is. The host reads both.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) has_attempted_sent_code: bool,
     /// Makes the marks of secret outputs unguessable.
@@ -148,6 +148,17 @@ impl CallState {
             path.is_some_and(|path| now.never_had(path, before))
         });
         files.into_iter().map(|object| object.address).collect()
+    }
+
+    /// The local files that exist, by address. Relative paths start at `directory`.
+    pub(super) fn seen_files(&self, directory: &std::path::Path) -> BTreeMap<String, local_files::SeenFile> {
+        let document = self.document();
+        let seen = |object: StateObject<'_>| {
+            let path =
+                local_files::path_of(object.resource["type"].as_str()?, &object.instance["attributes"])?;
+            Some((object.address, local_files::SeenFile::at(directory.join(path))?))
+        };
+        objects(&document).into_iter().filter_map(seen).collect()
     }
 
     /// The attributes of each object, by address.

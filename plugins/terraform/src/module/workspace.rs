@@ -270,7 +270,9 @@ fn install_module(root: &Root, module: &Module, path: &Path) -> io::Result<()> {
     fs::create_dir(path.join(MODULES))?;
     let mut files = module.files.clone();
     if module.mentions(&["path.module"]) {
-        files = root.directory.join(module.place());
+        // Programs that share a granted directory could not follow a link to the private copy.
+        let sent = root.sent.as_ref().filter(|sent| sent.own_directory() == root.directory);
+        files = sent.map_or_else(|| root.directory.join(module.place()), |sent| sent.copy.clone());
         copy_module(root, module, &files).map_err(|error| {
             io::Error::other(format!(
                 "the module uses `path.module`, and cannot be copied to `{}`: {error}",
@@ -287,19 +289,39 @@ fn install_module(root: &Root, module: &Module, path: &Path) -> io::Result<()> {
     overlay(&files, &path.join(module.place()), &texts.collect())
 }
 
-/// Copies a module into the working directory. An earlier run may have left links there, so the copy is made with a
-/// run's rights.
+/// Copies a module, and makes its place in the working directory lead to the copy. An earlier run may have left links
+/// there, so this is done with a run's rights.
 fn copy_module(root: &Root, module: &Module, to: &Path) -> io::Result<()> {
     let copies = root.directory.join(MODULES);
     fs::create_dir_all(&copies)?;
     let copy = || {
         copy_tree(&module.files, to)?;
+        let place = root.directory.join(module.place());
+        if place != to {
+            restore_link(&place, to)?;
+        }
         fs::write(copies.join(".gitignore"), "*\n")
     };
     match root.sandbox() {
         Some(sandbox) => sandbox.reading(&module.files).run(copy),
         None => copy(),
     }
+}
+
+/// Makes `link` lead to a directory, whatever another run has left in its place.
+fn restore_link(link: &Path, to: &Path) -> io::Result<()> {
+    // Calls of one module are prepared at the same time.
+    static RESTORING: std::sync::Mutex<()> = std::sync::Mutex::new(());
+    let _restoring = crate::provider::pool::lock(&RESTORING);
+    if fs::read_link(link).is_ok_and(|found| found == to) {
+        return Ok(());
+    }
+    match link.symlink_metadata() {
+        Ok(found) if found.is_dir() => fs::remove_dir_all(link)?,
+        Ok(_) => fs::remove_file(link)?,
+        Err(_) => {}
+    }
+    symlink(to, link)
 }
 
 /// Makes `to` show the file or directory `from`, with these texts as its configuration files.

@@ -66,7 +66,10 @@ impl Pool {
         let started = {
             let mut slots = lock(&self.slots);
             let usable = slots.get_mut(&key).filter(|slot| slot.is_usable());
-            let old = usable.as_deref().filter(|slot| slot.created.elapsed() >= self.renew_after);
+            let old = usable.as_deref().filter(|slot| {
+                slot.created.elapsed() >= self.renew_after
+                    || slot.process().is_some_and(|process| process.is_outdated())
+            });
             let old = old.and_then(Slot::process).cloned();
             // `old` is set if the slot's process is due for renewal.
             if old.is_none()
@@ -130,7 +133,7 @@ fn choose_after_start(started: Result<Arc<Process>, Failure>, old: Option<Arc<Pr
             tokio::spawn(end_when_unused(old));
             Ok(process)
         }
-        (Err(failure), Some(old)) if old.is_usable() => {
+        (Err(failure), Some(old)) if old.try_keep() => {
             tracing::warn!("cannot renew a provider's process, so it stays in use: {failure}");
             Ok(old)
         }

@@ -46,6 +46,8 @@ pub(crate) struct Process {
     retired: AtomicBool,
     /// The revision of its sandbox.
     revision: Option<Revision>,
+    /// Whether an attempt to replace it has failed.
+    is_kept: AtomicBool,
     /// The operation of each change that runs in the process and was not canceled.
     changes: watch::Sender<Vec<Option<OperationId>>>,
 }
@@ -105,6 +107,7 @@ impl Process {
             calls: Semaphore::new(launch.parallelism),
             retired: AtomicBool::new(false),
             revision,
+            is_kept: AtomicBool::new(false),
             changes: watch::Sender::default(),
         })
     }
@@ -120,9 +123,23 @@ impl Process {
 
     /// Whether new work may go to this process.
     pub(crate) fn is_usable(&self) -> bool {
-        !self.retired.load(Ordering::Relaxed)
-            && !self.has_exited()
-            && self.revision.as_ref().is_none_or(Revision::is_current)
+        !self.retired.load(Ordering::Relaxed) && !self.has_exited()
+    }
+
+    /// Whether its sandbox makes it due for renewal.
+    pub(super) fn is_outdated(&self) -> bool {
+        let Some(revision) = &self.revision else { return false };
+        if self.is_kept.load(Ordering::Relaxed) {
+            !revision.has_current_list()
+        } else {
+            !revision.is_current()
+        }
+    }
+
+    /// Notes that its renewal has failed, and returns whether it may stay. It may not if a file has become private.
+    pub(super) fn try_keep(&self) -> bool {
+        self.is_kept.store(true, Ordering::Relaxed);
+        self.is_usable() && !self.is_outdated()
     }
 
     pub(crate) fn has_exited(&self) -> bool {

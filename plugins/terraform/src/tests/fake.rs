@@ -81,6 +81,7 @@ impl Fake {
         let options = Options {
             environment: environment.map(|(name, value)| (name.into(), value)).into(),
             directory: None,
+            sandbox: None,
             withheld: ["EDITOR", "FAKE_ZONE", "LOGIN", "OTHER_TOKEN"].map(str::to_owned).into(),
             limits,
         };

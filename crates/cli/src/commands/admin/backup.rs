@@ -4,7 +4,7 @@ use super::{counted, open, place, print};
 use crate::context::context;
 use crate::error::OperatorError;
 use formwork_api::Time;
-use formwork_client::session::{keys, stores};
+use formwork_client::session::{keys, sandbox, stores};
 use formwork_config::Settings;
 use formwork_files::{Draft, Flush, Mode};
 use formwork_store::admin::{self, Access, AdminError, BackupHeader, BackupSummary, Ledger, Loss};
@@ -66,6 +66,8 @@ pub(super) fn backup(
     // The backup is written beside its destination and then renamed, so a failure leaves any earlier one intact.
     let unwritable = OperatorError::file("write", path);
     let draft = Draft::beside(path, Mode::Private).map_err(&unwritable)?;
+    // If the list cannot be written, `keep_private` warns below.
+    let _ = sandbox::keep_draft_private(&settings.data_dir, draft.as_file(), path);
     let summary = ledger.backup(draft.as_file()).map_err(failed)?;
     draft.publish(path, Flush::ContentsAndName).map_err(unwritable)?;
     super::keep_private(settings, path);

@@ -10,10 +10,11 @@ use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::prompt::{answers_yes, is_attended};
 use crate::ui::{absorb as shown, error, plan, say};
-use formwork_absorb::{Absorbed, EditedFile};
+use formwork_absorb::EditedFile;
 use formwork_api::view::{Plan, decode};
 use formwork_core_model::{Severity, SourceFile};
 use formwork_diagnostics::text;
+#[cfg(feature = "mcp")]
 use serde_json::Value;
 use std::path::PathBuf;
 use std::{fs, io};
@@ -34,7 +35,10 @@ pub(super) async fn run(session: &Session, arguments: &Drift, source: &Source) -
     let mut remains = !found.drifted.is_empty();
     if is_edited {
         // Plan the edited source first, so that edits which break it are never written.
-        let left = plan_edited(session, arguments, source, &absorbed, found.plan.is_ok()).await?;
+        let left = source.findings(session, arguments, Some(&absorbed)).await?;
+        let planned = left.plan.inspect_err(|_| {
+            say(format_args!("\ndrift: nothing was written, because the edited source cannot be planned"));
+        })?;
         remains = !left.drifted.is_empty();
         if !arguments.simulate {
             if !confirm_edits(arguments)? {
@@ -43,18 +47,12 @@ pub(super) async fn run(session: &Session, arguments: &Drift, source: &Source) -
             }
             write(&absorbed.files.iter().map(|file| (source.path(&file.name), file)).collect::<Vec<_>>())?;
         }
-        match &left.plan {
-            Ok(_) if left.shows_secret => {}
-            Ok(planned) => {
-                say(format_args!(""));
-                plan::print(
-                    &decode(planned)?,
-                    plan::Options { source: source.template(), all_properties: false },
-                );
-            }
-            Err(_) => crate::ui::notice::warn(
-                "the plan of the edited source is still refused; `formwork plan` says why",
-            ),
+        if !left.shows_secret {
+            say(format_args!(""));
+            plan::print(
+                &decode(&planned)?,
+                plan::Options { source: source.template(), all_properties: false },
+            );
         }
     }
     match (is_edited, remains) {
@@ -103,21 +101,6 @@ async fn plan_unedited(
     Ok((found, sharing))
 }
 
-/// Finds the drift that is left after the edits. Fails if they get a plan refused that `was_accepted` before.
-async fn plan_edited(
-    session: &Session,
-    arguments: &Drift,
-    source: &Source,
-    absorbed: &Absorbed<'_>,
-    was_accepted: bool,
-) -> Result<Findings, CommandError> {
-    let left = source.findings(session, arguments, Some(absorbed)).await?;
-    match left.plan {
-        Err(refusal) if was_accepted => Err(refusal),
-        _ => Ok(left),
-    }
-}
-
 /// The machine output of an absorb that writes nothing, with its `edits`. Edits that would change another stack are
 /// left out.
 #[cfg(feature = "mcp")]
@@ -130,8 +113,9 @@ pub(super) async fn proposed(
     let absorbed = source.absorb(&found.drifted, arguments, &sharing, false)?;
     let mut remains = !found.drifted.is_empty();
     if !absorbed.files.is_empty() {
-        remains =
-            !plan_edited(session, arguments, source, &absorbed, found.plan.is_ok()).await?.drifted.is_empty();
+        let left = source.findings(session, arguments, Some(&absorbed)).await?;
+        left.plan?;
+        remains = !left.drifted.is_empty();
     }
     let mut document = shown::document(&absorbed, remains, &[]);
     document["edits"] = absorbed.files.iter().flat_map(shown::edits).collect();

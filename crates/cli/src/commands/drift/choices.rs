@@ -41,15 +41,19 @@ impl<'a> Choices<'a> {
         for (other, _) in self.left.iter().filter(|(other, is_edited)| **is_edited && **other != own) {
             keeping.extend([" --exclude ", other]);
         }
+        let mut leave = format!("{apply}{keeping}");
+        if self.left.get(&own) == Some(&true) {
+            leave.extend([" --exclude ", own.as_str()]);
+        }
         let ignore = format!("add `ignoreChanges {{ {} }}` to the resource", ignored_paths(*change));
         let keep = match &refusal.obstacle {
             Obstacle::Variable { name, value } => {
                 format!("apply with `-p {}`", shell_word(&format!("{name}={value}")))
             }
             // An ignored value is shown and stored as any other.
-            Obstacle::Secret => format!("declare the live value as a secret, or run `{apply}{keeping}`"),
-            Obstacle::Mixed | Obstacle::InModule => format!("run `{apply}{keeping}`"),
-            _ if change.property.is_none() => format!("run `{apply}{keeping}`"),
+            Obstacle::Secret => format!("declare the live value as a secret, or run `{leave}`"),
+            Obstacle::Mixed | Obstacle::InModule => format!("run `{leave}`"),
+            _ if change.property.is_none() => format!("run `{leave}`"),
             Obstacle::OtherStacks(_) => format!("make the value a variable, or {ignore}"),
             Obstacle::Shared(_) => format!("give it a value of its own, or {ignore}"),
             _ => format!("edit the code, or {ignore}"),

@@ -17,12 +17,12 @@ use formwork_absorb::{Absorbed, Drifted, Guard};
 use formwork_api::{Client, HttpMethod};
 use formwork_client::context::Context;
 use formwork_client::forma::{
-    Absorber, Evaluated, FormaHost, FormaInput, Neighbours, conceal_secrets, evaluate, evaluate_edited,
+    Absorber, Evaluated, FormaHost, FormaInput, Neighbours, conceal_parameters, conceal_secrets, evaluate,
+    evaluate_edited,
 };
 use formwork_core_model::Place;
 use formwork_forma::Forma;
 use formwork_formation::{Document, Limits};
-use serde_json::Value;
 use std::path::{Path, PathBuf};
 
 /// A loaded source file, which can be planned and edited.
@@ -177,9 +177,7 @@ impl Source {
             ParsedSource::Template(SourceText { name, text }, _) => {
                 let edited = absorbed.and_then(|absorbed| absorbed.files.first());
                 let text = edited.map_or(text, |file| &file.after).clone();
-                Findings::of_plan(
-                    plan_template(session, arguments, SourceText { name: name.clone(), text }).await?,
-                )?
+                plan_template(session, arguments, SourceText { name: name.clone(), text }).await?
             }
         };
         found.drifted.retain(|drifted| {
@@ -281,12 +279,13 @@ impl ParsedSource {
     }
 }
 
-/// Requests the plan for deploying `template` to the formation that the arguments name.
+/// Plans `template` for the formation that the arguments name, and finds the drift that it lacks.
 async fn plan_template(
     session: &Session,
     arguments: &Drift,
     template: SourceText,
-) -> Result<Value, CommandError> {
+) -> Result<Findings, CommandError> {
+    let declared = template_values::template_value(&template);
     let body = Body::default()
         .with("formation_id", arguments.formation())
         .with("template", Some(template.text.as_str()))
@@ -303,5 +302,8 @@ async fn plan_template(
     let client = session.client().clone().with_timeout(None);
     let query = session.in_environment(&[]);
     let answer = client.request(HttpMethod::Post, "/formations/plan", &query, Some(&body)).await;
-    Ok(answer.map_err(|error| CommandError::from(error).in_source(Some(template)))?.body.unwrap_or_default())
+    let answer = answer.map_err(|error| CommandError::from(error).in_source(Some(template)))?;
+    let mut found = Findings::of_plan(answer.body.unwrap_or_default())?;
+    found.shows_secret = conceal_parameters(&declared, &body["parameters"], &mut found.drifted);
+    Ok(found)
 }

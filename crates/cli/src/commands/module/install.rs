@@ -126,6 +126,12 @@ pub(super) fn store() -> Result<Store, CommandError> {
 /// # Errors
 /// [`ModuleError`]. The installed modules are then unchanged.
 pub(crate) async fn ensure(request: ModuleRequest) -> Result<AddedModule, CommandError> {
+    let (name, entry, bundle) = prepare(&request).await?;
+    install_bundle(name, entry, bundle)
+}
+
+/// Fetches a module, and returns it with its default name and its entry for the lock file.
+async fn prepare(request: &ModuleRequest) -> Result<(String, LockedModule, Bundle), CommandError> {
     let (text, source) = request.address()?;
     let bundle = request.fetch(&text).await?;
     let joined = |all: &BTreeSet<String>| all.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
@@ -150,7 +156,7 @@ pub(crate) async fn ensure(request: ModuleRequest) -> Result<AddedModule, Comman
     if let Some(locked) = request.locked.as_ref().filter(is_same) {
         verify(&bundle, locked)?;
     }
-    install_bundle(source.default_name(), entry, bundle)
+    Ok((source.default_name(), entry, bundle))
 }
 
 /// Installs exactly the locked files of a module, or an edited one with its locked remote packages. An intact copy needs
@@ -162,14 +168,12 @@ pub(super) async fn restore(
     registry: Option<&String>,
 ) -> Result<AddedModule, CommandError> {
     if entry.is_edited(project) {
-        let added = ensure(ModuleRequest::of(project, entry, registry)).await?;
-        if let Some(address) =
-            added.entry.packages.keys().find(|address| !entry.packages.contains_key(*address))
-        {
+        let (_, edited, bundle) = prepare(&ModuleRequest::of(project, entry, registry)).await?;
+        if let Some(address) = edited.packages.keys().find(|address| !entry.packages.contains_key(*address)) {
             let source = Box::new(Cause::NotAtHand { address: address.clone() });
             return Err(SchemaError::ModuleUnusable { name: name.to_owned(), source }.into());
         }
-        return Ok(AddedModule { name: name.to_owned(), ..added });
+        return install_bundle(name.to_owned(), edited, bundle);
     }
     let bundle = match store()?.intact(&entry.checksum) {
         Some(bundle) => bundle,

@@ -134,7 +134,9 @@ fn a_pasted_secret_is_neither_printed_nor_written() {
     site.0.write("dev-notes", format!("postgres://app:{password}@db"));
     site.0.write("dev-motd", "/first-token/");
     site.0.write("dev-pool", "workers=8");
-    for line in ["drift", "plan", "plan --json", "apply --yes"] {
+    for line in
+        ["drift", "plan", "plan --json", "apply --yes", "sync", "blame notes", "blame notes --no-refresh"]
+    {
         let Ran { stdout, stderr, .. } = site.run("dev", line);
         assert!(!format!("{stdout}{stderr}").contains("postgres://"), "{line}: {stdout}{stderr}");
     }
@@ -143,6 +145,50 @@ fn a_pasted_secret_is_neither_printed_nor_written() {
     assert!(!said.contains("postgres://") && !said.contains("first-token"), "{said}");
     assert_eq!([site.read("dev.yaml"), site.read("main.pkl")], ["env: dev\nworkers: 8\n", FORMA]);
     site.run("dev", "apply --yes --force").ok();
+}
+
+#[test]
+fn a_secret_that_was_pasted_into_an_ignored_property_is_not_printed() {
+    let site = Site::new("dev.yaml", "env: dev\n");
+    site.0.write("dev-notes", format!("postgres://app:{}@db", site.read("dev-key")));
+    site.edit("main.pkl", r#""none""#, r#""none"; ignoreChanges { "content" }"#);
+    for line in ["plan --json", "apply --yes", "plan --json"] {
+        let Ran { stdout, stderr, .. } = site.run("dev", line).ok();
+        assert!(!format!("{stdout}{stderr}").contains("postgres://"), "{line}: {stdout}{stderr}");
+    }
+}
+
+#[test]
+fn an_output_that_another_stack_looks_up_is_not_changed() {
+    let site = Site::new("dev.yaml", "env: dev\n");
+    let forma = format!("{FORMA}outputs {{ [\"workers\"] = properties.workers }}\n");
+    site.0.write("main.pkl", &forma);
+    site.run("dev", "apply --yes").ok();
+    let reader = r#"extends "@formae/forma.pkl"
+import "@formae/formae.pkl"
+import "@formae/lookup.pkl"
+forma {
+  new formae.Stack { label = "reader" }
+  new formae.PasswordGenerator { label = "pin"; length = 20 + lookup.stack("site-dev").outputs.workers }
+}
+"#;
+    site.0.write("reader.pkl", reader);
+    site.run("dev", "apply reader.pkl --yes").ok();
+    site.0.write("dev-pool", "workers=8");
+    let said = site.run("dev", "drift --absorb --yes").exits(3).stderr;
+    assert!(said.contains("also change `reader`"), "{said}");
+    assert_eq!([site.read("dev.yaml"), site.read("main.pkl")], ["env: dev\n", forma.as_str()]);
+}
+
+#[test]
+fn nothing_is_absorbed_into_a_source_that_still_cannot_be_planned() {
+    let site = Site::new("dev.yaml", "env: dev\n");
+    site.edit("main.pkl", r#""none""#, r#""none"; formwork { protect = true }"#);
+    site.run("dev", "apply --yes").ok();
+    site.edit("main.pkl", r#"(file("notes"))"#, "//");
+    site.0.write("dev-pool", "workers=8");
+    site.run("dev", "drift --absorb --yes").exits(1);
+    assert_eq!(site.read("dev.yaml"), "env: dev\n");
 }
 
 #[test]

@@ -152,3 +152,16 @@ fn renaming_a_table_needs_no_flag_for_a_grant_that_is_created_first() {
     }
     project.assert_resolved("sales");
 }
+
+#[test]
+fn a_reference_to_a_table_that_is_imported_after_a_rename_has_the_new_name() {
+    let Some(project) = shop("") else { return };
+    project.server.execute("postgres", "CREATE ROLE orders; CREATE ROLE sales; CREATE TABLE notes ()");
+    let grant = r#"new database.Grant { label = "read"; database = "postgres"; schema = "public"; objectType = "TABLE"
+object = "notes"; role = (new database.TableResolvable { label = "orders"; stack = "shop" }).name; privileges { "SELECT" } }"#;
+    project.apply("shop", &[&table("orders", ID, ""), grant], &[]).ok();
+    project.server.execute("postgres", "ALTER TABLE orders RENAME TO sales");
+    let imported = table("sales", ID, r#"formwork { importId = "postgres/public/sales" }"#);
+    project.apply("shop", &[&imported, grant], &[]).ok();
+    project.assert_resolved("sales");
+}

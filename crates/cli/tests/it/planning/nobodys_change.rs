@@ -56,3 +56,20 @@ fn a_privilege_that_was_revoked_on_one_table_is_neither_granted_again_nor_absorb
         project.apply("shop", &[GRANT], &["--force=all"]).ok();
     }
 }
+
+#[test]
+fn a_revoke_on_a_table_that_never_needed_an_apply_is_drift() {
+    let Some(project) = granted() else { return };
+    project.server.execute("postgres", "CREATE TABLE wages (); GRANT SELECT ON wages TO reader");
+    project.apply("shop", &[GRANT], &[]).ok();
+    project.server.execute("postgres", "REVOKE SELECT ON wages FROM reader");
+    project.apply("shop", &[GRANT], &[]).exits(3);
+
+    // A declared table updates the grant, so only excluding the grant keeps its drift.
+    let table = r#"new database.Table { label = "t"; database = "postgres"; schema = "public"; name = "t"
+columns { new { name = "id"; type = "integer" } } }"#;
+    let said = project.apply("shop", &[GRANT, table], &["--on-drift", "keep"]).exits(3).stderr;
+    assert!(said.contains("`--exclude all` keeps"), "{said}");
+    project.apply("shop", &[GRANT, table], &["--exclude", "all"]).ok();
+    assert!(!may_read(&project, "wages"));
+}

@@ -14,7 +14,7 @@ mod var_errors;
 mod var_files;
 mod var_formats;
 
-pub use absorb::{Absorber, conceal_secrets, evaluate_edited};
+pub use absorb::{Absorber, conceal_parameters, conceal_secrets, evaluate_edited};
 pub use host::FormaHost;
 pub use json_file::{DECLARING, is_json};
 pub use load::{Evaluated, FormaInput, check_versions, evaluate, load};

@@ -3,6 +3,8 @@
 //! The state knows the file that each stack was applied from, but not the variables, which may be secret. A stack whose
 //! file imports an edited module therefore counts as changed, unless variables can be found with which that file
 //! declares all of the stack's resources, and declares them alike before and after the edit.
+//!
+//! A stack that looks up the forma's outputs counts as changed if one of those changes.
 
 use super::host::FormaHost;
 use super::load::{FormaInput, assignments_from};
@@ -15,8 +17,8 @@ use crate::project::id::Source;
 use crate::project_file::Project;
 use crate::settings::Assignment;
 use formwork_absorb::difference;
-use formwork_core_model::{Json, SourceFile};
-use formwork_forma::{Forma, wire};
+use formwork_core_model::{Json, ProjectId, SourceFile};
+use formwork_forma::{Forma, LookupKind, wire};
 use pkl_core::reader::file_path;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -44,6 +46,10 @@ pub struct Neighbours {
     sharing: Vec<Neighbour>,
     /// The project's stacks that are applied from other files, each with its file.
     of_other_files: Vec<(String, PathBuf)>,
+    /// The project's stacks that may look up the forma's outputs.
+    readers: Vec<String>,
+    /// A second evaluator of the forma, with two evaluations, if it has readers.
+    own: Option<Box<(FormaHost, [Forma; 2])>>,
 }
 
 struct Neighbour {
@@ -61,6 +67,8 @@ struct Replay {
     stack: Option<String>,
     /// The stack's declarations from two evaluations, which differ in their random values.
     before: [Json; 2],
+    /// Whether it looks up the outputs of the edited forma.
+    is_reader: bool,
 }
 
 impl Neighbours {
@@ -84,6 +92,7 @@ impl Neighbours {
         let mut imports = BTreeMap::new();
         let mut found = Vec::new();
         let mut of_other_files = Vec::new();
+        let mut readers = Vec::new();
         for stack in stacks {
             // Skip the stacks of other projects, and those that this forma declares.
             let is_ours = stack.source.project.is_none() || stack.source.project == project;
@@ -106,21 +115,29 @@ impl Neighbours {
             if path.canonicalize().ok() != own_file.canonicalize().ok() {
                 of_other_files.push((stack.label.clone(), path.clone()));
             }
-            let modules = imports
-                .entry(path.clone())
-                .or_insert_with(|| host.imports_of(path).map(|uris| shared_modules(uris, &editable)))
-                .clone();
-            // A stack that is known to import none of the editable modules is no neighbour.
-            if modules.as_ref().is_some_and(Vec::is_empty) {
+            let uris = imports.entry(path.clone()).or_insert_with(|| host.imports_of(path)).clone();
+            let may_look_up = forma.all_outputs().next().is_some()
+                && uris.as_ref().is_none_or(|uris| uris.iter().any(|uri| uri.contains("/lookup.pkl")));
+            let modules = uris.map(|uris| shared_modules(uris, &editable));
+            // A stack that is known to import none of the editable modules can change only through the outputs.
+            let is_separate = modules.as_ref().is_some_and(Vec::is_empty);
+            if is_separate && !may_look_up {
                 continue;
             }
             // Look for the variables with which the file declares this stack.
             let (is_declared, replay) = search.replay(path, &stack, file.is_some());
-            if file.is_some() || is_declared {
+            if file.is_none() && !is_declared {
+                continue;
+            }
+            if may_look_up && replay.as_ref().is_none_or(|replay| replay.is_reader) {
+                readers.push(stack.label.clone());
+            }
+            if !is_separate {
                 found.push(Neighbour { label: stack.label, modules, replay });
             }
         }
-        Ok(Self { sharing: found, of_other_files })
+        let own = if readers.is_empty() { None } else { search.own().map(Box::new) };
+        Ok(Self { sharing: found, of_other_files, readers, own })
     }
 
     /// Adds the project's environments that have another state or tenant, and whose stacks are therefore not listed.
@@ -141,7 +158,12 @@ impl Neighbours {
                 let host =
                     FormaHost::new(host.context(), input.file, &given, input.command, input.mode).ok()?;
                 let before = [host.evaluate_drafts(Vec::new())?, host.evaluate_drafts(Vec::new())?];
-                Some(Replay { host, stack: None, before: before.map(|forma| declarations(&forma, None)) })
+                Some(Replay {
+                    host,
+                    stack: None,
+                    before: before.map(|forma| declarations(&forma, None)),
+                    is_reader: false,
+                })
             });
             let label = other.environment().unwrap_or_default().to_owned();
             self.sharing.push(Neighbour {
@@ -188,7 +210,30 @@ impl Neighbours {
             .sharing
             .iter()
             .filter(|neighbour| neighbour.uses(edited) && neighbour.is_unchanged(edited) != Some(true));
-        changed.map(|neighbour| neighbour.label.clone()).collect()
+        let mut labels: Vec<String> = changed.map(|neighbour| neighbour.label.clone()).collect();
+        for reader in self.readers_after(edited).unwrap_or(&self.readers) {
+            if !labels.contains(reader) {
+                labels.push(reader.clone());
+            }
+        }
+        labels
+    }
+
+    /// The stacks that edited modules may change through the outputs. `None` if the forma cannot be evaluated.
+    fn readers_after(&self, edited: &[SourceFile]) -> Option<&[String]> {
+        if edited.is_empty() {
+            return Some(&[]);
+        }
+        let (host, before) = self.own.as_deref()?;
+        host.set_drafts(edited);
+        Some(self.changed_readers(before, &host.evaluate(&ProjectId::from("")).ok()?.0))
+    }
+
+    /// The stacks that look up the forma's outputs, if those differ from two evaluations without the edits.
+    pub(super) fn changed_readers(&self, before: &[Forma; 2], edited: &Forma) -> &[String] {
+        let is_same = self.readers.is_empty()
+            || difference(before.each_ref().map(outputs).each_ref(), &outputs(edited)).is_none();
+        if is_same { &[] } else { self.readers.as_slice() }
     }
 }
 
@@ -203,7 +248,7 @@ impl Neighbour {
     /// Whether the stack's declarations stay the same with the edits. `None` if that cannot be determined, or the
     /// edited source is invalid for this stack.
     fn is_unchanged(&self, edited: &[SourceFile]) -> Option<bool> {
-        let Replay { host, stack, before } = self.replay.as_ref()?;
+        let Replay { host, stack, before, .. } = self.replay.as_ref()?;
         let drafts = self.modules.as_ref()?.iter().filter_map(|(uri, real)| {
             let file = edited.iter().find(|file| real_path(file).as_ref() == Some(real))?;
             Some((uri.clone(), file.text.clone()))
@@ -253,10 +298,25 @@ impl VariableSearch<'_> {
                 && let Some(again) = host.evaluate_drafts(Vec::new())
             {
                 let before = [&forma, &again].map(|evaluated| declarations(evaluated, Some(&stack.label)));
-                return (true, Some(Replay { host, stack: Some(stack.label.clone()), before }));
+                let is_reader = forma.lookups.iter().any(|lookup| {
+                    lookup.kind == LookupKind::Stack
+                        && self.forma.all_outputs().any(|output| output.stack == Some(lookup.name.as_str()))
+                });
+                return (true, Some(Replay { host, stack: Some(stack.label.clone()), before, is_reader }));
             }
         }
         (is_declared, None)
+    }
+
+    /// A new evaluator of the running command's forma, with two evaluations.
+    fn own(&self) -> Option<(FormaHost, [Forma; 2])> {
+        let FormaInput { file, var_files, properties, command, mode } = *self.input;
+        let context = self.host.context();
+        let given =
+            assignments_from(context, self.forma, &context.var_files(var_files), properties, &[]).ok()?;
+        let host = FormaHost::new(context, file, &given, command, mode).ok()?;
+        let before = [host.evaluate_drafts(Vec::new())?, host.evaluate_drafts(Vec::new())?];
+        Some((host, before))
     }
 
     /// The variables of the project's other environments whose names are in a stack's label.
@@ -340,6 +400,13 @@ fn declarations(forma: &Forma, stack: Option<&str>) -> Json {
         resources.retain(|resource| stack.is_none_or(|stack| resource["Stack"] == stack));
     }
     ["Targets", "Resources"].into_iter().map(|key| document[key].take()).collect()
+}
+
+/// The outputs of a forma and of its stacks.
+fn outputs(forma: &Forma) -> Json {
+    let document = wire::write(forma);
+    let stacks = document["Stacks"].as_array().into_iter().flatten();
+    stacks.chain([&document]).map(|owner| owner["Outputs"].clone()).collect()
 }
 
 #[cfg(test)]

@@ -66,6 +66,15 @@ impl StoredCode {
         grant.cloned().unwrap_or_default()
     }
 
+    /// The package with a checksum, unless that module is installed.
+    async fn package(&self, project: &ProjectId, checksum: &str) -> Result<Option<Secret<Vec<u8>>>, String> {
+        if self.installed.join(checksum).is_dir() {
+            return Ok(None);
+        }
+        let packages = self.packages.upgrade().ok_or("the server is stopping")?;
+        packages.open(project, checksum).await.map_err(|error| error.message)
+    }
+
     /// Writes a package to a file, since it can be larger than a message to a plugin.
     fn write(&self, package: &Secret<Vec<u8>>) -> io::Result<NamedTempFile> {
         let mut file = NamedTempFile::new_in(self.directory.join(IN_TRANSIT))?;
@@ -77,12 +86,14 @@ impl StoredCode {
 impl CodeSupply for StoredCode {
     fn deliver<'a>(&'a self, request: CodeRequest<'a>) -> DeliveryFuture<'a> {
         Box::pin(async move {
-            let CodeRequest { project, target, checksum, has_attempted_sent_code } = request;
-            let mut package = None;
-            if !self.installed.join(checksum).is_dir() {
-                let packages = self.packages.upgrade().ok_or("the server is stopping")?;
-                package = packages.open(project, checksum).await.map_err(|error| error.message)?;
-            }
+            let CodeRequest { project, target, checksum, stored_checksum, has_attempted_sent_code } = request;
+            let package = self.package(project, checksum).await?;
+            let has_sent_state = match stored_checksum {
+                Some(stored) if package.is_none() && !has_attempted_sent_code => {
+                    self.package(project, stored).await?.is_some()
+                }
+                _ => has_attempted_sent_code,
+            };
             match (&package, &self.obstacle) {
                 (Some(_), Some(obstacle)) => {
                     return Err(format!(
@@ -90,7 +101,7 @@ impl CodeSupply for StoredCode {
                          module install` on the server, in a checkout that has this version"
                     ));
                 }
-                (None, obstacle) if obstacle.is_some() || !has_attempted_sent_code => return Ok(None),
+                (None, obstacle) if obstacle.is_some() || !has_sent_state => return Ok(None),
                 _ => {}
             }
             let package = package.map(|package| self.write(&package)).transpose();

@@ -21,6 +21,7 @@ use formwork_deploy::history::{
 };
 use formwork_deploy::secrets::clear_credentials;
 use formwork_deploy::secrets::later_secrets::Moment;
+use formwork_deploy::secrets::pasted::SecretSources;
 use formwork_forma_model::is_forma_stack;
 use formwork_identity::Principal;
 use formwork_stacks::forma::state::{StateEntry, entry, find_row};
@@ -179,11 +180,18 @@ impl History {
                 named.push((record, provenance));
             }
             let is_live = query.live && effect.is_some();
-            let drift = match effect {
+            let mut drift = match effect {
                 Some(effect) if query.live => self.live_drift(p, &project, effect, row, &rows).await?,
                 Some(_) => self.pipeline.describer.recorded_drift(row),
                 None => None,
             };
+            if !is_live {
+                let shown = drift.iter_mut().collect();
+                self.pipeline
+                    .observer
+                    .conceal_pasted(p, &project, &row.stack, shown, SecretSources::State)
+                    .await?;
+            }
             Ok(Blame { resource: entry(listed), properties, operations: named, drift, is_live })
         })
     }
@@ -239,12 +247,12 @@ impl History {
         let observed: BTreeMap<_, Observation> =
             self.pipeline.observer.observe(p, project, rows, &all).await?;
         let share = formwork_engine::Share::Whole;
-        Ok(self
-            .pipeline
-            .observer
-            .drift_of_rows(p, project, rows, &all, &observed, share)
-            .await?
-            .remove(&row.id))
+        let mut found =
+            self.pipeline.observer.drift_of_rows(p, project, rows, &all, &observed, share).await?;
+        let shown = found.values_mut().collect();
+        let sources = SecretSources::StateAndProviders(p);
+        self.pipeline.observer.conceal_pasted(p, project, &row.stack, shown, sources).await?;
+        Ok(found.remove(&row.id))
     }
 }
 

@@ -238,14 +238,11 @@ impl DriftReports {
             rows.sort_by(|left, right| (&left.type_name, &left.label).cmp(&(&right.type_name, &right.label)));
         }
         let mut resources: Vec<_> = rows.iter().filter_map(|row| drift.remove(&row.id)).collect();
-        if resources.iter().any(ResourceDrift::may_have_secret) {
-            let stacks = [id.clone()].into();
-            let sources = SecretSources::StateAndProviders;
-            let secrets = self.pipeline.observer.stack_secrets(p, project, &all, &stacks, sources).await;
-            for drift in &mut resources {
-                secrets.conceal_drift(drift);
-            }
-        }
+        let shown = resources.iter_mut().collect();
+        self.pipeline
+            .observer
+            .conceal_pasted(p, project, id, shown, SecretSources::StateAndProviders(p))
+            .await?;
         self.add_history(id, &mut resources).await?;
         let formation = (!is_forma_stack(id)).then(|| id.clone());
         Ok(StackDrift { stack: name.to_owned(), formation, checked: observed.len(), resources })

@@ -5,6 +5,7 @@ use formwork_access::authorise;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{ProjectId, Row};
 use formwork_deploy::describe::drift::ResourceDrift;
+use formwork_deploy::secrets::pasted::SecretSources;
 use formwork_identity::Principal;
 use formwork_stacks::forma::state::{StateEntry, entry};
 use formwork_store_core::Page;
@@ -54,9 +55,10 @@ impl Overview {
             let mut stacks = self.visible(p, &project).await?;
             stacks.retain(|stack| filter.stack.as_deref().is_none_or(|name| stack.is_called(name)));
             stacks.retain(|stack| stack.may_plan || !filter.drifted);
-            let mut page = Page { items: Vec::new(), total: 0 };
+            let mut page: Page<ResourceWithDrift> = Page { items: Vec::new(), total: 0 };
             for stack in stacks {
                 let known = self.known_drift(&stack).await?;
+                let first = page.items.len();
                 for row in self.live_rows(&stack).await? {
                     if search.as_deref().is_some_and(|text| !contains(&row, text)) {
                         continue;
@@ -79,6 +81,11 @@ impl Overview {
                     }
                     page.total += 1;
                 }
+                let shown = page.items[first..].iter_mut().filter_map(|(_, drift)| drift.as_mut()).collect();
+                self.pipeline
+                    .observer
+                    .conceal_pasted(p, &project, &stack.id, shown, SecretSources::State)
+                    .await?;
             }
             Ok(page)
         })

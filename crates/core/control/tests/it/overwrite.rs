@@ -231,3 +231,12 @@ async fn a_deleted_object_is_not_kept_deleted_if_a_new_resource_refers_to_it() {
     let keeping = selecting(&forma("a", 2), json!({ "KeepDrift": true }));
     assert_eq!(world.refusal(keeping).await.code, WireCode::Drifted);
 }
+
+#[tokio::test(start_paused = true)]
+async fn drift_is_not_kept_in_a_value_that_a_new_resource_refers_to() {
+    let world = World::with(Cloud::default(), forma("a", 1)).await;
+    world.edit("a0", "x");
+    let mut keeping = selecting(&forma("a", 2), json!({ "KeepDrift": true }));
+    keeping["Resources"][1]["Properties"]["uses"]["$property"] = "value".into();
+    assert_eq!(world.refusal(keeping).await.code, WireCode::Drifted);
+}

@@ -64,6 +64,16 @@ async fn marking_conceals_a_value_in_its_users_and_in_the_history() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_public_value_that_replaces_a_secret_is_shown_in_drift() {
+    let world = World::with(Cloud::default(), with_value(secret(TOKEN))).await;
+    world.apply(with_value("public".into())).await.unwrap();
+    assert!(world.plans_nothing(with_value("public".into())).await);
+    world.cloud().objects.get_mut(&NativeId::from("a0")).unwrap()["value"] = "by hand".into();
+    let said = format!("{:?}", world.apply(with_value("public".into())).await.unwrap_err().diagnostics);
+    assert!(said.contains("by hand") && !said.contains(TOKEN), "{said}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_value_that_is_set_once_can_be_marked_later() {
     let once = |visibility, value| {
         with_value(json!({ "$value": value, "$visibility": visibility, "$strategy": "SetOnce" }))

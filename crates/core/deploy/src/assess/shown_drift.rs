@@ -7,11 +7,11 @@ use super::prepared::PreparedPlan;
 use crate::describe::changes::PlanChange;
 use crate::describe::drift::{DriftChange, DriftFound};
 use crate::effects::Clearance;
-use crate::secrets::pasted::SecretSources;
+use crate::secrets::pasted::{SecretSources, has_new_text};
 use crate::stages::Assessor;
 use formwork_control_core::error::ControlError;
-use formwork_core_model::{Amend, Amendment, DriftedProperty, Segment, Unabsorbed};
-use std::collections::BTreeMap;
+use formwork_core_model::{Amend, Amendment, DriftedProperty, Row, Segment, Unabsorbed};
+use std::collections::{BTreeMap, BTreeSet};
 
 impl Assessor {
     /// Gives a plan the secrets that its drift may contain.
@@ -25,9 +25,10 @@ impl Assessor {
         }
         let mut overwrites = self.overwrites(prepared).await?;
         overwrites.retain(|overwrite| overwrite.drift.may_have_secret());
-        let stacks = overwrites.into_iter().map(|overwrite| overwrite.resource.0).collect();
+        let mut stacks: BTreeSet<_> = overwrites.into_iter().map(|overwrite| overwrite.resource.0).collect();
+        stacks.extend(rows_with_new_text(prepared).map(|row| row.stack.clone()));
         let project = &prepared.plan.project;
-        let sources = SecretSources::StateAndProviders;
+        let sources = SecretSources::StateAndProviders(clearance);
         prepared.stack_secrets =
             self.observer.stack_secrets(clearance, project, &prepared.rows, &stacks, sources).await;
         Ok(())
@@ -42,10 +43,16 @@ impl Assessor {
         let overwrites: BTreeMap<_, _> =
             overwrites.iter().map(|overwrite| (&overwrite.drift.row, overwrite)).collect();
         let mut changes = self.describer.changes(prepared);
+        let edited: BTreeSet<&str> = rows_with_new_text(prepared)
+            .filter_map(|row| Some(row.current.as_ref()?.native_id.as_str()))
+            .collect();
         for change in &mut changes {
             let row = change.details.steps.iter().find_map(|id| prepared.plan.step(*id)?.row.existing());
             let Some(overwrite) = row.and_then(|row| overwrites.get(row)) else {
                 change.drift = None;
+                if change.physical_resource_id.as_ref().is_some_and(|id| edited.contains(id.as_str())) {
+                    prepared.stack_secrets.conceal_change(change, &self.key);
+                }
                 continue;
             };
             // Its provider has reported an edited object as gone.
@@ -59,6 +66,14 @@ impl Assessor {
         }
         Ok(changes)
     }
+}
+
+/// The rows whose objects may have had a secret pasted into them, whether or not the plan overwrites it.
+fn rows_with_new_text(prepared: &PreparedPlan) -> impl Iterator<Item = &Row> {
+    prepared
+        .rows
+        .iter()
+        .filter(move |row| prepared.observed.get(&row.id).is_some_and(|seen| has_new_text(row, seen)))
 }
 
 /// The edit that declares a property's whole live value.

@@ -7,11 +7,14 @@ use crate::describe::changes::PlanChange;
 use crate::describe::drift::{DriftFound, ResourceDrift};
 use crate::effects::Clearance;
 use crate::stages::Observer;
+use formwork_control_core::error::ControlError;
+use formwork_core_model::group::{OUTPUTS, secret_marks_property};
 use formwork_core_model::{
-    Amend, Catalog, InstanceKey, Json, Path, ProjectId, Ref, RefPath, Row, Secret, StackId, StoredLeaf,
-    Unabsorbed, digest_of, mask,
+    Amend, Catalog, InstanceKey, Json, Observation, Path, PlannedLeaf, ProjectId, Ref, RefPath, Row, Secret,
+    StackId, StoredLeaf, Unabsorbed, digest_of, mask, target_stack,
 };
 use formwork_engine::Recogniser;
+use formwork_identity::Principal;
 use formwork_secret::{Redactor, for_each_text};
 use futures_util::future::{BoxFuture, join_all};
 use std::collections::BTreeSet;
@@ -32,21 +35,50 @@ pub struct StackSecrets {
 }
 
 /// Where the secrets come from.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum SecretSources {
+#[derive(Clone, Copy)]
+pub enum SecretSources<'a> {
     State,
-    StateAndProviders,
+    /// Only for a request that is cleared to read the objects.
+    StateAndProviders(&'a Clearance),
 }
 
 impl Observer {
+    /// Masks a stack's secrets in its drift. Every report of live values must pass through here.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn conceal_pasted<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: &'a ProjectId,
+        stack: &'a StackId,
+        mut drift: Vec<&'a mut ResourceDrift>,
+        sources: SecretSources<'a>,
+    ) -> BoxFuture<'a, Result<(), ControlError>> {
+        drift.retain(|found| found.may_have_secret());
+        Box::pin(async move {
+            if drift.is_empty() {
+                return Ok(());
+            }
+            let mut rows = self.reader.rows(stack).await?;
+            rows.extend(self.reader.rows(&target_stack(project)).await?);
+            let selected = BTreeSet::from([stack.clone()]);
+            let secrets = self.stack_secrets(p, project, &rows, &selected, sources).await;
+            for found in drift {
+                secrets.conceal_drift(found);
+            }
+            Ok(())
+        })
+    }
+
     /// Collects the secrets of `stacks`, with the generated values among the other `rows`, to which they may refer.
     pub fn stack_secrets<'a>(
         &'a self,
-        clearance: &'a Clearance,
+        p: &'a Principal,
         project: &'a ProjectId,
         rows: &'a [Row],
         stacks: &'a BTreeSet<StackId>,
-        sources: SecretSources,
+        sources: SecretSources<'a>,
     ) -> BoxFuture<'a, StackSecrets> {
         Box::pin(async move {
             let mut secrets = StackSecrets::default();
@@ -63,7 +95,7 @@ impl Observer {
                 let mut fetches = Vec::new();
                 for row in batch {
                     let sources = if stacks.contains(&row.stack) { sources } else { SecretSources::State };
-                    fetches.push(self.plaintexts(clearance, project, row, sources));
+                    fetches.push(self.plaintexts(p, project, row, sources));
                 }
                 for secret in join_all(fetches).await.iter().flatten() {
                     secrets.add(secret);
@@ -76,10 +108,10 @@ impl Observer {
     /// The secrets that a row stores, and those that its object has generated.
     async fn plaintexts(
         &self,
-        clearance: &Clearance,
+        p: &Principal,
         project: &ProjectId,
         row: &Row,
-        sources: SecretSources,
+        sources: SecretSources<'_>,
     ) -> Vec<Secret<Json>> {
         let mut found = Vec::new();
         let Some(object) = &row.current else { return found };
@@ -95,7 +127,7 @@ impl Observer {
             found.extend(slots.iter().filter_map(|slot| opened.secrets.remove(slot)));
         }
         let Some(rules) = self.catalog.get(&object.type_name) else { return found };
-        if sources == SecretSources::State && self.catalog.is_outside(&object.type_name) {
+        if matches!(sources, SecretSources::State) && self.catalog.is_outside(&object.type_name) {
             return found;
         }
         for name in &rules.capabilities().credential_outputs {
@@ -105,10 +137,34 @@ impl Observer {
                 continue;
             }
             let reference = Ref { path: RefPath::Output(name.clone()), ..Ref::native_id(row.label.clone()) };
-            found.extend(self.engine.secret(project, &clearance.actor, &row.id, &reference).await);
+            found.extend(self.engine.secret(project, &p.actor, &row.id, &reference).await);
+        }
+        // A group has a mark for each of its secret outputs.
+        let marks = object.echo.at(&Path::of([secret_marks_property(&object.type_name)]));
+        if let Some(Json::Object(marks)) = marks.map(|marks| marks.masked()) {
+            for name in marks.keys() {
+                let path = RefPath::Property(Path::of([OUTPUTS, name.as_str()]));
+                let reference = Ref { path, ..Ref::native_id(row.label.clone()) };
+                found.extend(self.engine.secret(project, &p.actor, &row.id, &reference).await);
+            }
         }
         found
     }
+}
+
+/// Whether a read has a string that its row does not, and that has room for a secret. It need not be drift: the property
+/// may be ignored or undeclared.
+pub(crate) fn has_new_text(row: &Row, seen: &Observation) -> bool {
+    let (Some(object), Observation::Present { properties, .. }) = (&row.current, seen) else { return false };
+    if *properties == object.echo {
+        return false;
+    }
+    let mut texts = BTreeSet::new();
+    for_each_text(&properties.masked(), &mut |text| _ = texts.insert(text.to_owned()));
+    for known in [&object.echo, &object.sent] {
+        for_each_text(&known.masked(), &mut |text| _ = texts.remove(text));
+    }
+    texts.iter().any(|text| text.len() >= SHORTEST)
 }
 
 impl ResourceDrift {
@@ -189,14 +245,22 @@ impl StackSecrets {
         if let Some(drift) = &mut change.drift {
             self.conceal_amendments(drift);
         }
-        if let Some(current) = change.diff.as_mut().and_then(|diff| diff.current.as_mut()) {
-            self.conceal(current);
+        if let Some(diff) = &mut change.diff {
+            // An ignored property keeps its live value, which is then on both sides.
+            for side in diff.current.iter_mut().chain([&mut diff.desired]) {
+                self.conceal(side);
+            }
         }
         let inner = change.details.inner_changes.iter_mut().flat_map(|inner| &mut inner.properties);
         let properties = change.details.properties.iter_mut().flatten().chain(inner);
-        for live in properties.filter_map(|property| property.before.as_mut()) {
+        for property in properties {
+            let Some(live) = &mut property.before else { continue };
             for path in self.paths_in(&live.masked(), &Path::root()) {
                 live.replace_plain(&path, |value| StoredLeaf::Digest(digest_of(key, &value)));
+            }
+            let Some(after) = &mut property.after else { continue };
+            for path in self.paths_in(&after.masked(), &Path::root()) {
+                after.replace_plain(&path, |value| PlannedLeaf::Secret(digest_of(key, &value)));
             }
         }
     }

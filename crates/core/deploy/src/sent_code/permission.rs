@@ -1,10 +1,12 @@
 //! Decides whether a caller may run sent code at a target.
 //!
 //! Code that was applied at a target counts as installed there. Otherwise nobody without the permission could plan an
-//! unchanged stack, or roll it back.
+//! unchanged stack, or roll it back. At a guarded target, only the code that a stack has now counts: earlier code may
+//! never have been reviewed.
 
 use super::CodeUse;
 use super::packages::PackageDoc;
+use super::uses::stored_checksums;
 use crate::approval::{Place, Requirements};
 use crate::locate::scopes::is_target_named;
 use crate::stages::SentCode;
@@ -61,7 +63,9 @@ impl SentCode {
                 ));
             }
             let package = PackageDoc::load(&*self.reader, &PackageDoc::id(project, checksum)).await?;
-            if package.as_ref().is_some_and(|package| package.doc.applied_at.contains(code.target)) {
+            if package.as_ref().is_some_and(|package| package.doc.applied_at.contains(code.target))
+                && (self.is_current(code, checksum).await? || !self.is_guarded(project, code).await?)
+            {
                 continue;
             }
             if let Some(sender) = sender {
@@ -79,6 +83,16 @@ impl SentCode {
             }
         }
         Ok(())
+    }
+
+    /// Whether a call's stack has this code at the call's target.
+    async fn is_current(&self, code: &CodeUse<'_>, checksum: &str) -> Result<bool, ControlError> {
+        let rows = self.reader.rows(code.stack).await?;
+        let at_target =
+            rows.iter().filter(|row| row.target().is_some_and(|name| name.as_str() == code.target));
+        Ok(at_target
+            .flat_map(|row| stored_checksums(std::slice::from_ref(row)))
+            .any(|stored| stored == checksum))
     }
 
     /// Requires an action on a target, and audits a denial.

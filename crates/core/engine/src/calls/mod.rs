@@ -29,7 +29,7 @@ use crate::secrets::moved::follow_moved;
 use crate::secrets::provider_held::SecretSources;
 use crate::secrets::redact::KnownSecrets;
 use crate::secrets::respelled::{SpellingRead, marked_places};
-use crate::secrets::to_digests::{Secrecy, SecretPlaces};
+use crate::secrets::to_digests::{Secrecy, SecretPlaces, remove_public};
 use crate::slots::{RowSlotsError, open_row_slots};
 use crate::targets::{Config, ConfigCache, TargetLocation};
 use crate::versions::Versions;
@@ -294,7 +294,7 @@ impl Calls {
         prepared: Prepared,
         read_back: Option<ReadBack>,
     ) -> (Answer, Option<String>) {
-        let Prepared { plugin, context, request, row, private, places, redactor, replaced } = prepared;
+        let Prepared { plugin, context, request, row, private, mut places, redactor, replaced } = prepared;
         if self.closed.load(Ordering::SeqCst) {
             let failure = Failure::new(WireCode::InternalError, "the operation was abandoned");
             return (CallNotMade::Unsent(failure).into(), None);
@@ -311,6 +311,10 @@ impl Calls {
         // Keep the provider's status message, and the new private bytes until the next commit stores them.
         let mut note = None;
         if let RawResponse::Answer(Ok(result)) = &raw {
+            let step = context.step.and_then(|step| self.plan.step(step));
+            if let Some((step, response)) = step.zip(result.resource_properties.as_ref()) {
+                remove_public(&mut places, response, step, &self.plan, self.registry.hints());
+            }
             note = result
                 .status_message
                 .as_deref()

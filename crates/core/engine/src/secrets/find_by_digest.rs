@@ -105,7 +105,7 @@ impl Recogniser {
 }
 
 /// The ranges of a string that may be a secret: the whole string, quoted parts, words with and without surrounding
-/// punctuation, and the parts of a word on either side of `:` or `=`.
+/// punctuation, and the parts of a word between `:`, `=` or the separators of a URL.
 fn candidates(text: &str) -> Vec<Range<usize>> {
     if text.len() > MAX_TEXT_BYTES {
         return Vec::new();
@@ -119,8 +119,12 @@ fn candidates(text: &str) -> Vec<Range<usize>> {
         split(text, 0..text.len(), |letter| letter.is_whitespace() || "\"'`<>()[]{},;".contains(letter))
     {
         parts.push(trimmed(text, word.clone(), is_punctuation));
-        for piece in split(text, word.clone(), |letter| ":=".contains(letter)) {
-            parts.push(trimmed(text, piece, is_punctuation));
+        // A secret may contain some of the separators itself.
+        for borders in [":=", ":=@&?#", ":=@&?#/"] {
+            for piece in split(text, word.clone(), |letter| borders.contains(letter)) {
+                parts.push(trimmed(text, piece.clone(), is_punctuation));
+                parts.push(piece);
+            }
         }
         parts.push(word);
     }
@@ -166,12 +170,14 @@ mod tests {
 
     #[test]
     fn words_and_quotations_are_found() {
-        let known = recogniser(&["tok-123/ab", "correct horse battery"]);
+        let known = recogniser(&["tok-123/ab", "correct horse battery", "hook-key"]);
         for (text, shown) in [
             ("tok-123/ab", "(secret)"),
             ("the token tok-123/ab is no longer valid.", "the token (secret) is no longer valid."),
             ("unknown token: tok-123/ab.", "unknown token: (secret)."),
-            ("token=tok-123/ab&x", "token=tok-123/ab&x"),
+            ("token=tok-123/ab&x", "token=(secret)&x"),
+            ("https://u:tok-123/ab@host/x", "https://u:(secret)@host/x"),
+            ("https://host/hook/hook-key?x", "https://host/hook/(secret)?x"),
             ("token=tok-123/ab, retry", "token=(secret), retry"),
             ("{\"token\":\"tok-123/ab\"}", "{\"token\":\"(secret)\"}"),
             ("bad password 'correct horse battery'", "bad password '(secret)'"),

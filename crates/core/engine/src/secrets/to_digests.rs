@@ -5,8 +5,8 @@
 
 use crate::secrets::redact::OperationRedactor;
 use formwork_core_model::{
-    Certainty, Digest, InputLeaf, InputPart, Inputs, InstanceKey, Json, OMITTED_SECRETS, Path, Planned,
-    PluginHints, Row, Segment, Stored, StoredLeaf, Tree, digest_of,
+    Action, Certainty, Digest, InputLeaf, InputPart, Inputs, InstanceKey, Json, OMITTED_SECRETS, Path, Plan,
+    Planned, PluginHints, Row, Segment, Step, Stored, StoredLeaf, Tree, digest_of,
 };
 use indexmap::IndexMap;
 use std::collections::{BTreeMap, BTreeSet};
@@ -47,6 +47,34 @@ pub(crate) fn places_after_write(row: &Row, hints: &PluginHints) -> SecretPlaces
     // A checksum may cover two contents, of which one is still secret.
     places.retain(|path| !plain.contains(path) || others.contains(path));
     places
+}
+
+/// Removes the places at which the response to a write repeats a value that its step declares in the clear. Any other
+/// value there may still be the old secret.
+pub(crate) fn remove_public(
+    places: &mut SecretPlaces,
+    response: &Json,
+    step: &Step,
+    plan: &Plan,
+    hints: &PluginHints,
+) {
+    let (Some(declared), None) = (&step.after, &step.recorded) else { return };
+    let is_public = |path: &&Path| {
+        declared.at(path).and_then(Tree::into_plain).is_some_and(|value| path.get(response) == Some(&value))
+    };
+    let mut public: SecretPlaces = places.iter().filter(is_public).cloned().collect();
+    // The response must agree with later reads, which conceal a content as a whole, and the places of a deposed object.
+    for content in hints.contents(&step.type_name) {
+        for path in content.spelling_paths().into_iter().chain(content.checksum_paths()) {
+            public.remove(&path);
+        }
+    }
+    let is_cleanup = |other: &Step| {
+        other.row == step.row && matches!(other.action, Action::Cleanup { native_id: Some(_) })
+    };
+    if !public.is_empty() && !plan.steps.iter().any(is_cleanup) {
+        places.retain(|path| !public.contains(path));
+    }
 }
 
 /// Adds the paths of the checksums and of every spelling of each of the row's contents that is at one of the places.

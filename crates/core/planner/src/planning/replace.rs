@@ -435,7 +435,7 @@ impl<'a> PlanDraft<'_, 'a> {
             (_, Some(ReplaceOrder::DeleteFirst)) | (ImmutableRule::ReplaceDeleteFirst, None) => true,
             (_, Some(ReplaceOrder::CreateFirst)) | (ImmutableRule::Replace, None) => {
                 self.has_create_only_ref(case, patch, |planned_outcome| planned_outcome.goes_first)
-                    || self.follows_rename(case, object)
+                    || self.follows_rename(case, object, patch)
                     || handling.order.is_some()
                         && self.any_goes_first
                         && self.create_first_would_deadlock(case)
@@ -443,13 +443,32 @@ impl<'a> PlanDraft<'_, 'a> {
         }
     }
 
-    /// Whether a resource depends on an object at its target that is renamed. A table takes its old grant along, to the
-    /// place of the new one.
-    fn follows_rename(&self, case: &DeclaredResource<'_, '_>, object: &Object) -> bool {
-        let dependencies = self.links.nodes.of(case.index as usize).iter();
-        dependencies.filter_map(|on| self.planned_outcomes[*on as usize]).any(|outcome| {
+    /// Whether a replacement follows the rename of a dependency at its target: a create-only value changes as the name does,
+    /// or refers to the renamed object. A table takes its old grant along, to the place of the new one.
+    fn follows_rename(&self, case: &DeclaredResource<'_, '_>, object: &Object, patch: &[PatchOp]) -> bool {
+        let is_renamed = |outcome: &PlannedOutcome| {
             outcome.identity == NativeIdEffect::Renamed
                 && self.steps[outcome.step.index()].target.name == object.target.name
+        };
+        let dependencies = self.links.nodes.of(case.index as usize).iter();
+        let mut new_names = Vec::new();
+        for on in
+            dependencies.filter(|on| self.planned_outcomes[**on as usize].as_ref().is_some_and(is_renamed))
+        {
+            let node = self.world.node(*on);
+            let kind = self.world.kind(node.kind);
+            let Some((schema, capabilities)) = kind.schema().zip(kind.capabilities()) else { continue };
+            let paths = super::in_place::name_paths(schema, capabilities);
+            new_names.extend(paths.filter_map(|path| node.resource.properties.at(path)));
+        }
+        let forcing = patch.iter().filter(|operation| operation.immutable);
+        forcing.filter_map(|operation| case.resource().properties.at(&operation.path)).any(|value| {
+            let mut follows =
+                value.as_plain().is_some_and(|own| new_names.iter().any(|name| name.as_plain() == Some(own)));
+            for_each_ref(&value, &mut |reference| {
+                follows |= self.planned_outcome_of(case, reference).as_ref().is_some_and(is_renamed);
+            });
+            follows
         })
     }
 

@@ -447,10 +447,13 @@ impl<'a> RequestIndex<'a> {
     pub(crate) fn object_of(&self, node: u32) -> Option<(&'a Object, &'a Stored)> {
         let node = self.node(node);
         let own = node.row.and_then(|row| self.row_object(row));
-        own.or_else(|| {
+        let imported = || {
             let object = self.import_of(node.resource)?.current.as_ref()?;
             Some((object, &object.echo))
-        })
+        };
+        // An import takes the place of an object that is gone.
+        let is_gone = node.row.is_some_and(|row| matches!(self.seen[row], ReadResult::Gone));
+        if is_gone { imported().or(own) } else { own.or_else(imported) }
     }
 
     /// The row of a resource as it will be after its import.

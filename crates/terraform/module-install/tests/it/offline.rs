@@ -71,3 +71,14 @@ async fn no_path_of_a_packed_module_leads_out_of_it() {
     sent.manifest.directory = "main/../..".to_owned();
     assert!(check_packed(&document(&sent), &sent.checksum()).is_err());
 }
+
+#[tokio::test]
+async fn a_sender_cannot_redirect_a_remote_call() {
+    let (_project, mut sent, _) = project().await;
+    let file = sent.files.files["1/main.tf"].clone();
+    sent.files.files.insert("1/other/main.tf".to_owned(), file);
+    for (directory, is_taken) in [("1", true), ("1/other", false), ("main", false)] {
+        directory.clone_into(&mut sent.manifest.calls[1].directory);
+        assert_eq!(check_packed(&document(&sent), &sent.checksum()).is_ok(), is_taken, "{directory}");
+    }
+}

@@ -246,8 +246,8 @@ fn family(sharing: &Sharing, root: &Root, needed: &NeededProvider, launch: &Laun
         launch.binary.as_os_str().as_encoded_bytes(),
         needed.directory.as_os_str().as_encoded_bytes(),
     ];
-    // Each target of sent code has its own sandbox.
-    parts.extend(root.sent.as_ref().map(|sent| sent.own_directory().as_os_str().as_encoded_bytes()));
+    // Sent code has a sandbox for each target and checksum.
+    parts.extend(root.sent.as_ref().map(|sent| sent.copy.as_os_str().as_encoded_bytes()));
     for (name, value) in &launch.environment {
         parts.extend([name.as_encoded_bytes(), value.as_encoded_bytes()]);
     }

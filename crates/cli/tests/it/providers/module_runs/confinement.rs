@@ -239,6 +239,26 @@ fn a_running_provider_cannot_read_a_new_backup_but_a_command_without_a_server_ca
 }
 
 #[test]
+fn a_delete_that_leaves_its_file_fails() {
+    for is_module in [true, false] {
+        let Some(machine @ Machine { life }) = &Machine::new("local", Vec::new()) else { return };
+        let body = "{\n filename = \"../backups/note\"\n content = \"text\"\n";
+        if is_module {
+            machine.write("project/site/main.tf", &format!("resource \"local_file\" \"note\" {body}}}\n"));
+        } else {
+            life.edit("@modules/site.pkl", "@tflocal/file/file.pkl");
+            life.edit("site.Module {", &format!("file.File {body}"));
+        }
+        let _server = machine.serve("required");
+        life.run(0, "apply --yes");
+        life.run(0, "admin backup ../backups/today");
+        fails(life, "destroy --yes", "did not delete the file");
+        fs::remove_file(machine.at("backups/note")).expect("it was left");
+        life.run(0, "destroy --yes");
+    }
+}
+
+#[test]
 fn a_server_says_how_far_it_confines() {
     let Some(machine) = Machine::new("local", Vec::new()) else { return };
     let mut statuses = BTreeMap::new();

@@ -204,3 +204,32 @@ fn a_run_of_sent_code_outlives_its_killed_server() {
     team.run(1, &developer, "destroy --yes").ok();
     assert_eq!(team.written("ran"), "destroyed\n");
 }
+
+#[test]
+fn other_code_cannot_add_files_to_a_module() {
+    let Some(team) = Team::new(Program::OpenTofu) else { return };
+    let developer = team.user("dev", &["stacks:*", SEND]);
+    let listing = running("ls ${path.module} > $OUT/listed");
+    let adding = running("for copy in .formwork-modules/*/main; do touch $copy/added; done; true");
+    for module in [&listing, &adding, &listing] {
+        team.edit("main.tf", module);
+        team.run(0, &developer, "apply --yes").ok();
+    }
+    let listed = team.written("listed");
+    assert!(listed.contains("main.tf") && !listed.contains("added"), "{listed}");
+}
+
+#[test]
+fn a_call_stays_strict_when_an_installed_module_follows_sent_code() {
+    let Some(team) = Team::new(Program::OpenTofu) else { return };
+    let developer = team.user("dev", &["stacks:*", SEND]);
+    team.edit("main.tf", &running("true"));
+    team.run(0, &developer, "apply --yes").ok();
+    for word in ["first", "second"] {
+        team.edit("main.tf", &running(&format!("echo {word} $PASSED > $OUT/ran")));
+        let mut install = piped(team.machines[0].0.command("module install"));
+        finish(install.current_dir(team.checkout.0.directory()).spawn().expect("it starts")).ok();
+        team.run(0, &developer, "apply --yes").ok();
+        assert_eq!(team.written("ran").trim(), word);
+    }
+}

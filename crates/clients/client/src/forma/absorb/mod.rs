@@ -5,7 +5,7 @@ mod secrets;
 mod variable_file;
 mod variables;
 
-pub use secrets::conceal_secrets;
+pub use secrets::{conceal_parameters, conceal_secrets};
 
 use super::host::FormaHost;
 use super::load::{Evaluated, FormaInput, assignments_from, reevaluate};

@@ -12,10 +12,23 @@ const SHORTEST: usize = 6;
 
 /// Masks each drifted property whose live value contains one of a forma's secrets. Returns whether there was one.
 pub fn conceal_secrets(host: &FormaHost, forma: &Forma, drifted: &mut [Drifted]) -> bool {
-    if drifted.is_empty() {
-        return false;
+    !drifted.is_empty() && conceal(secrets_of(host, forma), drifted)
+}
+
+/// Like [`conceal_secrets`], for the `no_echo` parameters of a template. `given` has the values that were passed, by name.
+pub fn conceal_parameters(template: &Json, given: &Json, drifted: &mut [Drifted]) -> bool {
+    let mut secrets = Vec::new();
+    for (name, parameter) in template["parameters"].as_object().into_iter().flatten() {
+        if parameter["no_echo"] == true {
+            let value = given.get(name).unwrap_or(&parameter["default"]);
+            for_each_text(value, &mut |text| secrets.push(Secret::new(text.to_owned())));
+        }
     }
-    let secrets = secrets_of(host, forma);
+    conceal(secrets, drifted)
+}
+
+fn conceal(mut secrets: Vec<Secret<String>>, drifted: &mut [Drifted]) -> bool {
+    secrets.retain(|secret| secret.expose().len() >= SHORTEST);
     let mut has_masked = false;
     for resource in drifted {
         let Unabsorbed::Changed(properties) = &mut resource.drift else { continue };
@@ -47,7 +60,6 @@ fn secrets_of(host: &FormaHost, forma: &Forma) -> Vec<Secret<String>> {
     for value in forma.resources.iter().map(|resource| &resource.properties).chain(targets) {
         value.for_each_leaf(&mut |_, leaf| add_secrets(leaf, &mut found));
     }
-    found.retain(|secret| secret.expose().len() >= SHORTEST);
     found
 }
 

@@ -145,7 +145,9 @@ impl<'a> VariableFiles<'a> {
 
     fn check(&self, edited: Option<Forma>, changes: &[Change<'_>]) -> Result<(), Obstacle> {
         let (before, edited) = self.before().zip(edited).ok_or(Obstacle::Parameter)?;
-        verify_changes(before, &edited, changes)
+        verify_changes(before, &edited, changes)?;
+        let readers = self.of.neighbours.changed_readers(before, &edited);
+        readers.first().map_or(Ok(()), |reader| Err(Obstacle::Shared(reader.clone())))
     }
 }
 

@@ -12,8 +12,9 @@ use formwork_control::SentCodeAccess;
 use formwork_libpq::Surroundings;
 use formwork_sandbox::{Kernel, Policy};
 use formwork_secret::Secret;
-use std::fs::DirBuilder;
+use std::fs::{DirBuilder, File};
 use std::io;
+use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
@@ -106,6 +107,19 @@ pub fn keep_private(data_dir: &DataDir, file: &Path) -> io::Result<()> {
         return Ok(());
     }
     formwork_sandbox::add_to_list(&data_dir.root().join(LIST), file)
+}
+
+/// Does the same for an open draft, and for the path that it will get.
+///
+/// # Errors
+/// The data directory exists, and cannot be written.
+pub fn keep_draft_private(data_dir: &DataDir, draft: &File, path: &Path) -> io::Result<()> {
+    if !data_dir.root().is_dir() {
+        return Ok(());
+    }
+    // Only Linux has this link, and only Linux confines.
+    keep_private(data_dir, Path::new(&format!("/proc/self/fd/{}", draft.as_raw_fd())))?;
+    formwork_sandbox::add_to_list(&data_dir.root().join(LIST), path)
 }
 
 /// Creates a directory that only this user can write to, or checks that the existing one is such.

@@ -83,7 +83,11 @@ impl ServerSandbox {
 /// The problems in the places of a policy's files.
 fn problems_of(policy: &Policy) -> Vec<String> {
     let mut problems = Vec::new();
-    for path in policy.all_private().unwrap_or_default() {
+    let private = policy.all_private().unwrap_or_else(|error| {
+        problems.push(format!("no provider or module can start: {error}"));
+        Vec::new()
+    });
+    for path in private {
         if path.metadata().is_ok_and(|found| found.is_file() && found.nlink() > 1) {
             problems.push(format!(
                 "`{}` has another hard link, which may not be protected. Remove that link",
@@ -91,8 +95,22 @@ fn problems_of(policy: &Policy) -> Vec<String> {
             ));
         }
     }
+    for home in &policy.homes {
+        if let Some(around) = policy.private_around(home) {
+            problems.push(format!(
+                "providers and modules cannot read any file in `{}`, because `{}` is private. Give the server a home and \
+                 a working directory outside it",
+                home.display(),
+                around.display()
+            ));
+        }
+    }
+    // The home may be the working directory.
+    problems.dedup();
     // A service starts in `/`, where nobody expects to write.
-    let directory = std::env::current_dir().ok().filter(|directory| directory.parent().is_some());
+    let directory = std::env::current_dir()
+        .ok()
+        .filter(|directory| directory.parent().is_some() && policy.private_around(directory).is_none());
     if let Some(obstacle) = directory.and_then(|directory| policy.obstacle_in(&directory)) {
         problems.push(format!(
             "providers and modules cannot create files directly in the working directory, because `{}` is protected. \
@@ -101,4 +119,22 @@ fn problems_of(policy: &Policy) -> Vec<String> {
         ));
     }
     problems
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_home_in_the_data_directory_is_a_problem() {
+        let data = tempfile::tempdir().unwrap();
+        let paths = vec![data.path().to_owned()];
+        let policy = Policy {
+            private: paths.clone(),
+            homes: paths,
+            runs: data.path().join("run"),
+            ..Policy::default()
+        };
+        assert!(problems_of(&policy)[0].contains("cannot read any file in"));
+    }
 }

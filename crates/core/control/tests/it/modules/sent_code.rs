@@ -158,3 +158,16 @@ async fn only_packages_that_nothing_uses_are_pruned() {
     assert_eq!(server.kept_after(2, &all).await, all[..3]);
     assert_eq!(server.kept_after(100, &all).await, all[..2]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_guarded_target_exempts_only_its_current_code() {
+    let server = Server::taking_code(terms()).await;
+    server.send_and_apply("one").await;
+    server.send_and_apply("two").await;
+    server.require_approval().await;
+    server.preview(&server.developer(), server.calling("a", "here", "two")).await.unwrap();
+    assert_refused(
+        server.preview(&server.sender(), server.calling("a", "here", "one")).await,
+        SEND_TO_GUARDED,
+    );
+}

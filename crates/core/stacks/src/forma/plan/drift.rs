@@ -39,7 +39,9 @@ fn note_on_keeping(forma: &Forma, plan: &Plan, unforced: &[&Overwrite]) -> Optio
         |row: &RowRef| unforced.iter().any(|overwrite| row.existing() == Some(&overwrite.drift.row));
     let mut others = plan.steps.iter().filter(|step| step.action.has_effect() && !is_drifted(&step.row));
     let has_own_change = others.any(|step| !step.references.iter().any(is_drifted));
-    let is_unedited = !forma.resources.is_empty() && unforced.iter().all(|overwrite| !overwrite.is_edited);
+    // A resource with mixed parts may have to cover what the other changes add.
+    let may_stay = |overwrite: &&Overwrite| !overwrite.is_edited && overwrite.mixed_parts.is_empty();
+    let is_unedited = !forma.resources.is_empty() && unforced.iter().all(may_stay);
     (has_own_change && is_unedited)
         .then_some("`--on-drift keep` applies your other changes, and leaves the drift for later")
 }
@@ -98,6 +100,7 @@ fn error_with_hints(
             if !at.is_root() {
                 error.notes.extend(notes_on_renaming(&prepared.plan, overwrite, name));
             }
+            let excluding = format!("`--exclude {name}` keeps the change");
             // Only the client has the source, and can tell whether `drift --absorb` could make the edit.
             let edit = if matches!(drift.found, DriftFound::Unreadable(_)) {
                 "try again once it can be read"
@@ -105,7 +108,8 @@ fn error_with_hints(
                 "an edit of the module's inputs keeps the change"
             } else if !overwrite.mixed_parts.is_empty() {
                 error.notes.push(format!("it differs only on `{}`", overwrite.mixed_parts.join("`, `")));
-                "`--on-drift keep` keeps the change"
+                // `--on-drift keep` is refused if the edit gives the resource more to cover.
+                excluding.as_str()
             } else if is_omitted {
                 "setting the value in the forma keeps it, `ignoreChanges` leaves it to others"
             } else {

@@ -8,7 +8,8 @@ use super::selection::forced_by_name;
 use crate::forma::FormaPlanner;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{
-    Action, Diagnostic, DiagnosticCode, Observation, Path, Plan, Row, RowId, RowRef, Stored, WireCode,
+    Action, BoundRef, Diagnostic, DiagnosticCode, InputLeaf, InputPart, Json, Observation, Path, Plan,
+    RefPath, Row, RowId, RowRef, Segment, Stored, WireCode, same,
 };
 use formwork_deploy::describe::drift::{DriftFound, ResourceDrift};
 use formwork_deploy::describe::read_marks::is_unwritten;
@@ -32,6 +33,30 @@ struct Kept {
     observation: Observation,
     /// It has the path of the declaration.
     warning: Diagnostic,
+    /// The response to the last write, which answers references while the observation is hidden.
+    echo: Json,
+}
+
+impl Kept {
+    /// Whether a reference would get a value that the live object no longer has.
+    fn is_stale_at(&self, asked: &RefPath) -> bool {
+        fn child<'v>(value: &'v Json, segment: &Segment) -> Option<&'v Json> {
+            match segment {
+                Segment::Key(key) if !value.is_array() => value.get(&**key),
+                _ => value.get(segment.position()?),
+            }
+        }
+        let Observation::Present { properties, .. } = &self.observation else { return true };
+        let path = match asked {
+            RefPath::NativeId => return false,
+            RefPath::Property(path) => path.clone(),
+            RefPath::Output(name) => Path::of([name]),
+        };
+        let live = properties.comparable();
+        let was = path.segments().iter().try_fold(&self.echo, child);
+        let is = path.segments().iter().try_fold(&live, child);
+        !same(was.unwrap_or(&Json::Null), is.unwrap_or(&Json::Null))
+    }
 }
 
 impl FormaPlanner {
@@ -113,9 +138,11 @@ impl FormaPlanner {
             let warning = Diagnostic::warning(DiagnosticCode::Drifted, path, message).at(place);
             input.consultation.keep_drift(&row);
             input.exclusion.unread.insert(row.clone());
+            let object = rows.iter().find(|other| other.id == row).and_then(|own| own.current.as_ref());
+            let echo = object.map(|object| object.echo.comparable()).unwrap_or_default();
             kept.hidden.insert(
                 row,
-                Kept { observation, warning: warning.hint("`formwork drift` shows the change") },
+                Kept { observation, warning: warning.hint("`formwork drift` shows the change"), echo },
             );
         }
         Ok(kept.hidden.len() > before)
@@ -138,7 +165,7 @@ fn message(drift: &ResourceDrift, live: Option<&Stored>) -> Option<String> {
 }
 
 impl KeptDrift {
-    /// The hidden rows that a plan changes, and the deleted objects that its changes refer to.
+    /// The hidden rows that a plan changes, and those whose deleted objects or drifted values its changes refer to.
     fn needed_by(&self, plan: &Plan) -> BTreeSet<RowId> {
         let is_gone = |row: &&RowId| {
             matches!(self.hidden.get(*row), Some(Kept { observation: Observation::Gone { .. }, .. }))
@@ -151,8 +178,29 @@ impl KeptDrift {
             if matches!(step.action, Action::Create | Action::Update | Action::Replace) {
                 needed.extend(step.references.iter().filter_map(RowRef::existing).filter(is_gone).cloned());
             }
+            if matches!(step.action, Action::Create | Action::Update | Action::Replace | Action::Read)
+                && let Some(inputs) = &step.inputs
+            {
+                inputs.for_each_leaf(&mut |_, leaf| match leaf {
+                    InputLeaf::Ref(bound) => needed.extend(self.stale_row(bound)),
+                    InputLeaf::Template(parts) | InputLeaf::Formula(_, parts) => {
+                        for part in parts {
+                            if let InputPart::Ref(bound) = part {
+                                needed.extend(self.stale_row(bound));
+                            }
+                        }
+                    }
+                    InputLeaf::Secret { .. } | InputLeaf::Kept(_) => {}
+                });
+            }
         }
         needed
+    }
+
+    /// The row of a reference, if it is hidden and the referenced value has drifted.
+    fn stale_row(&self, bound: &BoundRef) -> Option<RowId> {
+        let row = bound.row.existing()?;
+        self.hidden.get(row)?.is_stale_at(&bound.reference.path).then(|| row.clone())
     }
 
     /// The hidden rows that an error is about. Their declarations may fit the live objects.

@@ -79,7 +79,15 @@ impl Formae {
                 DivergenceBasis::LastSync => self.add_last_sync(&mut input).await?,
                 DivergenceBasis::Live => self.add_reads(&p, &mut input).await?,
             }
-            self.compare(&p, input, basis).await
+            let imports = new_imports(forma, &input.rows);
+            let mut found = self.compare(&p, input, basis).await?;
+            // An import takes the place of an object that is gone, so its declaration must stay.
+            found.retain(|divergence| {
+                let key =
+                    (divergence.stack.as_str(), divergence.type_name.as_str(), divergence.label.as_str());
+                !(matches!(divergence.drift, Some(Unabsorbed::Gone)) && imports.contains(&key))
+            });
+            Ok(found)
         })
     }
 
@@ -135,7 +143,7 @@ impl Formae {
             |step: &&Step| matches!(&step.row, RowRef::Existing(id) if input.observed.contains_key(id));
         let drifted: Vec<&Step> = plan.steps.iter().filter(is_observed).collect();
         let stacks = drifted.iter().map(|step| step.stack.clone()).collect();
-        let sources = if is_live { SecretSources::StateAndProviders } else { SecretSources::State };
+        let sources = if is_live { SecretSources::StateAndProviders(p) } else { SecretSources::State };
         let secrets = observer.stack_secrets(p, &plan.project, &input.rows, &stacks, sources).await;
         let comparison = Comparison { formae: self, plan, input: &input, questions, drifted, protected };
         let mut found: Vec<_> =
@@ -145,6 +153,20 @@ impl Formae {
         }
         Ok(found)
     }
+}
+
+/// The stack, type and label of each declaration that imports another object than the one that it has.
+fn new_imports<'f>(forma: &'f Forma, rows: &[Row]) -> BTreeSet<(&'f str, &'f str, &'f str)> {
+    let mut imports = BTreeSet::new();
+    for resource in &forma.resources {
+        let Some(id) = &resource.import_id else { continue };
+        let own =
+            rows.iter().filter(|row| row.label == resource.label && row.type_name == resource.type_name);
+        if own.filter_map(|row| row.current.as_ref()).all(|object| object.native_id != *id) {
+            imports.insert((&*resource.stack, resource.type_name.as_str(), resource.label.as_str()));
+        }
+    }
+    imports
 }
 
 /// The last sync's observation of an object, if it had drifted.

@@ -1,0 +1,56 @@
+//! Notices the local files that a run reports as deleted, and that are still there.
+
+use super::inner_address;
+use super::root::Root;
+use super::stored::CallState;
+use crate::failure::Failure;
+use crate::local_files::{SeenFile, not_deleted};
+use crate::provider::pool::lock;
+use formwork_model::Json;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Mutex;
+
+/// A call's files before a run, and the objects that the run has deleted, by address.
+pub(super) struct LeftFiles {
+    before: BTreeMap<String, SeenFile>,
+    deleted: Mutex<BTreeSet<String>>,
+}
+
+impl LeftFiles {
+    /// Looks at the files. Only behind a proxy does a provider have a working directory of its own.
+    pub(super) fn watch(stored: &CallState, root: &Root, has_proxy: bool) -> Self {
+        let local = root.providers.iter().find(|needed| has_proxy && needed.address.ends_with("/local"));
+        let directory = local.map_or(&root.directory, |needed| &needed.directory);
+        let mut before = stored.seen_files(directory);
+        // An event does not tell a deposed object from the current one.
+        for address in stored.attributes().keys() {
+            if let Some((current, _)) = address.split_once(" (deposed ") {
+                before.remove(current);
+            }
+        }
+        Self { before, deleted: Mutex::default() }
+    }
+
+    /// Takes in an event of the program.
+    pub(super) fn note(&self, event: &Json) {
+        if event["type"] == "apply_complete"
+            && event["hook"]["action"] == "delete"
+            && let Some(address) = event["hook"]["resource"]["addr"].as_str()
+        {
+            lock(&self.deleted).insert(inner_address(address).to_owned());
+        }
+    }
+
+    /// Fails if a deleted file is still there.
+    pub(super) fn check(&self) -> Result<(), Failure> {
+        let left: Vec<String> = lock(&self.deleted)
+            .iter()
+            .filter(|address| self.before.get(*address).is_some_and(SeenFile::is_untouched))
+            .map(|address| format!("`{address}`"))
+            .collect();
+        if left.is_empty() {
+            return Ok(());
+        }
+        Err(Failure::rejected(not_deleted(&format!("the file of {}", left.join(", ")))))
+    }
+}
