@@ -175,8 +175,10 @@ impl Site for Kubernetes<'_> {
                 let name = self.share.name(*name);
                 let cpu = if *respelled { "0.5" } else { "500m" };
                 let labels = format!(r#"{{ ["app"] = "{name}" }}"#);
+                // The deadline counts only in a rollout, which more replicas alone do not start.
+                let image = if resource.is_rejected { "never-ready" } else { "web" };
                 let container = format!(
-                    r#"name = "web"; image = "web"; resources {{ requests {{ ["cpu"] = "{cpu}" }} }}"#
+                    r#"name = "web"; image = "{image}"; resources {{ requests {{ ["cpu"] = "{cpu}" }} }}"#
                 );
                 let pod = format!(
                     "metadata {{ labels {labels} }}; spec {{ containers {{ new k8s.Container {{ {container} }} }} }}"

@@ -176,6 +176,10 @@ impl Trials<'_> {
         let left = report.claims.iter().filter(|claim| !claim.fate.is_complete());
         let mut named: Vec<&str> = left.map(|claim| claim.label.as_str()).collect();
         restores.incomplete += usize::from(!named.is_empty());
+        // A kill during the delete of a new target leaves it in the state. No listing has targets.
+        if lines.iter().any(|line| line.contains("`$targets`: its delete failed (OUTCOME_UNKNOWN)")) {
+            named.retain(|label| !report.claims.iter().any(|claim| claim.is_target && claim.label == *label));
+        }
         // An honest report is not enough: only that may stay of which the plan has warned.
         let warned = warned_labels(lines);
         for label in &named {

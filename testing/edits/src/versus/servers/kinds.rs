@@ -244,11 +244,8 @@ fn of_postgresql(kind: Postgresql, identity: &Identity, value: usize) -> Attribu
             ("login", Boolean(true)),
             ("password", Secret { before: "", after: value.to_string() }),
         ],
-        Postgresql::Membership => vec![
-            ("grant_role", parent(0)),
-            ("role", parent(1)),
-            ("with_admin_option", Boolean(value.is_multiple_of(2))),
-        ],
+        // Without the admin option, which the provider revokes whenever it updates the login, under OpenTofu too.
+        Postgresql::Membership => vec![("grant_role", parent(0)), ("role", parent(1))],
         Postgresql::Database => vec![("name", text(name)), limit],
         Postgresql::Schema => vec![("database", parent(0)), ("name", text(name))],
         Postgresql::Grant => vec![
