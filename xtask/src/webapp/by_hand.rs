@@ -123,15 +123,9 @@ impl<'w> Project<'w> {
             let place = planned.map_or(&Value::Null, |planned| &planned["place"]);
             let file = format!("{}/{}", self.directory, place["file"].as_str().unwrap_or_default());
             let original = self.world.read(&file)?;
-            let edited = |(number, line): (u64, &str)| {
-                line.replacen(
-                    "label =",
-                    &format!("{}; label =", advice.keep),
-                    usize::from(place["line"] == number),
-                )
-            };
-            self.world
-                .write(&file, &(1..).zip(original.split_inclusive('\n')).map(edited).collect::<String>())?;
+            let edited = with_member(&original, place["line"].as_u64().unwrap_or(u64::MAX), advice.keep);
+            check(edited != original, &format!("{file} has a label at or after {place}"))?;
+            self.world.write(&file, &edited)?;
             originals.push((file, original));
         }
         self.check_settled()?;
@@ -152,6 +146,13 @@ impl<'w> Project<'w> {
     }
 }
 
+/// Adds a member to the resource at `line`, which is that of its label or of its `new`. No line moves.
+fn with_member(source: &str, line: u64, member: &str) -> String {
+    let earlier = (1..line).zip(source.split_inclusive('\n'));
+    let (before, rest) = source.split_at(earlier.map(|(_, text)| text.len()).sum());
+    format!("{before}{}", rest.replacen("label =", &format!("{member}; label ="), 1))
+}
+
 fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
@@ -167,4 +168,17 @@ fn choices<'r>(ran: &'r Ran, start: &'r str) -> impl Iterator<Item = &'r str> {
         .lines()
         .filter(move |line| line.trim_start().starts_with(start))
         .filter_map(|line| line.split('`').nth(1))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::with_member;
+
+    #[test]
+    fn a_member_is_added_from_the_line_of_the_label_or_of_the_new() {
+        let source = "new A { label = a }\nnew B {\n  label = b\n}\nnew C { label = c }\n";
+        for line in [2, 3] {
+            assert_eq!(with_member(source, line, "x"), source.replace("label = b", "x; label = b"));
+        }
+    }
 }

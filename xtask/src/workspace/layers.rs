@@ -41,7 +41,7 @@ const ALLOWED: &[(&str, &str)] = &[
     ("forma", "forma-model absorb diagnostics hcl pkl-project pkl-format pkl-core pkl-data pkl-parser"),
     ("hcl-import", "plugin-terraform forma-model hcl pkl-data"),
     ("module-install", "provider-install plugin-terraform hcl files http pkl-data"),
-    ("plugin-kubernetes", "forma-model diagnostics http plugin pkl-data"),
+    ("plugin-kubernetes", "forma-model diagnostics sandbox http plugin pkl-data"),
     ("plugin-terraform", "forma-model hcl sandbox files plugin pkl-data"),
     ("forma-model", ""),
     ("formation", "absorb diagnostics"),

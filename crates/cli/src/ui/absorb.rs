@@ -90,7 +90,9 @@ fn advice(ChangeOutcome { change, .. }: &ChangeOutcome<'_>, refusal: &Refusal) -
     match refusal.fragment {
         Some(_) => "the live value is:",
         None if refusal.obstacle == Obstacle::Mixed => "no declaration matches that",
-        None if stays || matches!(refusal.obstacle, Obstacle::Secret | Obstacle::InModule) => {
+        None if stays
+            || matches!(refusal.obstacle, Obstacle::Secret | Obstacle::InModule | Obstacle::Unread) =>
+        {
             "change it by hand"
         }
         None => "it no longer exists",

@@ -119,7 +119,17 @@ impl<'d> Change<'d> {
                 (false, false) => Obstacle::Mixed,
             });
         }
-        property.conflict.then_some(Obstacle::Conflict)
+        property.conflict.then_some(Obstacle::Conflict).or_else(|| self.file_obstacle())
+    }
+
+    /// The obstacle of a file whose content, as it was read, must not replace the declared one.
+    fn file_obstacle(self) -> Option<Obstacle> {
+        let is_removed = self.amendments().iter().any(|amendment| matches!(amendment.op, Amend::Remove));
+        match (self.resource.type_name.as_str(), &*self.property?.name) {
+            ("TFLOCAL::File::File", "content" | "content_base64") => Some(Obstacle::OfCheckout),
+            ("LOCAL::FS::File", "content" | "contentBase64") if is_removed => Some(Obstacle::Unread),
+            _ => None,
+        }
     }
 }
 
@@ -190,5 +200,30 @@ pub fn difference([expected, again]: [&Json; 2], found: &Json) -> Option<Path> {
             }),
         (Json::Array(_) | Json::Object(_), _) => Some(Path::root()),
         _ => same(expected, again).then(Path::root),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stale_or_unread_content_of_a_file_is_not_absorbed() {
+        for (type_name, op, expected) in [
+            ("TFLOCAL::File::File", Amend::Replace("old".into()), Some(Obstacle::OfCheckout)),
+            ("LOCAL::FS::File", Amend::Remove, Some(Obstacle::Unread)),
+            ("LOCAL::FS::File", Amend::Replace("new".into()), None),
+        ] {
+            let amendments = vec![Amendment { path: Path::of(["content"]), op }];
+            let property = DriftedProperty { name: "content".into(), conflict: false, amendments };
+            let resource = Drifted {
+                stack: None,
+                label: "file".into(),
+                type_name: type_name.into(),
+                declared: Json::Null,
+                drift: Unabsorbed::Changed(vec![property]),
+            };
+            assert_eq!(resource.changes()[0].obstacle(), expected);
+        }
     }
 }

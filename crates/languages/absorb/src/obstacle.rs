@@ -43,6 +43,12 @@ pub enum Obstacle {
     /// It is an object of a Terraform module.
     #[error("it is inside a module, so change the call's inputs")]
     InModule,
+    /// Each checkout has its own copy of a provider's local file.
+    #[error("this checkout's copy of the file may be older than the last apply")]
+    OfCheckout,
+    /// The file exists, but its read has no content.
+    #[error("the file is now binary or too large to read")]
+    Unread,
     /// It is, or holds, a secret.
     #[error("it holds a secret, and secrets are never written to a file")]
     Secret,

@@ -1,7 +1,7 @@
 //! Requests to one API server. `kube` builds and authenticates them; objects stay untyped JSON.
 
 use super::tls::{self, Identity};
-use super::{oidc, program, transport};
+use super::{confinement, oidc, program, transport};
 use crate::failure::{Cause, Failure};
 use crate::object::Identity as ObjectIdentity;
 use formwork_core_model::Json;
@@ -84,6 +84,16 @@ impl Cluster {
             user.token = credentials.token.map(|token| token.expose().as_str().into());
             identity = credentials.identity;
             renew_at = credentials.renew_at;
+        }
+        // `kube` runs that program itself, at any later request too, so it cannot be confined.
+        if confinement::is_active()
+            && user.auth_provider.as_ref().is_some_and(|provider| provider.config.contains_key("cmd-path"))
+        {
+            return Err(Failure::new(
+                Cause::Credentials,
+                "the server cannot confine the `cmd-path` of the kubeconfig's `auth-provider`. Replace it with an \
+                 `exec` entry, as `gcloud container clusters get-credentials` does",
+            ));
         }
         // This reads files, and the `gcp` provider runs a program.
         let client = tokio::task::spawn_blocking(move || client(&config, identity.as_ref())).await;

@@ -2,6 +2,7 @@
 
 mod cloud;
 mod cluster;
+mod confinement;
 mod oidc;
 mod ovh;
 mod program;

@@ -1,7 +1,8 @@
 //! The `oidc` auth provider of a kubeconfig.
 //!
 //! kubectl renews its token. An issuer may replace the refresh token each time, so whoever renews must also write the
-//! kubeconfig, under kubectl's lock and by its rules for merged files.
+//! kubeconfig, under kubectl's lock and by its rules for merged files. So this run is not confined; providers cannot
+//! change kubectl or the kubeconfig.
 
 use super::program;
 use crate::failure::{Cause, Failure};

@@ -1,5 +1,6 @@
 //! Credential programs: the `exec` entry of a kubeconfig's user.
 
+use super::confinement;
 use super::tls::Identity;
 use crate::failure::{Cause, Failure};
 use formwork_core_model::{Json, Secret};
@@ -31,7 +32,7 @@ pub(super) struct Credentials {
 /// Runs a program once. Dropping the future kills it.
 pub(super) async fn run(exec: &ExecConfig) -> Result<Credentials, Failure> {
     let name = exec.command.as_deref().ok_or_else(|| failed("the credential program has no `command`"))?;
-    let child = command(name, exec).spawn().map_err(|error| {
+    let (child, _temporary) = confinement::spawn(&mut command(name, exec)).map_err(|error| {
         let hint = if error.kind() == io::ErrorKind::NotFound { exec.install_hint.as_deref() } else { None };
         let hint = hint.map(|hint| format!(". {}", hint.trim())).unwrap_or_default();
         failed(format!("cannot start the credential program `{name}`: {error}{hint}"))

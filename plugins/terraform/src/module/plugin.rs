@@ -77,7 +77,7 @@ impl Runner {
             )
             .await?;
         resolved.has_pending_dependencies = request.pending_dependencies;
-        let hidden_files = self.check_filesets(&resolved, &call, before.as_ref())?;
+        let hidden_files = self.check_outside_files(&resolved, &call, before.as_ref())?;
         let planned = self.plan(&resolved, &call, context.operation.is_some()).await?;
         // A new call gets a marker, and an existing one the changes of its declaration.
         let mut all = match (&request.native_id, &resolved.stored.call) {
@@ -126,9 +126,9 @@ impl Runner {
         Ok(opinion)
     }
 
-    /// Checks sent code that lists files outside its module. `fileset` is empty where it may not read, and the plan would
-    /// then delete objects. Fails if the call loses its directory, and otherwise returns a warning.
-    fn check_filesets(
+    /// Checks sent code that reads files outside its module. `fileset` is empty where it may not read, and the plan would
+    /// then delete objects. Fails if the call loses the server's directory, and otherwise warns of `fileset`.
+    fn check_outside_files(
         &self,
         resolved: &ResolvedCall,
         call: &Call,
@@ -136,19 +136,18 @@ impl Runner {
     ) -> Result<Option<String>, Failure> {
         let Some(sent) = &resolved.sent else { return Ok(None) };
         let module = self.module(resolved, call)?;
-        let mut arguments = module.sources.iter().flat_map(|source| source.text.split("fileset(").skip(1));
-        if arguments.all(|text| text.trim_start().trim_start_matches("\"${").starts_with("path.module")) {
-            return Ok(None);
-        }
+        let looks_outside = |opening: &str| {
+            let mut arguments = module.sources.iter().flat_map(|source| source.text.split(opening).skip(1));
+            arguments.any(|text| !text.trim_start().trim_start_matches("\"${").starts_with("path.module"))
+        };
         let usual = working_directory(&self.0.directory, &resolved.targets, None);
-        let is_declared = resolved.targets.iter().any(|configured| configured.target.directory.is_some());
-        let is_expected = is_declared || before == Some(&Directory::of(&usual));
-        if is_expected && sent.working_directory(usual.clone()) != usual {
-            return Err(Failure::rejected(format!(
-                "the module uses `fileset`, but code that was sent would find no files in `{}`. Start the path with \
-                 `path.module`, or ask the server's operator to grant the target `write` on that directory",
-                usual.display()
-            )));
+        if before == Some(&Directory::of(&usual))
+            && ["file(", "fileexists(", "fileset("].into_iter().any(looks_outside)
+        {
+            sent.require_directory(&usual)?;
+        }
+        if !looks_outside("fileset(") {
+            return Ok(None);
         }
         let warning =
             "in code that was sent, `fileset` finds no files outside the module and its working directory";

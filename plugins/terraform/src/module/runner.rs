@@ -307,6 +307,9 @@ impl Runner {
         stored.places = places;
         let sent = self.receive(config, &stored)?;
         if let Some(sent) = &sent {
+            for declared in targets.iter().filter_map(|configured| configured.target.directory.as_deref()) {
+                sent.require_directory(&self.0.directory.join(declared))?;
+            }
             for target in targets.iter().filter(|target| !target.provider.is_bare()) {
                 Box::pin(target.check_place_of(sent, &self.0.directory)).await?;
             }

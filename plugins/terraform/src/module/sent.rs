@@ -86,6 +86,20 @@ impl SentCode {
         let is_granted = usual.canonicalize().is_ok_and(|real| granted.any(|path| real.starts_with(path)));
         if is_granted { usual } else { self.directory.clone() }
     }
+
+    /// Fails unless it can work in a directory that its call relies on. Elsewhere the files would seem to be gone, and a
+    /// plan would delete objects.
+    pub(super) fn require_directory(&self, directory: &Path) -> Result<(), Failure> {
+        if self.working_directory(directory.to_owned()) == directory {
+            return Ok(());
+        }
+        Err(Failure::rejected(format!(
+            "code that was sent cannot use the working directory `{}`. Ask the server's operator to create it if it is \
+             missing, add it to `terraform-modules.grants.LABEL.write` in `plugins.json`, where LABEL is the target's \
+             label, and restart the server",
+            directory.display()
+        )))
+    }
 }
 
 impl Delivery {

@@ -31,7 +31,7 @@ fn hint(refused: &Ran, start: &str) -> String {
         .stderr
         .find(&format!("`{start}"))
         .unwrap_or_else(|| panic!("no `{start}` in {}", refused.stderr));
-    refused.stderr[at + 1..].split('`').next().unwrap().to_owned()
+    refused.stderr[at + 1..].split('`').next().unwrap_or_default().to_owned()
 }
 
 impl Project {

@@ -206,6 +206,21 @@ fn a_run_of_sent_code_outlives_its_killed_server() {
 }
 
 #[test]
+fn a_working_directory_must_be_granted() {
+    let Some(team) = Team::new(Program::OpenTofu) else { return };
+    let developer = team.user("dev", &["stacks:*", SEND]);
+    team.edit("main.tf", &running("echo here > ran"));
+    let other = tempfile::tempdir().expect("a directory");
+    let config = |path: &Path| format!("tflocal.Config {{ workingDirectory = {} }}", json!(path));
+    team.checkout.edit("tflocal.Config {}", &config(other.path()));
+    let said = team.run(0, &developer, "apply --yes").exits(1).stderr;
+    assert!(said.contains("grants.LABEL.write"), "{said}");
+    team.checkout.edit(&config(other.path()), &config(team.out.path()));
+    team.run(0, &developer, "apply --yes").ok();
+    assert_eq!(team.written("ran"), "here\n");
+}
+
+#[test]
 fn other_code_cannot_add_files_to_a_module() {
     let Some(team) = Team::new(Program::OpenTofu) else { return };
     let developer = team.user("dev", &["stacks:*", SEND]);

@@ -13,18 +13,8 @@ use std::path::{Path, PathBuf};
 const USUAL_VARIABLES: &str = "/etc/formwork/env";
 
 /// The files in a home directory that name programs to run, which would not be confined.
-const STARTS_PROGRAMS: [&str; 10] = [
-    ".aws/cli/alias",
-    ".aws/config",
-    ".aws/credentials",
-    ".bash_profile",
-    ".bashrc",
-    ".config/systemd",
-    ".kube",
-    ".profile",
-    ".ssh",
-    ".zshrc",
-];
+const STARTS_PROGRAMS: [&str; 7] =
+    [".bash_profile", ".bashrc", ".config/systemd", ".kube", ".profile", ".ssh", ".zshrc"];
 
 /// The longest directory below which a provider's socket still has a valid path, in bytes.
 const LONGEST_RUNS: usize = 64;
@@ -67,20 +57,7 @@ fn read_only(settings: &Settings, environment: &Environment) -> Vec<PathBuf> {
     paths.extend(settings.tls_cert.clone());
     paths.extend(environment.path(name::CONSOLE_DIR));
     paths.extend(crate::settings::cache_directory().filter(|path| path.exists()));
-    paths.extend(starting_programs(environment));
-    paths
-}
-
-/// The user's files that name programs to run. The login to an EKS cluster runs those in the files of AWS.
-fn starting_programs(environment: &Environment) -> Vec<PathBuf> {
-    let home = environment.path(name::HOME);
-    let mut paths = Vec::new();
-    for variable in ["AWS_CONFIG_FILE", "AWS_SHARED_CREDENTIALS_FILE"] {
-        let Some(file) = environment.path(variable) else { continue };
-        let in_home = home.as_ref().zip(file.strip_prefix("~").ok()).map(|(home, rest)| home.join(rest));
-        paths.push(in_home.unwrap_or(file));
-    }
-    if let Some(home) = home {
+    if let Some(home) = environment.path(name::HOME) {
         paths.extend(STARTS_PROGRAMS.map(|file| home.join(file)));
     }
     paths
@@ -98,19 +75,4 @@ fn runs(data: &Path) -> Result<PathBuf, SessionError> {
 
 fn absolute(paths: impl IntoIterator<Item = PathBuf>) -> Vec<PathBuf> {
     paths.into_iter().filter_map(|path| std::path::absolute(path).ok()).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_files_of_aws_are_read_only() {
-        let variables =
-            [("HOME", "/h"), ("AWS_CONFIG_FILE", "~/own"), ("AWS_SHARED_CREDENTIALS_FILE", "/keys")];
-        let paths = starting_programs(&variables.into_iter().collect());
-        for file in ["/h/.aws/config", "/h/own", "/keys"] {
-            assert!(paths.contains(&PathBuf::from(file)), "{file}");
-        }
-    }
 }
