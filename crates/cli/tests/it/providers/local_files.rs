@@ -50,6 +50,8 @@ fn an_edited_file_stops_an_apply_until_the_source_has_its_content() {
     life.run(0, "apply --yes --on-drift keep");
     let said = life.run(3, "apply --yes") + &life.run(3, "drift --absorb --yes");
     assert!(said.contains(r#""first" → "hotfix""#) && !said.contains("new secret"), "{said}");
+    // Absorbing cannot tell an edit from a stale copy, so the source is edited by hand.
+    life.edit("first", "hotfix");
     life.edit("old secret", "new secret");
     life.apply("");
     assert_eq!(life.read("notes.txt").as_deref(), Some("hotfix"));

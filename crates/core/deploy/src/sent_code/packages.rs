@@ -59,6 +59,9 @@ pub struct Upload {
     check: CheckPackage,
 }
 
+/// The contents of packages, by checksum.
+type Archives = BTreeMap<String, Secret<Vec<u8>>>;
+
 impl SentCode {
     /// Authorises sending a package for a target. `None` if the server has that code, or takes none.
     ///
@@ -151,18 +154,20 @@ impl SentCode {
     ///
     /// # Errors
     /// Those of [`open`](Self::open).
-    pub async fn of_rows(
-        &self,
-        project: &ProjectId,
-        rows: &[Row],
-    ) -> Result<BTreeMap<String, Secret<Vec<u8>>>, ControlError> {
-        let mut packages = BTreeMap::new();
-        for checksum in BTreeSet::from_iter(stored_checksums(rows)) {
-            if let Some(package) = self.open(project, &checksum).await? {
-                packages.insert(checksum, package);
+    pub fn of_rows<'a>(
+        &'a self,
+        project: &'a ProjectId,
+        rows: &'a [Row],
+    ) -> BoxFuture<'a, Result<Archives, ControlError>> {
+        Box::pin(async move {
+            let mut packages = BTreeMap::new();
+            for checksum in BTreeSet::from_iter(stored_checksums(rows)) {
+                if let Some(package) = self.open(project, &checksum).await? {
+                    packages.insert(checksum, package);
+                }
             }
-        }
-        Ok(packages)
+            Ok(packages)
+        })
     }
 
     /// Records that a plan with these uses is kept, or `is_applied`.
