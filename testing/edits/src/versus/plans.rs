@@ -121,7 +121,7 @@ impl<'a> PrintedPlan<'a> {
             if let Some(text) = line.strip_prefix("      ") {
                 let Some(change) = changes.last_mut() else { continue };
                 match change.entries.last_mut() {
-                    Some(entry) if text.starts_with(' ') => entry.push_str(text),
+                    Some(entry) if text.starts_with(' ') => entry.extend(["\n", text]),
                     _ => change.entries.push(text.to_owned()),
                 }
             } else if let [symbol, type_name, label, ..] = line.split_whitespace().collect::<Vec<_>>()[..] {
@@ -152,7 +152,10 @@ impl<'a> PrintedPlan<'a> {
     pub(super) fn shows(&self, value: &ChangedValue) -> bool {
         let name = format!("{} ", value.attribute);
         let mut entries = self.changes_of(&value.label).flat_map(|change| &change.entries);
-        entries.any(|entry| entry.starts_with(&name) && entry.replace("\\\"", "\"").contains(&value.text))
+        entries.any(|entry| {
+            entry.starts_with(&name)
+                && (entry.replace("\\\"", "\"").contains(&value.text) || diff_results_in(entry, &value.text))
+        })
     }
 
     /// The faults of the replacements that were shown as certain, and not made.
@@ -167,6 +170,13 @@ impl<'a> PrintedPlan<'a> {
         }
         faults
     }
+}
+
+/// Whether an entry is a line diff whose new side is exactly this string. A diff has no quotes.
+fn diff_results_in(entry: &str, quoted: &str) -> bool {
+    let Ok(text) = serde_json::from_str::<String>(quoted) else { return false };
+    let remaining: Vec<&str> = entry.lines().skip(1).filter(|line| !line.starts_with("  -")).collect();
+    remaining == [format!("  + {text}")]
 }
 
 #[cfg(test)]
@@ -186,6 +196,20 @@ mod tests {
         let hidden = lines("  ~ T  a\n      policy  (known after apply: s/d.json)");
         assert!(PrintedPlan::read(&hidden).must_show(value) && !PrintedPlan::read(&hidden).shows(value));
         assert!(PrintedPlan::read(&lines(" <= T  d\n      allow  [\n        \"pass\"")).shows(value));
+    }
+
+    #[test]
+    fn a_line_diff_shows_a_string_only_as_its_whole_new_side() {
+        let update = json!({ "mode": "managed", "name": "a", "change": { "after": { "content": "v-1" } } });
+        let plan = serde_json::from_value(json!({ "resource_changes": [update] })).expect("a plan");
+        let [value] = &changed_values(&plan)[..] else { panic!("one value is known") };
+        let shows = |last: &str| {
+            let output =
+                lines(&format!("  ~ T  a\n      content  main.pkl:1\n        - old\n        {last}"));
+            PrintedPlan::read(&output).shows(value)
+        };
+        assert!(shows("+ v-1"));
+        assert!(!shows("- v-1") && !shows("+ v-11") && !shows("+ v-1\n        + more"));
     }
 
     #[test]
