@@ -16,7 +16,7 @@ use serde::Deserialize;
 use serde_json::json;
 use std::collections::BTreeMap;
 
-/// The output with the highest OID among the objects of the last write. Later objects have higher ones.
+/// The output with the highest OID when all objects last had the privileges. Later objects have higher ones.
 const NEWEST: &str = "$newest";
 /// The most objects that a read names.
 const MAX_NAMED: usize = 10;
@@ -115,7 +115,6 @@ impl ResolvedSchemaGrant {
             let object = objects.entry(oid).or_insert(Object {
                 oid,
                 name,
-
                 owner,
                 is_untouched: row.try_get(5)?,
                 is_reverted: row.try_get(6)?,
@@ -128,7 +127,7 @@ impl ResolvedSchemaGrant {
         Ok(objects.into_values().collect())
     }
 
-    /// Whether the last write did not cover an object, and nobody has chosen the role's privileges on it since.
+    /// Whether the last apply did not cover an object, and nobody has chosen the role's privileges on it since.
     async fn is_unwritten(
         &self,
         session: &Session,
@@ -234,10 +233,11 @@ impl Kind for GrantOnAll {
         let objects = found.objects(session).await?;
         let expected =
             model.map(PrivilegeSet::of_model).unwrap_or_default().expanded(session, letter).await?;
+        let highest = objects.iter().map(|object| u64::from(object.oid)).max().unwrap_or(0);
         // Only a response has an `id`. Any other model is the declaration that is being written.
         let newest = match model {
             Some(response) if response.get("id").is_some() => response[NEWEST].as_u64(),
-            Some(_) => Some(objects.iter().map(|object| u64::from(object.oid)).max().unwrap_or(0)),
+            Some(_) => Some(highest),
             None => None,
         };
         let mut changed = Vec::new();
@@ -258,7 +258,9 @@ impl Kind for GrantOnAll {
         let mut properties = json!({ "database": id.part(0), "schema": id.part(1), "objectType": id.part(2), "role": id.part(3) });
         let shown = changed.first().or(unwritten.first()).map_or(expected, |object| object.held.clone());
         if let Some(newest) = newest {
-            properties[NEWEST] = newest.into();
+            let covers_all = changed.is_empty() && unwritten.is_empty();
+            let reached = if covers_all { newest.max(highest) } else { newest };
+            properties[NEWEST] = reached.into();
         }
         if model.is_some() && changed.is_empty() && !unwritten.is_empty() {
             properties["$unwritten"] = true.into();

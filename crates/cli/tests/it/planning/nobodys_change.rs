@@ -73,3 +73,17 @@ columns { new { name = "id"; type = "integer" } } }"#;
     project.apply("shop", &[GRANT, table], &["--exclude", "all"]).ok();
     assert!(!may_read(&project, "wages"));
 }
+
+#[test]
+fn a_revoke_beside_other_grants_is_drift_once_an_apply_has_seen_the_table() {
+    let Some(project) = granted() else { return };
+    project.server.execute("postgres", "CREATE TABLE wages (); GRANT SELECT ON wages TO reader, other");
+    project.home.run(&["drift", "--detailed-exitcode"]).ok();
+    project.home.run(&["plan", "shop.pkl", "--detailed-exitcode", "--out", "saved"]).ok();
+    // A further table with the privileges does not outdate the plan.
+    project.server.execute("postgres", "CREATE TABLE taxes (); GRANT SELECT ON taxes TO reader");
+    project.home.run(&["apply", "--plan", "saved", "--yes"]).ok();
+    project.server.execute("postgres", "REVOKE SELECT ON wages FROM reader");
+    project.apply("shop", &[GRANT], &[]).exits(3);
+    assert!(!may_read(&project, "wages"));
+}

@@ -13,6 +13,7 @@ mod grow;
 mod ignored;
 mod kept;
 mod marking;
+pub(crate) mod newest;
 mod omitted;
 mod precondition;
 pub(crate) mod provider;

@@ -5,6 +5,7 @@ use super::changed_secrets::has_other_secrets;
 use super::declared::{declared_fingerprint, moved_only_as_declared};
 use super::ignored::IgnoredChanges;
 use super::ignored::co_owned::differ_only_in_foreign;
+use super::newest::differ_only_in_newest;
 use crate::renames_object;
 use formwork_core_model::{Guard, Plan, Step, Stored, fingerprint};
 
@@ -48,6 +49,7 @@ impl Reread<'_> {
         }
         let pinned = plan.types.get(&step.type_name);
         if mark == baseline
+            || differ_only_in_newest(planned, seen)
             || pinned.is_some_and(|pinned| differ_only_in_foreign(&pinned.schema, sent, planned, seen))
         {
             return false;

@@ -8,6 +8,7 @@ use super::draft::PlanDraft;
 use super::links::Links;
 use super::request_index::RequestIndex;
 use super::tiers::text_at;
+use crate::change::newest::differ_only_in_newest;
 use formwork_core_model::{
     Action, Cause, CoverageHint, Guard, Object, Patch, PatchOp, Path, Step, Stored, TargetRev, TextAt,
 };
@@ -28,6 +29,14 @@ pub(super) fn order_covering_last(world: &RequestIndex<'_>, links: &Links) -> Ve
     }
     early.extend(late);
     early
+}
+
+impl DeclaredResource<'_, '_> {
+    /// Whether its object has come to cover more without a write. Only an apply that declares it records that.
+    pub(super) fn covers_more(&self, object: &Object) -> bool {
+        self.resource().handling.follows.is_none()
+            && self.observed().is_some_and(|seen| differ_only_in_newest(&object.echo, seen))
+    }
 }
 
 impl PlanDraft<'_, '_> {

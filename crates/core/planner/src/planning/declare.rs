@@ -185,7 +185,7 @@ impl<'a> PlanDraft<'_, 'a> {
         let is_new_login = case.resource().is_target()
             && matches!(verdict, ChangeDecision::Update { .. } | ChangeDecision::Undetermined { .. })
             && self.only_logs_in_again(case, object, &bag.to_planned());
-        if is_new_login || verdict == ChangeDecision::NoOp && marked.is_some() {
+        if is_new_login || verdict == ChangeDecision::NoOp && (marked.is_some() || case.covers_more(object)) {
             verdict = ChangeDecision::Record;
         }
         // Some objects are written although nothing differs, such as a grant that must cover a new table.
