@@ -19,6 +19,12 @@ impl TryFrom<String> for Expression {
 }
 
 impl Expression {
+    /// The name of the sequence, if this is the default of a `serial` column as PostgreSQL prints it.
+    pub(crate) fn sequence(&self) -> Option<&str> {
+        let name = self.0.strip_prefix("nextval('")?.strip_suffix("'::regclass)")?;
+        (!name.contains('\'')).then_some(name)
+    }
+
     /// The expression in parentheses.
     pub(crate) fn sql(&self) -> String {
         format!("({})", self.0)

@@ -165,3 +165,18 @@ object = "notes"; role = (new database.TableResolvable { label = "orders"; stack
     project.apply("shop", &[&imported, grant], &[]).ok();
     project.assert_resolved("sales");
 }
+
+#[test]
+fn an_absorbed_serial_column_can_be_created_again() {
+    let Some(project) = shop("") else { return };
+    project.server.execute("postgres", r#"ALTER TABLE orders ADD "No" serial, OWNER TO app"#);
+    project.follow("formwork drift --absorb --file shop.pkl");
+    project.follow("formwork apply shop.pkl");
+    for loss in [r#"ALTER TABLE orders DROP "No""#, "DROP TABLE orders"] {
+        project.server.execute("postgres", loss);
+        assert_eq!(project.server.ask("postgres", "SELECT count(*)::text FROM pg_sequence"), "0");
+        project.follow("--force=orders");
+        project.server.execute("postgres", "INSERT INTO orders VALUES (2)");
+        project.assert_resolved(r#"orders WHERE "No" = 1"#);
+    }
+}

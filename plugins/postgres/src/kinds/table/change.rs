@@ -1,9 +1,9 @@
 //! Alters a table to match its declaration. A change that would lose data is rejected unless `allowDataLoss` is set.
 
-use super::data;
 use super::declared::{Column, Part, Properties};
 use super::found::{elements, named};
 use super::widening::is_widening;
+use super::{data, serial};
 use crate::failure::Failure;
 use crate::properties::Change;
 use crate::session::Session;
@@ -35,7 +35,9 @@ pub(super) async fn change(
         }
     }
     if !columns.is_empty() {
+        let sequences = serial::create_missing(session, declared, &types, current).await?;
         session.run(&format!("ALTER TABLE {table} {}", columns.join(", "))).await?;
+        serial::attach(session, &table, &sequences).await?;
     }
     for column in parts.freed_columns() {
         let name = column.name.quoted();

@@ -90,7 +90,13 @@ pub(super) async fn respell(session: &Session, found: &mut Json, declared: &Json
         return Ok(());
     }
     let declared = &completed(declared, found);
-    let properties: Properties = read(declared)?;
+    let mut properties: Properties = read(declared)?;
+    // The default of a new column is compared with nothing, and its sequence may not exist yet.
+    for column in &mut properties.columns {
+        if !elements(found, "columns").any(|now| now["name"] == column.name.as_str()) {
+            column.default = None;
+        }
+    }
     session.set_search_path(&properties.schema).await?;
     let types = properties.types(session).await?;
     session.run(&format!("CREATE TEMPORARY {}", properties.create(SHADOW, &types))).await?;

@@ -5,6 +5,7 @@ mod data;
 mod declared;
 mod found;
 mod review;
+mod serial;
 mod widening;
 
 pub(crate) use data::has_rows;
@@ -77,9 +78,11 @@ impl Kind for Table {
         // Types and expressions are resolved in the table's schema.
         session.set_search_path(&declared.schema).await?;
         let types = declared.types(session).await?;
+        let sequences = serial::create_missing(session, &declared, &types, &Json::Null).await?;
         let unlogged = if declared.unlogged == Some(true) { "UNLOGGED " } else { "" };
         session.run(&format!("CREATE {unlogged}{}", declared.create(&table, &types))).await?;
         session.reset_search_path().await?;
+        serial::attach(session, &table, &sequences).await?;
         // Keys, indexes, options and column comments need statements of their own.
         change::complete(session, &declared, change).await?;
         let object = format!("TABLE {table}");
