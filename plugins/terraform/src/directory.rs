@@ -74,6 +74,12 @@ impl Directory {
 
     /// Whether a file is missing only because it was written in another checkout, that of the `before` directory.
     pub(crate) fn never_had(&self, file: &str, before: &Self) -> bool {
+        let found = Path::new(&self.path).join(file).symlink_metadata();
+        self.has_own_copy(file, before) && found.is_err_and(|error| error.kind() == ErrorKind::NotFound)
+    }
+
+    /// Whether this is another checkout than that of the `before` directory, and each has its own copy of a file.
+    pub(crate) fn has_own_copy(&self, file: &str, before: &Self) -> bool {
         let (Some(_), Some(old_root)) = (&self.root, &before.root) else { return false };
         // Earlier releases recorded only the path.
         let is_other = if before.checkout.is_some() {
@@ -81,11 +87,10 @@ impl Directory {
         } else {
             self.root != before.root
         };
-        let found = Path::new(&self.path).join(file).symlink_metadata();
         // A directory beside the root belongs to the checkout if it moves with it.
         let is_of_checkout = Path::new(&before.path).join(file).starts_with(old_root)
             || Path::new(file).is_relative() && self.path != before.path;
-        is_other && is_of_checkout && found.is_err_and(|error| error.kind() == ErrorKind::NotFound)
+        is_other && is_of_checkout
     }
 
     /// The path that corresponds to the `before` directory in this clone. If this is not a clone of the same project,

@@ -14,6 +14,8 @@ use std::path::{Path, PathBuf};
 pub(crate) const REMAINS: &str = "$remains";
 /// The output that marks a difference as nobody's change.
 pub(crate) const UNWRITTEN: &str = "$unwritten";
+/// The output that marks a file as a copy which the last write may not have reached.
+const MAY_BE_STALE: &str = "$mayBeStale";
 /// The largest file that is read, in bytes.
 const MAX_BYTES: u64 = 1 << 20;
 
@@ -74,7 +76,9 @@ pub(crate) fn remains(
     let is_inside = path.canonicalize().ok()?.starts_with(directory.canonicalize().ok()?);
     let bytes = std::fs::read(path).ok()?;
     let encoded = BASE64_STANDARD.encode(&bytes);
-    let mut remains = json!({ REMAINS: true });
+    let may_be_stale =
+        stored.directory.as_ref().is_none_or(|before| Directory::of(directory).has_own_copy(file, before));
+    let mut remains = json!({ REMAINS: true, MAY_BE_STALE: may_be_stale });
     for (name, value) in
         [("content", &bytes[..]), ("sensitive_content", &bytes), ("content_base64", encoded.as_bytes())]
     {

@@ -90,6 +90,7 @@ fn advice(ChangeOutcome { change, .. }: &ChangeOutcome<'_>, refusal: &Refusal) -
     match refusal.fragment {
         Some(_) => "the live value is:",
         None if refusal.obstacle == Obstacle::Mixed => "no declaration matches that",
+        None if refusal.obstacle == Obstacle::OfCheckout => "keep it only if you edited it",
         None if stays
             || matches!(refusal.obstacle, Obstacle::Secret | Obstacle::InModule | Obstacle::Unread) =>
         {

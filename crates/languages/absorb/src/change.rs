@@ -116,7 +116,7 @@ impl<'d> Change<'d> {
             return Some(match (has_mask(declared), has_unknown(declared)) {
                 (true, _) => Obstacle::Secret,
                 (false, true) => Obstacle::Reference,
-                (false, false) => Obstacle::Mixed,
+                (false, false) => self.file_obstacle().unwrap_or(Obstacle::Mixed),
             });
         }
         property.conflict.then_some(Obstacle::Conflict).or_else(|| self.file_obstacle())
@@ -126,7 +126,9 @@ impl<'d> Change<'d> {
     fn file_obstacle(self) -> Option<Obstacle> {
         let is_removed = self.amendments().iter().any(|amendment| matches!(amendment.op, Amend::Remove));
         match (self.resource.type_name.as_str(), &*self.property?.name) {
-            ("TFLOCAL::File::File", "content" | "content_base64") => Some(Obstacle::OfCheckout),
+            ("TFLOCAL::File::File", "content" | "content_base64") if self.amendments().is_empty() => {
+                Some(Obstacle::OfCheckout)
+            }
             ("LOCAL::FS::File", "content" | "contentBase64") if is_removed => Some(Obstacle::Unread),
             _ => None,
         }
@@ -210,11 +212,12 @@ mod tests {
     #[test]
     fn stale_or_unread_content_of_a_file_is_not_absorbed() {
         for (type_name, op, expected) in [
-            ("TFLOCAL::File::File", Amend::Replace("old".into()), Some(Obstacle::OfCheckout)),
-            ("LOCAL::FS::File", Amend::Remove, Some(Obstacle::Unread)),
-            ("LOCAL::FS::File", Amend::Replace("new".into()), None),
+            ("TFLOCAL::File::File", None, Some(Obstacle::OfCheckout)),
+            ("TFLOCAL::File::File", Some(Amend::Replace("new".into())), None),
+            ("LOCAL::FS::File", Some(Amend::Remove), Some(Obstacle::Unread)),
+            ("LOCAL::FS::File", Some(Amend::Replace("new".into())), None),
         ] {
-            let amendments = vec![Amendment { path: Path::of(["content"]), op }];
+            let amendments = op.into_iter().map(|op| Amendment { path: Path::of(["content"]), op }).collect();
             let property = DriftedProperty { name: "content".into(), conflict: false, amendments };
             let resource = Drifted {
                 stack: None,

@@ -52,6 +52,7 @@ impl<'a> Choices<'a> {
             }
             // An ignored value is shown and stored as any other.
             Obstacle::Secret => format!("declare the live value as a secret, or run `{leave}`"),
+            Obstacle::OfCheckout => format!("copy its content into the code, or run `{leave}`"),
             Obstacle::Mixed | Obstacle::InModule => format!("run `{leave}`"),
             _ if change.property.is_none() => format!("run `{leave}`"),
             Obstacle::OtherStacks(_) => format!("make the value a variable, or {ignore}"),

@@ -50,9 +50,22 @@ fn an_edited_file_stops_an_apply_until_the_source_has_its_content() {
     life.run(0, "apply --yes --on-drift keep");
     let said = life.run(3, "apply --yes") + &life.run(3, "drift --absorb --yes");
     assert!(said.contains(r#""first" → "hotfix""#) && !said.contains("new secret"), "{said}");
-    // Absorbing cannot tell an edit from a stale copy, so the source is edited by hand.
-    life.edit("first", "hotfix");
     life.edit("old secret", "new secret");
     life.apply("");
     assert_eq!(life.read("notes.txt").as_deref(), Some("hotfix"));
+}
+
+#[test]
+fn a_copy_in_another_checkout_is_neither_absorbed_nor_overwritten_unasked() {
+    let Some(life) = Life::with(&["local"], FORMA) else { return };
+    life.apply("to create");
+    check_out_again(&life);
+    fs::write(life.0.directory().join("notes.txt"), "earlier").unwrap();
+    for command in ["apply --yes", "drift --absorb --yes"] {
+        let said = life.run(3, command);
+        assert!(said.contains("older than the last apply") && said.contains("--force=notes"), "{said}");
+    }
+    life.run(0, "apply --yes --force=notes");
+    assert_eq!(life.read("notes.txt").as_deref(), Some("first"));
+    life.run(0, "plan --detailed-exitcode");
 }

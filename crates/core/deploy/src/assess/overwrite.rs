@@ -6,7 +6,7 @@
 use super::attempts::Attempts;
 use crate::assess::prepared::PreparedPlan;
 use crate::describe::drift::{DriftChange, DriftFound, ResourceDrift};
-use crate::describe::read_marks::{has_declared_checksum, is_unwritten, mixed_parts};
+use crate::describe::read_marks::{has_declared_checksum, is_unwritten, may_be_stale, mixed_parts};
 use crate::observe::remains;
 use crate::stages::Assessor;
 use formwork_control_core::error::ControlError;
@@ -43,6 +43,8 @@ pub struct Overwrite {
     pub is_edited: bool,
     /// The changed parts of an object whose other parts have stayed, as with a grant on all tables.
     pub mixed_parts: Vec<String>,
+    /// Whether it may be an older copy of a file, and not an edit.
+    pub may_be_stale: bool,
 }
 
 impl Assessor {
@@ -126,7 +128,14 @@ impl Assessor {
             DriftFound::Gone | DriftFound::Unreadable(_) => {}
         }
         let is_edited = !declares_as_sent(first, row);
-        Some(Overwrite { resource: key_of(first), drift, is_undeclared, is_edited, mixed_parts: Vec::new() })
+        Some(Overwrite {
+            resource: key_of(first),
+            drift,
+            is_undeclared,
+            is_edited,
+            mixed_parts: Vec::new(),
+            may_be_stale: false,
+        })
     }
 
     /// Corrects an overwrite by the marks of the object's read, or by its remains. Returns whether any of it is left.
@@ -150,6 +159,7 @@ impl Assessor {
             _ => return true,
         };
         overwrite.mixed_parts = mixed_parts(live);
+        overwrite.may_be_stale = may_be_stale(live);
         let DriftFound::Changed(changes) = found else { return !is_unwritten(live, &Path::root()) };
         let is_declared = |path: &Path| {
             steps.iter().any(|step| has_declared_checksum(live, path, step, &prepared.secrets, &self.key))

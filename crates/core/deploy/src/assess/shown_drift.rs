@@ -80,5 +80,7 @@ fn rows_with_new_text(prepared: &PreparedPlan) -> impl Iterator<Item = &Row> {
 fn replacement(change: &DriftChange, overwrite: &Overwrite) -> Option<DriftedProperty> {
     let [Segment::Key(name)] = change.path.segments() else { return None };
     let amendment = Amendment { path: change.path.clone(), op: Amend::Replace(change.is.clone()?) };
-    Some(DriftedProperty { name: name.clone(), conflict: overwrite.is_edited, amendments: vec![amendment] })
+    // Declaring an older copy would undo the last apply.
+    let amendments = if overwrite.may_be_stale { Vec::new() } else { vec![amendment] };
+    Some(DriftedProperty { name: name.clone(), conflict: overwrite.is_edited, amendments })
 }

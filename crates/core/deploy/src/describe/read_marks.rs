@@ -10,6 +10,13 @@ use formwork_core_model::{
 const UNWRITTEN: &str = "$unwritten";
 /// Names the parts of an object that differ from its other parts, so that the read's values hold only for some.
 const MIXED: &str = "$mixed";
+/// Marks a checkout's copy of a file that another checkout has written last.
+const MAY_BE_STALE: &str = "$mayBeStale";
+
+/// Whether a read may differ only because the last write went to another copy.
+pub(crate) fn may_be_stale(live: &Stored) -> bool {
+    live.at(&Path::of([MAY_BE_STALE])) == Some(Stored::Plain(true.into()))
+}
 
 /// Whether the difference at a path of a read is nobody's change.
 pub fn is_unwritten(live: &Stored, path: &Path) -> bool {

@@ -100,6 +100,10 @@ fn error_with_hints(
             if !at.is_root() {
                 error.notes.extend(notes_on_renaming(&prepared.plan, overwrite, name));
             }
+            if overwrite.may_be_stale {
+                let note = "this checkout's copy may only be older than the last apply: overwrite it unless you edited it";
+                error.notes.push(note.to_owned());
+            }
             let excluding = format!("`--exclude {name}` keeps the change");
             // Only the client has the source, and can tell whether `drift --absorb` could make the edit.
             let edit = if matches!(drift.found, DriftFound::Unreadable(_)) {
