@@ -180,3 +180,17 @@ fn an_absorbed_serial_column_can_be_created_again() {
         project.assert_resolved(r#"orders WHERE "No" = 1"#);
     }
 }
+
+#[test]
+fn the_grant_of_a_table_that_was_renamed_by_hand_is_imported_with_it() {
+    let Some(project) = shop("") else { return };
+    project.apply("shop", &[&table("orders", ID, ""), BY_REFERENCE], &[]).ok();
+    project.server.execute("postgres", "ALTER TABLE orders RENAME TO sales");
+    let imported = table("sales", ID, r#"formwork { importId = "postgres/public/sales" }"#);
+    let refused = project.apply("shop", &[&imported, BY_REFERENCE], &[]).exits(3);
+    let id = hint(&refused, "postgres/TABLE").replace("orders", "sales");
+    let import = hint(&refused, "formwork {").replace('…', &id);
+    let grant = BY_REFERENCE.replace("role =", &format!("{import}; role ="));
+    project.apply("shop", &[&imported, &grant], &[]).ok();
+    project.assert_resolved("sales");
+}
