@@ -19,7 +19,6 @@ use formwork_control_core::services::tally::{DriftChecks, Tally};
 use formwork_core_model::{Observation, ProjectId, Row, RowId, StackId, TargetName, target_stack};
 use formwork_deploy::describe::drift::DriftFound;
 use formwork_deploy::effects::{Clearance, Effects, Purpose};
-use formwork_deploy::secrets::pasted::SecretSources;
 use formwork_deploy::stages::Pipeline;
 use formwork_engine::versions::VersionChoice;
 use formwork_engine::{Clock, Reachability, Registry, Share};
@@ -424,9 +423,7 @@ impl Syncer {
             .observer
             .drift_of_rows(sync.p, sync.project, rows, group.targets, &observed, Share::Spare)
             .await?;
-        let shown = found.values_mut().collect();
-        let sources = SecretSources::StateAndProviders(sync.p);
-        self.pipeline.observer.conceal_pasted(sync.p, sync.project, &stack.id, shown, sources).await?;
+        self.pipeline.observer.conceal_synced(sync.p, sync.project, rows, &mut observed, &mut found).await?;
         let is_held = self.reader.lease(&stack.id).await?.is_some();
         let mut writes = Vec::new();
         for row in rows {

@@ -1,7 +1,7 @@
 //! The ways on from a change that `drift --absorb` has not written into a forma.
 
 use crate::ui::text::shell_word;
-use formwork_absorb::{Absorbed, Change, ChangeOutcome, Drifted, Obstacle};
+use formwork_absorb::{Absorbed, Change, ChangeOutcome, Drifted, Obstacle, has_mask};
 use formwork_core_model::{Amendment, Segment};
 use formwork_forma::Forma;
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,6 +13,8 @@ pub(super) struct Choices<'a> {
     apply: String,
     /// The names of the resources whose drift is left, each with whether its declaration has an edit.
     left: BTreeMap<String, bool>,
+    /// The stack and the name of each resource whose secret has changed. While a stack has one, its other new strings are concealed too.
+    secrets: Vec<(Option<String>, String)>,
 }
 
 impl<'a> Choices<'a> {
@@ -28,7 +30,12 @@ impl<'a> Choices<'a> {
                 left.insert(name(forma, outcomes[0].change.resource), outcomes.iter().any(is_edited));
             }
         }
-        Self { forma, apply, left }
+        let changes = absorbed.outcomes.iter().map(|outcome| outcome.change);
+        let secrets = changes
+            .filter(|change| is_of_secret(*change))
+            .map(|change| (change.resource.stack.clone(), name(forma, change.resource)))
+            .collect();
+        Self { forma, apply, left, secrets }
     }
 
     /// A line for each choice.
@@ -60,7 +67,26 @@ impl<'a> Choices<'a> {
             _ => format!("edit the code, or {ignore}"),
         };
         let others = if self.left.len() > 1 { &keeping } else { "" };
-        vec![format!("to keep it, {keep}"), format!("to undo it, run `{apply} --force={own}{others}`")]
+        let mut lines =
+            vec![format!("to keep it, {keep}"), format!("to undo it, run `{apply} --force={own}{others}`")];
+        if refusal.obstacle == Obstacle::Secret
+            && !is_of_secret(*change)
+            && let Some((_, changed)) = self.secrets.iter().find(|(stack, _)| *stack == change.resource.stack)
+        {
+            lines.push(format!(
+                "it may contain the changed secret of `{changed}`; if it does not, apply or undo that change, and absorb again"
+            ));
+        }
+        lines
+    }
+}
+
+/// Whether a change is that of a value which is declared as a secret.
+fn is_of_secret(change: Change<'_>) -> bool {
+    let declared = &change.resource.declared;
+    match change.amendments() {
+        [] => change.property.is_some_and(|property| has_mask(&declared[&*property.name])),
+        amendments => amendments.iter().any(|amendment| amendment.path.get(declared).is_some_and(has_mask)),
     }
 }
 

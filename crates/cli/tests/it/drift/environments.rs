@@ -58,6 +58,14 @@ impl Site {
         self.0.run(&line.split(' ').chain(["--environment", environment]).collect::<Vec<_>>())
     }
 
+    /// Runs commands in dev, none of which may print the text.
+    fn never_prints(&self, text: &str, lines: &[&str]) {
+        for line in lines {
+            let Ran { stdout, stderr, .. } = self.run("dev", line);
+            assert!(!stdout.contains(text) && !stderr.contains(text), "{line}: {stdout}{stderr}");
+        }
+    }
+
     fn read(&self, name: &str) -> String {
         std::fs::read_to_string(self.0.path().join(name)).expect("the file")
     }
@@ -156,6 +164,46 @@ fn a_secret_that_was_pasted_into_an_ignored_property_is_not_printed() {
         let Ran { stdout, stderr, .. } = site.run("dev", line).ok();
         assert!(!format!("{stdout}{stderr}").contains("postgres://"), "{line}: {stdout}{stderr}");
     }
+}
+
+#[test]
+fn new_text_is_not_absorbed_until_a_changed_secret_is_settled() {
+    let site = Site::new("dev.yaml", "env: dev\n");
+    site.0.write("dev-key", "ByHand99");
+    site.0.write("dev-notes", "u:ByHand99@host");
+    site.0.write("dev-motd", "good day");
+    site.0.write("dev-pool", "workers=8");
+    site.never_prints(
+        "ByHand99",
+        &["blame notes", "drift", "plan", "apply --yes", "sync", "blame notes --no-refresh"],
+    );
+    let said = site.run("dev", "drift --absorb --yes").exits(3).stderr;
+    assert!(said.contains("the changed secret of `key`") && !said.contains("ByHand99"), "{said}");
+    assert_eq!([site.read("dev.yaml"), site.read("main.pkl")], ["env: dev\nworkers: 8\n", FORMA]);
+    site.run("dev", "apply --yes --force=key --force=notes --on-drift keep").ok();
+    site.run("dev", "drift --absorb --yes").ok();
+    assert!(site.read("dev.yaml").contains("good day"));
+}
+
+#[test]
+fn a_pasted_part_of_a_secret_is_in_no_report_or_plan_file() {
+    let site = Site::new("dev.yaml", "env: dev\n");
+    site.0.write("dev-notes", "use first-token");
+    site.never_prints("first-token", &["drift", "sync", "apply --yes", "apply --force --plan-out saved"]);
+    assert!(!site.read("saved").contains("first-token"));
+    site.run("dev", "apply --yes --plan saved").ok();
+    assert_eq!(site.read("dev-notes"), "none");
+}
+
+#[test]
+fn an_ignored_value_stays_concealed_after_an_update_has_recorded_it() {
+    let site = Site::new("dev.yaml", "env: dev\n");
+    site.0.write("dev-notes", "use first-token");
+    site.edit("main.pkl", r#""none""#, r#""none"; mode = "0600"; ignoreChanges { "content" }"#);
+    site.run("dev", "apply --yes").ok();
+    site.edit("main.pkl", "0600", "0640");
+    site.never_prints("first-token", &["plan --json", "apply --yes", "plan --json"]);
+    assert_eq!(site.read("dev-notes"), "use first-token");
 }
 
 #[test]

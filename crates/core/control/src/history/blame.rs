@@ -250,7 +250,7 @@ impl History {
         let mut found =
             self.pipeline.observer.drift_of_rows(p, project, rows, &all, &observed, share).await?;
         let shown = found.values_mut().collect();
-        let sources = SecretSources::StateAndProviders(p);
+        let sources = SecretSources::StateAndProviders(p, &observed);
         self.pipeline.observer.conceal_pasted(p, project, &row.stack, shown, sources).await?;
         Ok(found.remove(&row.id))
     }

@@ -241,7 +241,7 @@ impl DriftReports {
         let shown = resources.iter_mut().collect();
         self.pipeline
             .observer
-            .conceal_pasted(p, project, id, shown, SecretSources::StateAndProviders(p))
+            .conceal_pasted(p, project, id, shown, SecretSources::StateAndProviders(p, &observed))
             .await?;
         self.add_history(id, &mut resources).await?;
         let formation = (!is_forma_stack(id)).then(|| id.clone());

@@ -7,6 +7,7 @@ use super::prepared::PreparedPlan;
 use crate::describe::changes::PlanChange;
 use crate::describe::drift::{DriftChange, DriftFound};
 use crate::effects::Clearance;
+use crate::secrets::pasted::texts::has_ignored_text;
 use crate::secrets::pasted::{SecretSources, has_new_text};
 use crate::stages::Assessor;
 use formwork_control_core::error::ControlError;
@@ -26,11 +27,21 @@ impl Assessor {
         let mut overwrites = self.overwrites(prepared).await?;
         overwrites.retain(|overwrite| overwrite.drift.may_have_secret());
         let mut stacks: BTreeSet<_> = overwrites.into_iter().map(|overwrite| overwrite.resource.0).collect();
-        stacks.extend(rows_with_new_text(prepared).map(|row| row.stack.clone()));
+        let reads = &prepared.observed;
+        stacks
+            .extend(prepared.rows.iter().filter(|row| has_new_text(row, reads)).map(|row| row.stack.clone()));
+        // An ignored value alone costs no call of a provider.
+        let sources = if stacks.is_empty() {
+            SecretSources::StateAndReads(reads)
+        } else {
+            SecretSources::StateAndProviders(clearance, reads)
+        };
+        stacks.extend(prepared.rows.iter().filter(|row| has_ignored_text(row)).map(|row| row.stack.clone()));
         let project = &prepared.plan.project;
-        let sources = SecretSources::StateAndProviders(clearance);
-        prepared.stack_secrets =
+        let mut secrets =
             self.observer.stack_secrets(clearance, project, &prepared.rows, &stacks, sources).await;
+        secrets.add_remains(&prepared.rows, &prepared.remains);
+        prepared.stack_secrets = secrets;
         Ok(())
     }
 
@@ -43,7 +54,7 @@ impl Assessor {
         let overwrites: BTreeMap<_, _> =
             overwrites.iter().map(|overwrite| (&overwrite.drift.row, overwrite)).collect();
         let mut changes = self.describer.changes(prepared);
-        let edited: BTreeSet<&str> = rows_with_new_text(prepared)
+        let edited: BTreeSet<&str> = rows_with_foreign_text(prepared)
             .filter_map(|row| Some(row.current.as_ref()?.native_id.as_str()))
             .collect();
         for change in &mut changes {
@@ -69,11 +80,8 @@ impl Assessor {
 }
 
 /// The rows whose objects may have had a secret pasted into them, whether or not the plan overwrites it.
-fn rows_with_new_text(prepared: &PreparedPlan) -> impl Iterator<Item = &Row> {
-    prepared
-        .rows
-        .iter()
-        .filter(move |row| prepared.observed.get(&row.id).is_some_and(|seen| has_new_text(row, seen)))
+fn rows_with_foreign_text(prepared: &PreparedPlan) -> impl Iterator<Item = &Row> {
+    prepared.rows.iter().filter(move |row| has_new_text(row, &prepared.observed) || has_ignored_text(row))
 }
 
 /// The edit that declares a property's whole live value.

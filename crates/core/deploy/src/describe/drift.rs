@@ -221,7 +221,7 @@ impl Describer {
     }
 
     /// The differences between a row's object as applied and its live properties; `None` if there are none.
-    fn changed(&self, row: &Row, live: &Stored, reverted: &[Arc<str>]) -> Option<DriftFound> {
+    pub(crate) fn changed(&self, row: &Row, live: &Stored, reverted: &[Arc<str>]) -> Option<DriftFound> {
         let object = row.current.as_ref()?;
         let Some(rules) = self.catalog.get(&object.type_name) else {
             return Some(DriftFound::Unreadable(format!("The type '{}' is not known.", object.type_name)));

@@ -40,6 +40,8 @@ const FORMAT_WITH_LOOKUPS: u64 = 2;
 const FORMAT_OF_DESTROY: u64 = 3;
 /// The version of the file of an apply with a restore, which a release that would run it without one refuses.
 const FORMAT_WITH_RESTORE: u64 = 4;
+/// The version of a file whose readable plan conceals live values, which a release that would run that plan refuses.
+const FORMAT_WITH_SEALED_PLAN: u64 = 5;
 /// The member that identifies a plan file and holds its format version.
 const MARK: &str = "formwork_plan";
 /// The member with the secrets to send. Each is encrypted separately, so no plaintext buffer holds them all.
@@ -98,6 +100,9 @@ struct SealedPart {
     /// The request of a destroy, which needs no other inputs but `after_operation` and `confirmations`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     destroy: Option<SavedDestroy>,
+    /// The plan to run, if the readable one conceals live values that contain a secret.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    sealed_plan: Option<Plan>,
 }
 
 /// A plan file after it was authenticated and decrypted.
@@ -106,6 +111,8 @@ struct PlanFile {
     secrets: SecretSlots,
     inputs: SavedInputs,
     rest: SealedPart,
+    /// The plan as it is readable in the file, if `public` has been given the sealed one.
+    concealed: Option<Plan>,
 }
 
 /// The changes of a plan file, for a comparison.
@@ -153,14 +160,16 @@ impl Formae {
             let of_rows = preview.prepared.rows.iter().map(|row| row.stack.clone());
             let loaded_stacks =
                 of_rows.chain(preview.shown.plan.stacks.iter().map(|stack| stack.id.clone())).collect();
+            let concealed = preview.prepared.stack_secrets.concealed_plan(&preview.shown.plan, &self.key);
             let (shown, inputs, secrets) = self.pipeline.assessor.save(preview, after_operation).await?;
             let planned = PlannedForma { lookups: request.forma.lookups.clone(), ..shown.into() };
             if planned.is_rejected {
                 return Ok((planned, None));
             }
             let stacks = self.stacks.stacks_labelled(&project, &labels_of(&planned.plan)).await?;
+            let sealed_plan = concealed.is_some().then(|| Plan::clone(&planned.plan));
             let public = PublicPart {
-                formwork_plan: format_of(request),
+                formwork_plan: if concealed.is_some() { FORMAT_WITH_SEALED_PLAN } else { format_of(request) },
                 lookups: request.forma.lookups.clone(),
                 instance: self.key.id(),
                 project_id: project,
@@ -168,7 +177,7 @@ impl Formae {
                 mode: request.mode,
                 force: request.options.force,
                 plan_hash: planned.hash,
-                plan: Plan::clone(&planned.plan),
+                plan: concealed.unwrap_or_else(|| Plan::clone(&planned.plan)),
             };
             let own = SealedPart {
                 stacks: loaded_stacks,
@@ -178,6 +187,7 @@ impl Formae {
                 effects: p.effects(),
                 reads: self.reads_to_repeat(p, request, &planned.plan, &planned.changes).await?,
                 destroy: None,
+                sealed_plan,
             };
             let text = self.seal_parts(public, &secrets, &Saved { inputs, own })?;
             Ok((planned, Some(text)))
@@ -256,7 +266,7 @@ impl Formae {
         request: ApplyPlanFile,
     ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
         Box::pin(async move {
-            let PlanFile { public, secrets, mut inputs, rest } = self.decode_plan_file(&request.text)?;
+            let PlanFile { public, secrets, mut inputs, rest, .. } = self.decode_plan_file(&request.text)?;
             if let Some(named) = request.project_id.filter(|named| *named != public.project_id) {
                 let message =
                     format!("The plan belongs to the project '{}', not to '{named}'.", public.project_id);
@@ -327,7 +337,7 @@ impl Formae {
         text: &'a str,
     ) -> BoxFuture<'a, Result<PlannedForma, ControlError>> {
         Box::pin(async move {
-            let PlanFile { public, inputs, rest, .. } = self.decode_plan_file(text)?;
+            let PlanFile { public, inputs, rest, concealed, .. } = self.decode_plan_file(text)?;
             let project = formwork_access::authorise::project_of(p, Some(&public.project_id))?;
             let stacks = Effects::on_stacks(labels_of(&public.plan));
             self.pipeline
@@ -336,8 +346,9 @@ impl Formae {
                 .await?
                 .authorise(rest.effects)
                 .await?;
-            let changes = self.pipeline.describer.past_changes(&public.plan, &StoredSettings::default());
-            let planned = PlannedForma::past(public.plan.into(), public.plan_hash, changes);
+            let plan = concealed.unwrap_or(public.plan);
+            let changes = self.pipeline.describer.past_changes(&plan, &StoredSettings::default());
+            let planned = PlannedForma::past(plan.into(), public.plan_hash, changes);
             Ok(PlannedForma {
                 lookups: public.lookups,
                 refresh: inputs.refresh,
@@ -358,7 +369,7 @@ impl Formae {
         let mut document: Json = read_stored(text).map_err(|_| refused("it is not a Formwork plan"))?;
         let format = document[MARK].as_u64();
         match format {
-            Some(FORMAT | FORMAT_WITH_LOOKUPS | FORMAT_OF_DESTROY | FORMAT_WITH_RESTORE) => {}
+            Some(FORMAT..=FORMAT_WITH_SEALED_PLAN) => {}
             Some(_) => return Err(of_another_version()),
             None => return Err(refused("it is not a Formwork plan")),
         }
@@ -388,8 +399,10 @@ impl Formae {
             secrets.insert(slot.clone(), Secret::new(secret));
         }
         let saved = read_stored(&String::from_utf8_lossy(rest.expose())).map_err(|_| of_another_version())?;
-        let Saved { inputs, own: rest } = Saved::decode(&saved).map_err(|_| of_another_version())?;
-        let public: PublicPart = serde_json::from_value(document).map_err(|_| of_another_version())?;
+        let Saved { inputs, own: mut rest } =
+            Saved::<SealedPart>::decode(&saved).map_err(|_| of_another_version())?;
+        let mut public: PublicPart = serde_json::from_value(document).map_err(|_| of_another_version())?;
+        let concealed = rest.sealed_plan.take().map(|plan| std::mem::replace(&mut public.plan, plan));
         if public.plan.format != PLAN_FORMAT {
             return Err(of_another_version());
         }
@@ -397,7 +410,7 @@ impl Formae {
         if public.plan.hash() != public.plan_hash {
             return Err(edited());
         }
-        Ok(PlanFile { public, secrets, inputs, rest })
+        Ok(PlanFile { public, secrets, inputs, rest, concealed })
     }
 }
 

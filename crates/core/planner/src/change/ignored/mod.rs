@@ -69,7 +69,7 @@ impl IgnoredChanges {
     }
 
     /// Properties without the ignored values.
-    pub(super) fn removed_from(&self, properties: &Stored) -> Stored {
+    pub fn removed_from(&self, properties: &Stored) -> Stored {
         let selected = self.pairs(None, properties, properties);
         edited(properties, selected.into_iter().map(|pair| (pair.own, None)).collect())
     }

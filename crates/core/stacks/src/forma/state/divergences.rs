@@ -143,8 +143,10 @@ impl Formae {
             |step: &&Step| matches!(&step.row, RowRef::Existing(id) if input.observed.contains_key(id));
         let drifted: Vec<&Step> = plan.steps.iter().filter(is_observed).collect();
         let stacks = drifted.iter().map(|step| step.stack.clone()).collect();
-        let sources = if is_live { SecretSources::StateAndProviders(p) } else { SecretSources::State };
-        let secrets = observer.stack_secrets(p, &plan.project, &input.rows, &stacks, sources).await;
+        let sources =
+            if is_live { SecretSources::StateAndProviders(p, &input.observed) } else { SecretSources::State };
+        let mut secrets = observer.stack_secrets(p, &plan.project, &input.rows, &stacks, sources).await;
+        secrets.add_remains(&input.rows, &prepared.remains);
         let comparison = Comparison { formae: self, plan, input: &input, questions, drifted, protected };
         let mut found: Vec<_> =
             changes.into_iter().filter_map(|change| comparison.divergence(change)).collect();
