@@ -40,7 +40,7 @@ impl Assessor {
         let project = &prepared.plan.project;
         let mut secrets =
             self.observer.stack_secrets(clearance, project, &prepared.rows, &stacks, sources).await;
-        secrets.add_remains(&prepared.rows, &prepared.remains);
+        secrets.add_remains(&prepared.rows, &prepared.remains, reads);
         prepared.stack_secrets = secrets;
         Ok(())
     }

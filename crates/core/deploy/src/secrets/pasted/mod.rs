@@ -340,10 +340,23 @@ impl StackSecrets {
     }
 
     /// Takes account of the edited objects that their providers have reported as gone.
-    pub fn add_remains(&mut self, rows: &[Row], remains: &Remains) {
+    pub fn add_remains(&mut self, rows: &[Row], remains: &Remains, reads: &Reads) {
+        if remains.is_empty() {
+            return;
+        }
         for row in rows {
-            if let Some(left) = remains.get(&row.id) {
-                self.add_suspects(row, left);
+            if let (Some(object), Some(left)) = (&row.current, remains.get(&row.id))
+                && crate::observe::remains::changes(left, &object.sent)
+                    .iter()
+                    .any(|change| change.was == Some(mask()))
+            {
+                self.with_unknown.insert(row.stack.clone());
+            }
+        }
+        for row in rows {
+            if let Some(live) = remains.get(&row.id).or_else(|| SecretSources::StateAndReads(reads).live(row))
+            {
+                self.add_suspects(row, live);
             }
         }
     }

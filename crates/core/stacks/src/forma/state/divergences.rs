@@ -146,7 +146,7 @@ impl Formae {
         let sources =
             if is_live { SecretSources::StateAndProviders(p, &input.observed) } else { SecretSources::State };
         let mut secrets = observer.stack_secrets(p, &plan.project, &input.rows, &stacks, sources).await;
-        secrets.add_remains(&input.rows, &prepared.remains);
+        secrets.add_remains(&input.rows, &prepared.remains, &input.observed);
         let comparison = Comparison { formae: self, plan, input: &input, questions, drifted, protected };
         let mut found: Vec<_> =
             changes.into_iter().filter_map(|change| comparison.divergence(change)).collect();
