@@ -201,7 +201,7 @@ impl Progress {
         let Some(label) = &event.logical_id else { return };
         let kind = event.resource_type.as_deref().unwrap_or_default();
         let subject = |action: &str| clean(&format!("{action} {kind} {label}"));
-        let planned = subject(action_name(event.action));
+        let planned = subject(action_name(event));
         match event.status {
             EventStatus::Started => self.step_started(event, planned),
             EventStatus::Waiting => self.step_waiting(event, &planned),
@@ -485,8 +485,12 @@ fn and_more(count: usize) -> String {
     if count > 0 { format!(" and {count} more") } else { String::new() }
 }
 
-fn action_name(action: EventAction) -> &'static str {
-    match action {
+fn action_name(event: &OperationEvent) -> &'static str {
+    // Events have no action for a read. One that succeeds has no event, unlike the move of a data source.
+    let is_read = event.status != EventStatus::Succeeded
+        && event.resource_type.as_deref().is_some_and(super::is_data_source);
+    match event.action {
+        EventAction::Record if is_read => "read",
         EventAction::Create => "create",
         EventAction::Update => "update",
         EventAction::Delete => "delete",

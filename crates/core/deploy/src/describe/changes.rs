@@ -234,9 +234,12 @@ impl Describer {
         }
         let names = ReferenceNames::of(&basis.plan.steps);
         // A later step can add properties to a change or take its settings, so the actions are decided last.
-        for PlanChange { action, details, .. } in &mut changes {
+        for PlanChange { action, details, cause, .. } in &mut changes {
             if let Some(step) = details.steps.first().and_then(|id| basis.plan.step(*id)) {
                 details.add_dependencies(basis.plan, step, &names);
+                if let Some(cause) = cause {
+                    names.qualify(cause, step, &basis.plan.steps);
+                }
                 details.shown_action = ShownAction::of(basis.plan, step, details);
                 if step.action == Action::Update && details.shown_action.is_unchanged() {
                     *action = "no-op";

@@ -90,6 +90,19 @@ async fn a_reference_to_a_new_object_shows_its_declared_value_or_an_unambiguous_
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_cause_names_the_type_of_an_ambiguous_reference() {
+    let scene = Scene::with(&json!({ "b": { "value": "old" } })).await;
+    let mut declared = forma(&json!({ "a": {}, "b": { "value": to("a", "id") } }));
+    let namesake = json!({ "Label": "a", "Type": TRIED, "Stack": "s", "Target": "here", "Properties": {} });
+    declared["Resources"].as_array_mut().unwrap().push(namesake);
+    let request =
+        World::reconciling(formwork_forma_model::wire::from_json(declared, &scene.project).unwrap());
+    let planned = scene.control.formae().plan(&scene.admin, &request).await.unwrap();
+    let cause = change(&planned, "b").cause.as_ref().unwrap();
+    assert_eq!(cause.0[0].text, format!("`b.value` follows `s/{THING}/a.id`"));
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_approved_plan_does_not_match_one_that_reads_with_other_arguments() {
     let scene = Scene::with(&json!({ "d": { "value": "get" } })).await;
     let plan = async |value: &str| {

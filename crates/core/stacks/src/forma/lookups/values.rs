@@ -5,6 +5,7 @@ use formwork_control_core::error::ControlError;
 use formwork_core_model::{Expr, ExprLeaf, Json, Part, Stored, StoredLeaf, Tree};
 use formwork_forma_model::references::has_frame;
 use formwork_forma_model::{Lookup, wire};
+use formwork_planner::ReferenceNames;
 use serde_json::json;
 
 /// The keys that make an object a reference or a secret when a forma is read from JSON.
@@ -32,7 +33,8 @@ pub(super) fn arguments(properties: &Expr) -> Json {
         if is_masked(leaf) {
             return secret();
         }
-        escaped(&crate::forma::stacks::outputs::readable(&wire::write_value(&Expr::Leaf(leaf.clone()))))
+        let stored = wire::write_value(&Expr::Leaf(leaf.clone()));
+        escaped(&crate::forma::stacks::outputs::readable(&stored, &ReferenceNames::default()))
     })
 }
 

@@ -33,6 +33,7 @@ use formwork_deploy::interrupted_renames::InterruptedRenames;
 use formwork_engine::Ending;
 use formwork_forma_model::{Forma, Safeguards, Stack, stack_id};
 use formwork_identity::Principal;
+use formwork_planner::ReferenceNames;
 use formwork_store_core::{
     Link, ListQuery, ObjectChange, ObjectWrite, Original, Reader, Record, StoreError, StoredObject,
     StoredRecord, UniqueKey, UnreadableRecord,
@@ -365,6 +366,7 @@ impl FormaStacks {
         let mut settings = Vec::new();
         let forma = &*request.forma;
         let mode = request.mode;
+        let references = ReferenceNames::of(&plan.steps);
         for stack @ NamedStack { label, id, record, inherited, added_flags } in known {
             let declared = forma.stacks.iter().find(|stack| *stack.label == **label);
             let before = stack.doc().or(inherited.as_ref()).cloned();
@@ -385,7 +387,7 @@ impl FormaStacks {
                 && (record.is_none()
                     || request.origin().takes_over(&before)
                     || plan.steps.iter().any(|step| step.stack == *id && step.action != Action::NoOp)
-                    || !SettingChange::of_stack(&before, &after, shared, place).is_empty());
+                    || !SettingChange::of_stack(&before, &after, shared, &references, place).is_empty());
             if mode == Mode::Patch
                 && plan.steps.iter().any(|step| step.stack == *id && step.action != Action::NoOp)
             {
@@ -406,7 +408,7 @@ impl FormaStacks {
                 }
             }
             after.source_environment = request.origin().environment_after(mode, &before);
-            let changes = SettingChange::of_stack(&before, &after, shared, place);
+            let changes = SettingChange::of_stack(&before, &after, shared, &references, place);
             let is_same_origin = before.source_file == after.source_file
                 && before.source_inputs == after.source_inputs
                 && before.resources_file == after.resources_file;

@@ -19,7 +19,7 @@ use formwork_deploy::effects::each_ref;
 use formwork_engine_core::shown_by;
 use formwork_forma_model::{Forma, Output, stack_id, wire};
 use formwork_identity::Principal;
-use formwork_planner::referred_operand;
+use formwork_planner::{ReferenceNames, referred_operand};
 use futures_util::future::BoxFuture;
 use indexmap::IndexMap;
 use std::collections::{BTreeMap, BTreeSet};
@@ -109,25 +109,25 @@ pub(in crate::forma) fn resolved(value: &Expr, resolve: &dyn Fn(&Ref) -> Operand
 }
 
 /// A stored output as a plan shows it, with references written `${stack/label.property}`.
-pub(crate) fn readable(stored: &Json) -> Json {
+pub(crate) fn readable(stored: &Json, names: &ReferenceNames<'_>) -> Json {
     if is_sealed(stored) {
         return formwork_core_model::mask();
     }
     let value = wire::read_value(stored.clone(), &ProjectId::from("")).ok();
     let marked = |name: &str| format!("${{{name}}}");
-    let value = value.map(|value| with_previews(&value, &marked));
+    let value = value.map(|value| with_previews(&value, names, &marked));
     value
         .and_then(|value| {
-            resolved(&value, &|reference| Operand::Known(marked(&reference.to_string()).into()))
+            resolved(&value, &|reference| Operand::Known(marked(&names.name(reference)).into()))
         })
         .unwrap_or_default()
 }
 
 /// A value in which each formula is replaced by its known text.
-fn with_previews(value: &Expr, mark: &dyn Fn(&str) -> String) -> Expr {
+fn with_previews(value: &Expr, names: &ReferenceNames<'_>, mark: &dyn Fn(&str) -> String) -> Expr {
     let preview = |formula: &Formula, operands: &[Part]| {
         let name = |at: usize| match operands.get(at) {
-            Some(Part::Ref(reference)) => reference.to_string(),
+            Some(Part::Ref(reference)) => names.name(reference),
             _ => String::new(),
         };
         Expr::Plain(formula.preview(&vec![Operand::Pending; operands.len()], &name, mark))
@@ -135,7 +135,7 @@ fn with_previews(value: &Expr, mark: &dyn Fn(&str) -> String) -> Expr {
     let Ok(shown) = value.try_map(&mut |_, leaf| {
         let shown = match leaf {
             ExprLeaf::Formula(formula, operands) => Some(preview(formula, operands)),
-            ExprLeaf::Once(inner) => Some(with_previews(inner, mark)),
+            ExprLeaf::Once(inner) => Some(with_previews(inner, names, mark)),
             _ => None,
         };
         Ok::<_, Infallible>(Some(shown.unwrap_or_else(|| Expr::Leaf(leaf.clone()))))

@@ -9,6 +9,7 @@ use formwork_core_model::{
 };
 use formwork_deploy::locate::places::Places;
 use formwork_forma_model::stack_id;
+use formwork_planner::ReferenceNames;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -91,6 +92,7 @@ impl SettingChange {
         before: &StackDoc,
         after: &StackDoc,
         shared: &BTreeMap<String, Json>,
+        references: &ReferenceNames<'_>,
         place: impl Fn(&str) -> Option<Place>,
     ) -> Vec<Self> {
         let mut changes = Vec::new();
@@ -127,7 +129,8 @@ impl SettingChange {
         for name in after.outputs.keys().chain(removed) {
             let values = [before, after].map(|doc| doc.outputs.get(name));
             if !matches!(values, [Some(old), Some(new)] if same(old, new)) {
-                value("output", name, values.map(|stored| stored.map(super::outputs::readable)), None);
+                let shown = values.map(|stored| Some(super::outputs::readable(stored?, references)));
+                value("output", name, shown, None);
             }
         }
         let mut removed: Vec<&Json> = before.policies.iter().collect();
@@ -233,7 +236,8 @@ mod tests {
         let doc = |policies| StackDoc { label: "site".to_owned(), policies, ..StackDoc::default() };
         let shared =
             [("nightly".to_owned(), json!({ "Type": "auto-reconcile", "IntervalSeconds": 86_400 }))].into();
-        let changes = SettingChange::of_stack(&doc(before), &doc(after), &shared, |_| None);
+        let changes =
+            SettingChange::of_stack(&doc(before), &doc(after), &shared, &ReferenceNames::default(), |_| None);
         changes
             .into_iter()
             .map(|change| format!("{}: {}", change.name, change.effect.unwrap_or_default()))

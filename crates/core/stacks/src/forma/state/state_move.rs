@@ -25,7 +25,7 @@ use formwork_deploy::history::state_edit::StateEdit;
 use formwork_deploy::options::RequestOptions;
 use formwork_forma_model::stack_id;
 use formwork_identity::Principal;
-use formwork_planner::{RowMove, plan_move};
+use formwork_planner::{ReferenceNames, RowMove, plan_move};
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -189,6 +189,7 @@ impl State {
                 &before.unwrap_or_default(),
                 after,
                 &shared,
+                &ReferenceNames::default(),
                 |_| None,
             ));
         }
