@@ -532,7 +532,7 @@ impl PlanText<'_> {
             arguments.iter().filter(|(_, argument)| argument.after.is_some()).cloned().collect();
         self.write_properties(&declared, true);
         let was_read = arguments.iter().any(|(_, argument)| argument.before.is_some());
-        arguments.retain(|(_, argument)| argument.before != argument.after);
+        arguments.retain(|(_, argument)| argument.before != argument.after && !is_computed(argument));
         if was_read && !arguments.is_empty() {
             self.write_note("changed since the last read:", self.style.strong);
             self.write_properties(&arguments, false);
@@ -557,12 +557,12 @@ impl PlanText<'_> {
         }
         self.write_title(&action, &title, None);
         let is_new = action == ShownAction::Create;
-        if !is_new || self.lists_creates {
-            let named = change.properties.iter().map(|property| (literal::name(&property.name), property));
-            self.write_properties(
-                &named.collect::<Vec<_>>(),
-                is_new || action == ShownAction::Read || change.action == INVOKE,
-            );
+        let named: Vec<_> =
+            change.properties.iter().map(|property| (literal::name(&property.name), property)).collect();
+        if action == ShownAction::Read {
+            self.write_arguments(named);
+        } else if !is_new || self.lists_creates {
+            self.write_properties(&named, is_new || change.action == INVOKE);
         }
         let inner = std::mem::replace(&mut self.text, outer);
         for line in inner.lines() {

@@ -108,7 +108,8 @@ function row(property, action, shownName = name(property.name)) {
 /** All arguments of a data source, and then their differences from those of its last read. @param {Property[]} all */
 function argumentRows(all) {
   const wasRead = all.some((it) => it.before !== undefined);
-  const changed = wasRead ? all.filter((it) => !same(it.before, it.after)) : [];
+  const isResult = (/** @type {Property} */ it) => it.before === undefined && same(it.after, { $unknown: [] });
+  const changed = wasRead ? all.filter((it) => !same(it.before, it.after) && !isResult(it)) : [];
   return [
     ...all.filter((it) => it.after !== undefined).map((it) => row(it, "read")),
     ...changed.map((it) => row(it, "update", `${name(it.name)} (since the last read)`)),
@@ -153,7 +154,10 @@ function detailsOf(change, action) {
       label: it.address,
       from: it.moved_from,
       id: it.id,
-      rows: (it.properties ?? []).map((property) => row(property, it.action)),
+      rows:
+        it.action === "read"
+          ? argumentRows(it.properties ?? [])
+          : (it.properties ?? []).map((property) => row(property, it.action)),
     })),
   };
 }

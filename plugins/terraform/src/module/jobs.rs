@@ -15,6 +15,7 @@ use super::left_files::LeftFiles;
 use super::on_destroy::{OnDestroy, SetAside};
 use super::program::Invocation;
 use super::proxy::Sharing;
+use super::reads::Recorder;
 use super::root::Root;
 use super::runner::{QUIET, ResolvedCall, Runner};
 use super::stored::CallState;
@@ -28,7 +29,7 @@ use formwork_plugin::{Operation, Private, ProgressResult, WithPrivate};
 use serde::Deserialize as _;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::{Semaphore, SemaphorePermit, watch};
 use tokio::time::{Instant, sleep};
@@ -250,8 +251,9 @@ impl Runner {
         // approves nothing.
         let approved = approved.or_else(|| (request.operation != Operation::Create).then(Vec::new));
         let unapproved = approved.and_then(|approved| {
-            changes::unapproved(&planned.objects, &approved, &resolved.adopted)
-                .or_else(|| super::deferred::unapproved(&planned.deferred_reads, &approved))
+            changes::unapproved(&planned.objects, &approved, &resolved.adopted).or_else(|| {
+                super::deferred::unapproved(&planned.deferred_reads, &planned.finished_reads, &approved)
+            })
         });
         if let Some(change) = unapproved {
             return Err(Failure::rejected(format!(
@@ -262,6 +264,12 @@ impl Runner {
         changes::add_secrets(&planned.objects, &mut root.secrets);
         if let Some(reads) = &planned.reads {
             root.plan_time.clone_from(&reads.time);
+            // The run adds the deferred reads to those of its plan.
+            let recorder = Recorder::new(None, &root.directory);
+            for exchange in planned.exchanges.iter().cloned() {
+                recorder.note_exchange(exchange.request, exchange.answer);
+            }
+            root.recorder = Some(Arc::new(recorder));
         }
         let creates = Creates::new(&resolved.stored, changes::created(&planned.objects), resolved.adopted);
         let workspace = Workspace::new(self.journal()?.directory(), &root, &planned.state, &planned.file)?;
@@ -344,6 +352,8 @@ impl Runner {
                 self.traits(&record.stored, root.sent.as_ref());
                 record.stored.kept_on_destroy = OnDestroy::of(&module).kept;
                 record.stored.read_outputs(&module.manifest, &self.0.providers);
+                let exchanges = root.recorder.as_deref().map(Recorder::exchanges).unwrap_or_default();
+                record.stored.keep_read_arguments(&exchanges, &root.secrets, &self.0.providers);
             }
         }
         record.outcome = Some(outcome.map_err(|failure| failure.to_string()));

@@ -35,6 +35,7 @@ mod plugin;
 mod program;
 pub(crate) mod providers;
 mod proxy;
+mod read_arguments;
 mod reads;
 mod requests;
 mod rewrite;

@@ -12,7 +12,7 @@ pub(super) struct Part {
     pub(super) path: Path,
     /// `None` if it is unknown or secret.
     pub(super) value: Option<Json>,
-    is_secret: bool,
+    pub(super) is_secret: bool,
 }
 
 impl Part {

@@ -3,6 +3,7 @@
 //! An apply plans its module again, with the final inputs and the latest state. A data source may answer differently each
 //! time, so that plan gets the answers of the one that was shown. The host keeps them among the plan's secrets.
 
+use super::read_arguments::Exchange;
 use crate::provider::pool::lock;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -42,6 +43,8 @@ pub(super) struct Recorder {
     reads: Mutex<Reads>,
     /// The bytes of all answers, also of those for which there was no room.
     bytes: AtomicUsize,
+    /// All reads, also those that are never repeated.
+    exchanges: Mutex<Vec<Exchange>>,
 }
 
 /// The part of a data source's request that names it.
@@ -82,6 +85,7 @@ impl Recorder {
             earlier: Mutex::new(answers),
             has_moved: reads.directory != directory,
             bytes: AtomicUsize::new(0),
+            exchanges: Mutex::default(),
             reads: Mutex::new(reads),
         }
     }
@@ -98,6 +102,16 @@ impl Recorder {
         if self.bytes.fetch_add(answer.len(), Ordering::Relaxed) + answer.len() <= MAX_BYTES {
             lock(&self.reads).answers.entry(digest).or_default().push_back(answer);
         }
+    }
+
+    /// Records a request with the answer that the program got.
+    pub(super) fn note_exchange(&self, request: Bytes, answer: Bytes) {
+        lock(&self.exchanges).push(Exchange { request, answer });
+    }
+
+    /// The requests that have been answered so far.
+    pub(super) fn exchanges(&self) -> Vec<Exchange> {
+        lock(&self.exchanges).clone()
     }
 
     /// Drops the answers of a run that is repeated.

@@ -12,6 +12,7 @@ use super::parts::Part;
 use super::program::{Invocation, Program, Report};
 use super::providers::{ConfiguredProvider, OfferedProvider, Providers, key, short};
 use super::proxy::{Lifetime, Proxies, REQUEST, Sharing};
+use super::read_arguments::{self, Exchange};
 use super::reads::{Reads, Recorder};
 use super::requests::Requests;
 use super::root::{Module, PENDING, Root, RootInputs, working_directory};
@@ -99,6 +100,9 @@ pub(super) struct ModulePlan {
     pub(super) objects: Vec<Change>,
     /// The data sources that are read during the apply, with their arguments.
     pub(super) deferred_reads: Vec<Part>,
+    /// The arguments of the data sources that were read while planning, and the requests that they come from.
+    pub(super) finished_reads: BTreeMap<String, Vec<Json>>,
+    pub(super) exchanges: Vec<Exchange>,
     /// The outputs that will be known, and how all change.
     pub(super) outputs: BTreeMap<String, Output>,
     pub(super) output_changes: Vec<Change>,
@@ -560,11 +564,18 @@ impl Runner {
         let outputs = stored.outputs_from(&manifest, &self.0.providers, sent, value);
         let typed = plan["planned_values"]["outputs"].as_object().into_iter().flatten();
         let output_types = typed.map(|(name, output)| (name.clone(), output["type"].clone())).collect();
+        let exchanges = root.recorder.as_deref().map(Recorder::exchanges).unwrap_or_default();
+        let data_block = |address: &str, kind: &str| providers.data_block_of(address, kind);
         Ok(ModulePlan {
             objects,
-            deferred_reads: super::deferred::of_plan(&plan, &root.secrets, |address, kind| {
-                providers.data_block_of(address, kind)
-            }),
+            deferred_reads: super::deferred::of_plan(
+                &plan,
+                &stored.read_arguments,
+                &root.secrets,
+                data_block,
+            ),
+            finished_reads: read_arguments::of_plan(&plan, &exchanges, data_block),
+            exchanges,
             output_types,
             reads: root.recorder.as_deref().map(Recorder::reads),
             is_deferred,

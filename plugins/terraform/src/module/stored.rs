@@ -4,6 +4,7 @@ use super::call::Call;
 use super::inner_address;
 use super::manifest::Manifest;
 use super::providers::Providers;
+use super::read_arguments::{Exchange, ReadsOfType};
 use super::root::{IS_SECRET, VALUE};
 use crate::directory::Directory;
 use crate::failure::Failure;
@@ -71,6 +72,9 @@ pub(super) struct CallState {
     /// The files of the module in the last run that succeeded.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) files: super::edited_files::FileDigests,
+    /// The arguments of each data source in that run, apart from those that contain a secret.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) read_arguments: BTreeMap<String, Map<String, Json>>,
     /// Whether sent code may have written the state, whatever the checksum in `call` is. The host reads both.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) has_attempted_sent_code: bool,
@@ -105,6 +109,7 @@ impl CallState {
             edited: BTreeSet::new(),
             providers: BTreeMap::new(),
             files: BTreeMap::new(),
+            read_arguments: BTreeMap::new(),
             has_attempted_sent_code: false,
             salt: hex(&random_bytes::<32>()),
         }
@@ -242,6 +247,40 @@ impl CallState {
         self.output_types.clear();
     }
 
+    /// Keeps the arguments of the data sources in the state that a run has left, for later plans to compare with.
+    pub(super) fn keep_read_arguments(
+        &mut self,
+        exchanges: &[Exchange],
+        secrets: &Secrets,
+        providers: &Providers,
+    ) {
+        self.read_arguments.clear();
+        let providers = providers.in_versions(&self.providers);
+        let document = self.document();
+        let mut by_type = BTreeMap::new();
+        for source in instances(&document, "data") {
+            let Some(provider) = provider_of(source.resource) else { continue };
+            let kind = source.resource["type"].as_str().unwrap_or_default();
+            let known = by_type.entry((provider.source.clone(), kind)).or_insert_with(|| {
+                let block = providers.data_block_of(&provider.source, kind)?;
+                Some((ReadsOfType::new(kind, &block, exchanges), block))
+            });
+            let Some((reads, block)) = &*known else { continue };
+            let sent = reads.arguments(&source.instance["attributes"]);
+            let Some(sent) = sent.and_then(|all| all.first()?.as_object()) else { continue };
+            let mut public = Map::new();
+            for (name, value) in sent.iter().filter(|(_, value)| !is_blank(value)) {
+                let mut is_secret =
+                    source.marked(name, value).next().is_some() || contains_secret(secrets, value);
+                for_each_sensitive(Some(block), name, value, &mut |_| is_secret = true);
+                if !is_secret {
+                    public.insert(name.clone(), value.clone());
+                }
+            }
+            self.read_arguments.insert(source.address, public);
+        }
+    }
+
     /// A module's outputs, given the secrets among its inputs and the value of each root output.
     ///
     /// The program loses the mark of a secret that an object returns in another attribute, as `terraform_data` does. So an
@@ -362,12 +401,15 @@ pub(super) fn with_deposed(address: &str, deposed: &Json) -> String {
 
 /// The managed objects of a state, deposed ones included.
 fn objects(document: &Json) -> Vec<StateObject<'_>> {
+    instances(document, "managed")
+}
+
+/// The instances of a state's resources of one mode.
+fn instances<'s>(document: &'s Json, mode: &str) -> Vec<StateObject<'s>> {
+    let prefix = if mode == "data" { "data." } else { "" };
     let mut all = Vec::new();
-    for resource in document["resources"]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .filter(|resource| resource["mode"] == "managed")
+    for resource in
+        document["resources"].as_array().into_iter().flatten().filter(|resource| resource["mode"] == mode)
     {
         let [module, kind, name] =
             ["module", "type", "name"].map(|key| resource[key].as_str().unwrap_or_default());
@@ -379,7 +421,7 @@ fn objects(document: &Json) -> Vec<StateObject<'_>> {
             } else {
                 format!("[{key}]").replace("${", "$${").replace("%{", "%%{")
             };
-            let address = with_deposed(&format!("{module}.{kind}.{name}{key}"), &instance["deposed"]);
+            let address = with_deposed(&format!("{module}.{prefix}{kind}.{name}{key}"), &instance["deposed"]);
             all.push(StateObject { address, resource, instance });
         }
     }

@@ -149,8 +149,17 @@ impl Attachment {
         Ok(response)
     }
 
-    /// Answers a data source as the plan that was shown did, or else as its provider does.
+    /// Answers a data source, and records the exchange.
     async fn read_data(self: Arc<Self>, request: Bytes) -> Result<Bytes, Status> {
+        let answer = self.repeat_or_read(request.clone()).await?;
+        if let Some(recorder) = &self.route.recorder {
+            recorder.note_exchange(request, answer.clone());
+        }
+        Ok(answer)
+    }
+
+    /// Answers a data source as the plan that was shown did, or else as its provider does.
+    async fn repeat_or_read(&self, request: Bytes) -> Result<Bytes, Status> {
         let recorder = match &self.route.recorder {
             Some(recorder) if reads::is_repeatable(&request) => recorder,
             _ => return self.read_from_provider(request).await,

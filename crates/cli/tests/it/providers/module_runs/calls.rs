@@ -204,6 +204,53 @@ check = (change) -> "it would \(change.action) \(change.get("filename"))"
 }
 
 #[test]
+fn a_read_that_waits_for_the_calls_inputs_shows_its_changes_and_is_bound_by_the_plan() {
+    let Some(terraform) = or_skip(Terraform::locate()) else { return };
+    let module = r#"variable "after" { type = string }
+resource "terraform_data" "after" { input = var.after }
+data "local_file" "early" { filename = file("choice.txt") }
+data "local_file" "late" {
+  filename   = "./${data.local_file.early.filename}"
+  depends_on = [terraform_data.after]
+}
+data "local_file" "hidden" { filename = file("choice.txt") == "one.txt" ? sensitive("private.txt") : "two.txt" }
+"#;
+    let body = r#"local first = new file.File { label = "first"; filename = "first.txt"; content = read("choice.txt").text }
+local resources = List(first, new reader.Module { label = "job"; after = first.res.id })"#;
+    let Some(life) = project(&terraform.program(), &[("reader", module)], body) else { return };
+    for file in ["choice.txt", "one.txt", "two.txt", "three.txt", "private.txt"] {
+        write(&life, file, "one.txt");
+    }
+    life.run(0, "apply --yes");
+
+    write(&life, "choice.txt", "two.txt");
+    let said = life.run(0, "plan --out saved.plan");
+    for expected in
+        ["changed since the last read:", r#""one.txt" → "two.txt""#, r#""./one.txt" → "./two.txt""#]
+    {
+        assert!(said.contains(expected), "{expected}: {said}");
+    }
+    assert!(!said.contains("private.txt"), "{said}");
+
+    write(&life, "choice.txt", "three.txt");
+    fails(&life, "apply --plan saved.plan --yes", "read `data.local_file.early` with another `filename`");
+    life.run(0, "apply --yes");
+}
+
+#[test]
+fn a_failed_read_is_called_a_read_and_an_output_names_the_type_of_a_shared_label() {
+    let Some(terraform) = or_skip(Terraform::locate()) else { return };
+    let body = r#"import "@tflocal/data_source/file.pkl" as data
+local first = new file.File { label = "page"; filename = "first.txt"; content = "1" }
+local resources = List(first, new data.File { label = "page"; filename = "missing.txt"; dependsOn { first.res } })
+outputs { id = first.res.id }"#;
+    let Some(life) = project(&terraform.program(), &[], body) else { return };
+    let said = life.run(0, "plan");
+    assert!(said.contains("::File/page.id}"), "{said}");
+    fails(&life, "apply --yes", "failed: read TFLOCAL::DataSource::File page");
+}
+
+#[test]
 fn a_module_lists_the_files_of_a_directory_whose_name_has_wildcards() {
     let Some(terraform) = or_skip(Terraform::locate()) else { return };
     let module = r#"resource "terraform_data" "page" {

@@ -4,7 +4,9 @@ use super::PropertyChange;
 use super::provider::{is_computed, put};
 use crate::describe::attributes::shown_inner_attributes;
 use formwork_core_model::group::{GroupChanges, InnerAction, ObjectChange, destroyed_objects, is_state_only};
-use formwork_core_model::{Action, Observation, Path, Plan, PluginHints, Row, Segment, Step, Stored};
+use formwork_core_model::{
+    Action, Observation, Path, Plan, Planned, PluginHints, Row, Segment, Step, Stored,
+};
 use std::sync::Arc;
 
 /// The change of one object of a group.
@@ -40,11 +42,14 @@ impl InnerChange {
                 properties.push(property);
             }
             let Some(property) = properties.last_mut() else { continue };
-            // A group reports no earlier arguments of a data source. A secret one has only a placeholder there.
+            // A secret argument of a data source has only a placeholder there.
             if change.before.is_some() && object.action != InnerAction::Read {
                 property.before = put(property.before.take(), within, change.before.cloned());
             }
             property.after = put(property.after.take(), within, change.after.cloned());
+        }
+        if object.action == InnerAction::Read {
+            add_earlier_arguments(object, &mut properties);
         }
         // A replacement always gets new computed values, so they are not worth showing.
         if object.action == InnerAction::Replace {
@@ -54,6 +59,17 @@ impl InnerChange {
         }
         let moved_from = object.moved_from.map(str::to_owned);
         Self { moved_from, properties, ..Self::new(object.address, object.action) }
+    }
+}
+
+/// Adds the arguments of a data source's last read as the old values.
+fn add_earlier_arguments(object: &ObjectChange<'_>, properties: &mut Vec<PropertyChange>) {
+    for (name, value) in object.existing.and_then(Planned::members).unwrap_or_default() {
+        let before = value.as_plain().cloned().map(Stored::Plain);
+        match properties.iter_mut().find(|property| property.name == name) {
+            Some(property) => property.before = before,
+            None => properties.push(PropertyChange { name, before, ..PropertyChange::default() }),
+        }
     }
 }
 
