@@ -1,6 +1,7 @@
 //! A server's own files.
 
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -35,8 +36,14 @@ impl Policy {
     /// The list cannot be read.
     pub fn all_private(&self) -> io::Result<Vec<PathBuf>> {
         let mut all = read_list(&self.list)?;
-        // A backup that was moved away must not keep its directory closed.
-        all.retain(|path| !matches!(path.try_exists(), Ok(false)));
+        // A backup that was moved away must not keep its directory closed. One beside its draft may appear at any moment.
+        let existing = all.iter().filter(|path| !matches!(path.try_exists(), Ok(false)));
+        let closed: BTreeSet<PathBuf> =
+            existing.filter_map(|path| path.parent()?.canonicalize().ok()).collect();
+        all.retain(|path| {
+            let directory = path.parent().and_then(|directory| directory.canonicalize().ok());
+            directory.is_some_and(|directory| closed.contains(&directory))
+        });
         all.extend(self.private.iter().chain([&self.runs]).cloned());
         Ok(all)
     }

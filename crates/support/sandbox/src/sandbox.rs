@@ -3,6 +3,7 @@
 use crate::Policy;
 use crate::paths::{all_but, with_links};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -135,6 +136,23 @@ impl Sandbox {
             let thread = std::thread::Builder::new().spawn_scoped(scope, confined)?;
             thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
         })
+    }
+
+    /// The directories that the program may read whole, by their real paths and by those that they were given with.
+    ///
+    /// # Errors
+    /// The list of private files cannot be read.
+    pub fn readable_directories(&self) -> io::Result<BTreeSet<PathBuf>> {
+        let Grant { read, write } = self.allowed()?;
+        let mut all: BTreeSet<PathBuf> = read.into_iter().chain(write).filter(|path| path.is_dir()).collect();
+        for grant in self.strict.iter().chain([&self.own]) {
+            for given in grant.read.iter().chain(&grant.write) {
+                if given.canonicalize().is_ok_and(|real| all.contains(&real)) {
+                    all.insert(given.clone());
+                }
+            }
+        }
+        Ok(all)
     }
 
     /// The real paths that the program may use.

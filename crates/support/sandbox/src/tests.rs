@@ -166,3 +166,16 @@ fn a_new_file_in_the_home_outdates_a_sandbox() {
     fs::write(home.path().join("token"), "text").unwrap();
     assert!(!revision.is_current() && revision.has_current_list());
 }
+
+#[test]
+fn a_backup_is_private_before_its_draft_is_renamed() {
+    let home = tempfile::tempdir().unwrap();
+    let [list, draft, backup] = ["list", "draft", "backup"].map(|name| home.path().join(name));
+    fs::write(&draft, "text").unwrap();
+    add_to_list(&list, &draft).unwrap();
+    add_to_list(&list, &backup).unwrap();
+    let policy = Policy { list, ..Policy::default() };
+    assert!(policy.all_private().unwrap().contains(&backup));
+    fs::remove_file(draft).unwrap();
+    assert!(!policy.all_private().unwrap().contains(&backup));
+}
