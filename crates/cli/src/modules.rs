@@ -17,6 +17,6 @@ pub(crate) fn install_edited(project: &Path, name: &str) -> Result<String, Box<d
         Fetcher { pins: resolved, checksums: packages, locked: Some(checksum), ..Fetcher::default() };
     let bundle = fetcher.bundle_offline(&Path::new(".").join(project), &source, donor)?;
     DataDir::locate(&Environment::from_process())?.prepare()?;
-    store.install(&bundle)?;
+    store.install_unaccepted(&bundle)?;
     Ok(bundle.checksum())
 }

@@ -53,7 +53,9 @@ pub use formwork_background::sync::{Syncer, Synchronize};
 pub use formwork_background::sync_report::{SkipScope, SkippedObjects, Synchronized};
 pub use formwork_background::sync_schedule::{Cadence, SyncTimers};
 pub use formwork_control_core::error::{ControlError, Refusal};
-pub use formwork_control_core::host::host_access::{CheckPackage, HostAccess, HostVariables, SentCodeAccess};
+pub use formwork_control_core::host::host_access::{
+    CheckPackage, HostAccess, HostVariables, InstalledModules, SentCodeAccess,
+};
 pub use formwork_control_core::request::environment::EnvironmentName;
 pub use formwork_control_core::request::input::{JsonMap, Parameters, TemplateInput};
 pub use formwork_control_core::services::notifier::Notifier;

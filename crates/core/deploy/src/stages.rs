@@ -5,7 +5,7 @@ use crate::conventions::StackConventions;
 use crate::handler_limits::HandlerLimits;
 use crate::rules::RuleRunner;
 use crate::versions::VersionKeeper;
-use formwork_control_core::host::host_access::{HostAccess, SentCodeAccess};
+use formwork_control_core::host::host_access::{HostAccess, InstalledModules, SentCodeAccess};
 use formwork_control_core::services::Services;
 use formwork_control_core::services::notifier::Notifier;
 use formwork_control_core::types::catalog::TypeCatalog;
@@ -86,6 +86,7 @@ pub struct Approvals {
 /// Stores the code that callers send, and decides who may run it.
 pub struct SentCode {
     pub(crate) access: Option<SentCodeAccess>,
+    pub(crate) modules: Option<InstalledModules>,
     pub(crate) approvals: Arc<Approvals>,
     pub(crate) store: Arc<dyn Store>,
     pub(crate) reader: Arc<dyn Reader>,
@@ -239,6 +240,7 @@ impl Pipeline {
         });
         let sent_code = Arc::new(SentCode {
             access: services.host.as_ref().and_then(|host| host.sent_code.clone()),
+            modules: services.host.as_ref().and_then(|host| host.modules.clone()),
             approvals: approvals.clone(),
             store: services.store.clone(),
             reader: services.reader.clone(),

@@ -5,7 +5,7 @@ use crate::{Bundle, ModuleError};
 use formwork_files::{Flush, Mode};
 use formwork_hcl::{Links, Package};
 use formwork_plugin_terraform::generate::module::class;
-use formwork_plugin_terraform::module::manifest::{FILES, MANIFEST_FILE, Manifest};
+use formwork_plugin_terraform::module::manifest::{FILES, MANIFEST_FILE, Manifest, UNACCEPTED_FILE};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -73,6 +73,19 @@ impl Store {
     /// # Errors
     /// A file cannot be written.
     pub fn install(&self, bundle: &Bundle) -> Result<bool, ModuleError> {
+        let is_new = self.install_unaccepted(bundle)?;
+        let mark = self.directory.join(bundle.checksum()).join(UNACCEPTED_FILE);
+        match fs::remove_file(&mark) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(is_new),
+            removed => removed.map(|()| is_new).map_err(ModuleError::io("remove", &mark)),
+        }
+    }
+
+    /// Like [`install`](Self::install), but a server runs the module only for admins, unless it was installed before.
+    ///
+    /// # Errors
+    /// A file cannot be written.
+    pub fn install_unaccepted(&self, bundle: &Bundle) -> Result<bool, ModuleError> {
         let checksum = bundle.checksum();
         let path = self.directory.join(&checksum);
         if self.intact(&checksum).is_some() {
@@ -115,6 +128,7 @@ impl Store {
         let new = draft.path().join("new");
         bundle.files.write(&new.join(FILES))?;
         self.write_class_and_manifest(bundle, checksum, &new)?;
+        fs::write(new.join(UNACCEPTED_FILE), "")?;
         // A configuration file that is empty or missing after a power failure would plan to delete its resources.
         formwork_files::flush_tree(&new)?;
         if path.exists() && self.intact(checksum).is_none() {

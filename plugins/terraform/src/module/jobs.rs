@@ -16,7 +16,7 @@ use super::on_destroy::{OnDestroy, SetAside};
 use super::program::Invocation;
 use super::proxy::Sharing;
 use super::reads::Recorder;
-use super::root::Root;
+use super::root::{Module, Root};
 use super::runner::{QUIET, ResolvedCall, Runner};
 use super::stored::CallState;
 use super::unsaved::{self, Creates};
@@ -273,6 +273,7 @@ impl Runner {
         }
         let creates = Creates::new(&resolved.stored, changes::created(&planned.objects), resolved.adopted);
         let workspace = Workspace::new(self.journal()?.directory(), &root, &planned.state, &planned.file)?;
+        root.module.iter().for_each(Module::accept);
         let mut stored = resolved.stored;
         stored.has_attempted_sent_code |= root.sent.is_some();
         stored.kept_on_destroy.extend(root.module.iter().flat_map(|module| OnDestroy::of(module).kept));

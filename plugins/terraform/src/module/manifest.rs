@@ -9,6 +9,8 @@ pub const DIRECTORY: &str = "modules";
 pub const MANIFEST_FILE: &str = "module.json";
 /// The directory with the files of the module and of those that it calls.
 pub const FILES: &str = "files";
+/// The file that marks an edit which was only evaluated or planned. The operator accepts it by installing or applying it.
+pub const UNACCEPTED_FILE: &str = "unaccepted";
 /// The version of this layout.
 pub const FORMAT: u32 = 1;
 

@@ -1,7 +1,7 @@
 //! Builds the root module that the program runs: the providers' configurations, and the call of the installed module.
 
 use super::call::{Call, is_identifier, text};
-use super::manifest::{FILES, FORMAT, InTerraform, MANIFEST_FILE, Manifest};
+use super::manifest::{FILES, FORMAT, InTerraform, MANIFEST_FILE, Manifest, UNACCEPTED_FILE};
 use super::outside::is_in_name;
 use super::providers::{ConfiguredProvider, HOSTS, Provider, Providers, short};
 use super::reads::{self, Recorder};
@@ -95,6 +95,12 @@ impl Module {
             Failure::Unavailable(format!("cannot read the module's files in `{}`: {error}", files.display()))
         })?;
         Ok(Self { checksum, files, manifest, sources, sent: sent.cloned() })
+    }
+
+    /// Makes an edit that the operator applies count as installed, so that others can plan its stack.
+    pub(super) fn accept(&self) {
+        // Most modules have no mark. If one stays, the refusal says how to install the module.
+        let _ = std::fs::remove_file(self.files.with_file_name(UNACCEPTED_FILE));
     }
 
     /// The module as it is read by the program with this default registry.

@@ -63,6 +63,13 @@ pub(super) fn backup(
             return Err(OperatorError::Irreplaceable { path: path.to_owned(), problem });
         }
     }
+    if sandbox::is_open_to_running_programs(settings, path) {
+        print(&format!(
+            "warning: providers and modules that are running now can read `{}` until they end. To prevent that, add its \
+             directory to `FORMWORK_PRIVATE_PATHS`, and restart the server.",
+            path.display()
+        ));
+    }
     // The backup is written beside its destination and then renamed, so a failure leaves any earlier one intact.
     let unwritable = OperatorError::file("write", path);
     let draft = Draft::beside(path, Mode::Private).map_err(&unwritable)?;

@@ -514,6 +514,7 @@ async fn outside_types(
     sandbox: Option<&ServerSandbox>,
 ) -> Result<(Arc<Plugins>, OutsideTypes), SessionError> {
     let mut host = plugins::host_access(settings);
+    host.modules = sandbox.map(|sandbox| sandbox.modules.clone());
     host.sent_code = sandbox.and_then(|sandbox| sandbox.sent_code.clone());
     let plugins = plugins::load_on_host(context, &settings.data_dir, Some(&host.paths), sandbox).await?;
     let rules = Arc::new(crate::plan_rules::PklRules::default());

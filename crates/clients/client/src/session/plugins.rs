@@ -48,7 +48,15 @@ pub(super) fn host_access(settings: &Settings) -> HostAccess {
         files: formwork_config::name::ALLOWED_KUBECONFIGS,
         sockets: formwork_config::name::ALLOWED_POSTGRES_SOCKETS,
     };
-    HostAccess { paths, files: kubeconfigs, sockets: postgres_sockets, providers, variables, sent_code: None }
+    HostAccess {
+        paths,
+        files: kubeconfigs,
+        sockets: postgres_sockets,
+        providers,
+        variables,
+        modules: None,
+        sent_code: None,
+    }
 }
 
 /// Like [`load`], for a server: the plugins are told which paths they must refuse, and each request chooses its versions.

@@ -4,7 +4,7 @@ use super::plugins::{self, MODULE_RUNNER};
 use super::sandbox::{ServerSandbox, create_private};
 use crate::error::SessionError;
 use formwork_config::{Settings, TargetGrant};
-use formwork_control::{Control, SentCode};
+use formwork_control::{Control, InstalledModules, SentCode};
 use formwork_core_model::{Json, ProjectId, sha256_hex};
 use formwork_plugin_host::{CodeRequest, CodeSupply, Delivery, DeliveryFuture};
 use formwork_sandbox::Grant;
@@ -22,7 +22,7 @@ const IN_TRANSIT: &str = "in-transit";
 pub(super) struct StoredCode {
     /// It is weak because it owns the plugins, through the engine.
     packages: Weak<SentCode>,
-    installed: PathBuf,
+    installed: InstalledModules,
     /// The parent of the targets' own directories.
     directory: PathBuf,
     /// The reason why the server runs no sent code.
@@ -68,7 +68,7 @@ impl StoredCode {
 
     /// The package with a checksum, unless that module is installed.
     async fn package(&self, project: &ProjectId, checksum: &str) -> Result<Option<Secret<Vec<u8>>>, String> {
-        if self.installed.join(checksum).is_dir() {
+        if self.installed.is_accepted(checksum) {
             return Ok(None);
         }
         let packages = self.packages.upgrade().ok_or("the server is stopping")?;

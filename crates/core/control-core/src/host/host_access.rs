@@ -16,6 +16,8 @@ pub struct HostAccess {
     pub providers: Vec<String>,
     /// The sources of the lists of paths.
     pub variables: HostVariables,
+    /// Set on a server.
+    pub modules: Option<InstalledModules>,
     /// Set if the operator lets callers send the code of modules.
     pub sent_code: Option<SentCodeAccess>,
 }
@@ -26,8 +28,6 @@ pub type CheckPackage = fn(&[u8], &str) -> Result<Vec<u8>, String>;
 /// The terms on which a server takes code from callers.
 #[derive(Clone, Debug)]
 pub struct SentCodeAccess {
-    /// The directory of the modules that the operator has installed, by checksum.
-    pub installed: PathBuf,
     /// The reason why this machine cannot confine such code, as a clause.
     pub obstacle: Option<String>,
     /// Whether the operator accepts that it runs before a required approval.
@@ -36,10 +36,22 @@ pub struct SentCodeAccess {
     pub check: CheckPackage,
 }
 
-impl SentCodeAccess {
-    /// Whether the operator has installed the module with a checksum.
-    pub fn is_installed(&self, checksum: &str) -> bool {
-        self.installed.join(checksum).is_dir()
+/// The mark of an unaccepted module. The installer writes it into the module's directory.
+const UNACCEPTED_FILE: &str = "unaccepted";
+
+/// The directory of a server's modules, by checksum.
+#[derive(Clone, Debug)]
+pub struct InstalledModules(pub PathBuf);
+
+impl InstalledModules {
+    /// Whether the operator has installed or applied the module with a checksum.
+    pub fn is_accepted(&self, checksum: &str) -> bool {
+        self.0.join(checksum).is_dir() && !self.is_unaccepted(checksum)
+    }
+
+    /// Whether the module is here only because a command has evaluated an edited checkout.
+    pub fn is_unaccepted(&self, checksum: &str) -> bool {
+        self.0.join(checksum).join(UNACCEPTED_FILE).exists()
     }
 }
 

@@ -364,6 +364,7 @@ mod tests {
                 sockets: POSTGRES_SOCKETS,
             },
             providers: vec!["random".to_owned(), "terraform".to_owned(), "listed".to_owned()],
+            modules: None,
             sent_code: None,
         };
         let key = InstanceKey::from_bytes([1; 32]);

@@ -12,14 +12,15 @@ pub(super) async fn check(
 ) -> Result<(), ControlError> {
     let GuardContext { plan, clearance, assessor, intent, .. } = *context;
     let sent_code = &assessor.sent_code;
-    if sent_code.access.is_none() {
-        return Ok(());
-    }
     let uses = CodeUse::in_plan(plan);
     // The sender of a review's code is its submitter, who was checked then.
     let sender = if assessment.facts.review.is_some() { None } else { Some(&**clearance) };
     sent_code.check(sender, &plan.project, &uses).await?;
-    if intent == Intent::Preview || context.options.dry_run || assessment.stops(intent) {
+    if sent_code.access.is_none()
+        || intent == Intent::Preview
+        || context.options.dry_run
+        || assessment.stops(intent)
+    {
         return Ok(());
     }
     sent_code.record_uses(&plan.project, &uses, intent == Intent::Run).await

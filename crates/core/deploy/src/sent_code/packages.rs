@@ -7,6 +7,7 @@ use crate::stages::SentCode;
 use formwork_access::authorise::{self, Permit};
 use formwork_control_core::error::ControlError;
 use formwork_control_core::host::host_access::CheckPackage;
+use formwork_control_core::host::is_limited;
 use formwork_control_core::services::blocking;
 use formwork_core_model::{Json, ProjectId, Row, Timestamp};
 use formwork_identity::Principal;
@@ -79,9 +80,10 @@ impl SentCode {
             if checksum.len() != 64 || !checksum.bytes().all(|digit| digit.is_ascii_hexdigit()) {
                 return Err(ControlError::not_found("Module", checksum));
             }
-            let Some(access) = self.access.as_ref().filter(|access| !access.is_installed(checksum)) else {
+            let Some(access) = &self.access else { return Ok(None) };
+            if self.is_accepted(checksum) || (self.is_unaccepted(checksum) && !is_limited(caller)) {
                 return Ok(None);
-            };
+            }
             // A stranger must not learn which code a project has.
             if formwork_access::membership::is_member(caller, &project)
                 && self.reader.object(&PackageDoc::id(&project, checksum)).await?.is_some()

@@ -14,6 +14,7 @@ use formwork_access::authorise::{AccessRequest, Permit, audit_record, forbidden_
 use formwork_access::stacks::TARGET_SRN_TYPE;
 use formwork_control_core::error::ControlError;
 use formwork_control_core::host::host_access::SentCodeAccess;
+use formwork_control_core::host::is_limited;
 use formwork_core_model::{ProjectId, WireCode};
 use formwork_iam::Srn;
 use formwork_identity::Principal;
@@ -45,15 +46,18 @@ impl SentCode {
         project: &ProjectId,
         uses: &[CodeUse<'_>],
     ) -> Result<(), ControlError> {
-        let Some(access) = &self.access else { return Ok(()) };
+        let is_operator = !sender.is_some_and(is_limited);
+        let Some(access) = &self.access else {
+            return if is_operator { Ok(()) } else { self.refuse_unaccepted(uses) };
+        };
         let mut seen = BTreeSet::new();
         for code in uses {
-            let Some(checksum) = &code.checksum else {
-                return Err(ControlError::validation(
-                    "The `checksum` of a module must be a plain string. Write it out.",
-                ));
-            };
-            if access.is_installed(checksum) || !seen.insert((checksum, code.stack, code.target)) {
+            let checksum = plain_checksum(code)?;
+            if self.is_accepted(checksum) || !seen.insert((checksum, code.stack, code.target)) {
+                continue;
+            }
+            let package = PackageDoc::load(&*self.reader, &PackageDoc::id(project, checksum)).await?;
+            if is_operator && package.is_none() && self.is_unaccepted(checksum) {
                 continue;
             }
             // A formation labels its own targets, and so could claim the grants of any other.
@@ -62,7 +66,6 @@ impl SentCode {
                     "A template can call only installed modules. Run `formwork module install` on the server.",
                 ));
             }
-            let package = PackageDoc::load(&*self.reader, &PackageDoc::id(project, checksum)).await?;
             if package.as_ref().is_some_and(|package| package.doc.applied_at.contains(code.target))
                 && (self.is_current(code, checksum).await? || !self.is_guarded(project, code).await?)
             {
@@ -80,6 +83,30 @@ impl SentCode {
                     "The server does not have the module with the checksum {checksum:.64}. To send it, run `formwork plan` in a \
                      checkout that has this version."
                 )));
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn is_accepted(&self, checksum: &str) -> bool {
+        self.modules.as_ref().is_some_and(|modules| modules.is_accepted(checksum))
+    }
+
+    pub(super) fn is_unaccepted(&self, checksum: &str) -> bool {
+        self.modules.as_ref().is_some_and(|modules| modules.is_unaccepted(checksum))
+    }
+
+    /// Fails for an edit that the operator has only planned. The plugin would run it like an installed module.
+    fn refuse_unaccepted(&self, uses: &[CodeUse<'_>]) -> Result<(), ControlError> {
+        let Some(modules) = &self.modules else { return Ok(()) };
+        for code in uses {
+            let checksum = plain_checksum(code)?;
+            if modules.is_unaccepted(checksum) {
+                let message = format!(
+                    "The server has not installed the module with the checksum {checksum:.64}. Ask its operator to run \
+                     `formwork module install` there, in a checkout that has this version."
+                );
+                return Err(ControlError::new(WireCode::Forbidden, message));
             }
         }
         Ok(())
@@ -151,4 +178,9 @@ impl SentCode {
                 || places.iter().any(|place| place.leads_to(&guarded.target.place, catalog))
         }))
     }
+}
+
+fn plain_checksum<'a>(code: &'a CodeUse<'_>) -> Result<&'a str, ControlError> {
+    let message = "The `checksum` of a module must be a plain string. Write it out.";
+    code.checksum.as_deref().ok_or_else(|| ControlError::validation(message))
 }

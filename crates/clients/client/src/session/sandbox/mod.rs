@@ -7,8 +7,10 @@ pub use status::ConfinementStatus;
 
 use crate::context::Context;
 use crate::error::SessionError;
-use formwork_config::{ConfigError, ConfinementMode, DataDir, Database, PluginSettings, Settings};
-use formwork_control::SentCodeAccess;
+use formwork_config::{
+    ConfigError, ConfinementMode, DataDir, Database, Environment, PluginSettings, Settings,
+};
+use formwork_control::{InstalledModules, SentCodeAccess};
 use formwork_libpq::Surroundings;
 use formwork_sandbox::{Kernel, Policy};
 use formwork_secret::Secret;
@@ -29,7 +31,7 @@ pub(super) struct ServerSandbox {
     /// The absolute path of the data directory.
     pub(super) data: PathBuf,
     /// The directory of installed modules.
-    pub(super) modules: PathBuf,
+    pub(super) modules: InstalledModules,
     pub(super) sent_code: Option<SentCodeAccess>,
 }
 
@@ -63,13 +65,12 @@ impl ServerSandbox {
             // Without this directory or a provider, the plugin that runs modules is not loaded.
             std::fs::create_dir_all(&modules).map_err(failed("create", &modules))?;
             sent_code = Some(SentCodeAccess {
-                installed: modules.clone(),
                 obstacle: obstacle.map(str::to_owned),
                 accepts_unreviewed_code: wanted.accepts_unreviewed_code,
                 check,
             });
         }
-        Ok(Self { active, database, data, modules, sent_code })
+        Ok(Self { active, database, data, modules: InstalledModules(modules), sent_code })
     }
 
     /// Gives plugins the policy, moves their sockets out of reach, and withholds the database's password.
@@ -120,6 +121,22 @@ pub fn keep_draft_private(data_dir: &DataDir, draft: &File, path: &Path) -> io::
     // Only Linux has this link, and only Linux confines.
     keep_private(data_dir, Path::new(&format!("/proc/self/fd/{}", draft.as_raw_fd())))?;
     formwork_sandbox::add_to_list(&data_dir.root().join(LIST), path)
+}
+
+/// Whether a server's programs that run now may be able to read a new file. Their sandboxes cannot be narrowed.
+pub fn is_open_to_running_programs(settings: &Settings, file: &Path) -> bool {
+    let (Ok(data), Ok(file)) = (std::path::absolute(settings.data_dir.path()), std::path::absolute(file))
+    else {
+        return false;
+    };
+    let policy = Policy {
+        private: settings.private_paths(&Environment::from_process()),
+        list: settings.data_dir.root().join(LIST),
+        runs: policy::runs_of(&data),
+        ..Policy::default()
+    };
+    let has_programs = std::fs::read_dir(&policy.runs).is_ok_and(|mut entries| entries.next().is_some());
+    has_programs && file.parent().is_some_and(|directory| policy.obstacle_in(directory).is_none())
 }
 
 /// Creates a directory that only this user can write to, or checks that the existing one is such.

@@ -35,13 +35,15 @@ pub(super) fn of_server(
         private.push(USUAL_VARIABLES.into());
     }
     let list = settings.data_dir.root().join(LIST);
+    let runs = runs_of(data);
+    create_private(&runs)?;
     Ok(Policy {
         private: absolute(private),
         list: std::path::absolute(&list).unwrap_or(list),
         read_only: absolute(read_only(settings, &environment)),
         providers: absolute(plugins::directories(&settings.data_dir)?),
         homes: absolute(environment.path(name::HOME).into_iter().chain(std::env::current_dir())),
-        runs: runs(data)?,
+        runs,
     })
 }
 
@@ -63,14 +65,13 @@ fn read_only(settings: &Settings, environment: &Environment) -> Vec<PathBuf> {
     paths
 }
 
-/// Creates the directory for sockets. It is the same after a restart, when earlier runs may still go on.
-fn runs(data: &Path) -> Result<PathBuf, SessionError> {
-    let mut runs = data.join("run");
-    if runs.as_os_str().len() > LONGEST_RUNS {
-        runs = format!("/tmp/formwork-{:.16}", sha256_hex(data.as_os_str().as_encoded_bytes())).into();
+/// The directory for sockets. It is the same after a restart, when earlier runs may still go on.
+pub(super) fn runs_of(data: &Path) -> PathBuf {
+    let runs = data.join("run");
+    if runs.as_os_str().len() <= LONGEST_RUNS {
+        return runs;
     }
-    create_private(&runs)?;
-    Ok(runs)
+    format!("/tmp/formwork-{:.16}", sha256_hex(data.as_os_str().as_encoded_bytes())).into()
 }
 
 fn absolute(paths: impl IntoIterator<Item = PathBuf>) -> Vec<PathBuf> {

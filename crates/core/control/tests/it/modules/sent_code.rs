@@ -13,12 +13,7 @@ const SEND: &str = "targets:SendCode";
 const SEND_TO_GUARDED: &str = "targets:SendCodeToGuardedTarget";
 
 fn terms() -> SentCodeAccess {
-    SentCodeAccess {
-        installed: "/nonexistent".into(),
-        obstacle: None,
-        accepts_unreviewed_code: true,
-        check: |package, _| Ok(package.to_vec()),
-    }
+    SentCodeAccess { obstacle: None, accepts_unreviewed_code: true, check: |package, _| Ok(package.to_vec()) }
 }
 
 impl Server {
