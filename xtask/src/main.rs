@@ -136,6 +136,7 @@ fn main() -> ExitCode {
 
         // A flag selects a suite, because a bare word such as `console` is a filter.
         ["test", "--suite", "console", rest @ ..] => console::run(rest),
+        ["test", "--suite", "confined", rest @ ..] => test::confined(rest),
         ["test", "--suite", "lsp", rest @ ..] => lsp::test(rest),
         ["test", "--suite", "lsp-corpus", rest @ ..] => lsp::corpus(rest),
         ["test", "--suite", "mcp", rest @ ..] => mcp::run(rest),
@@ -173,6 +174,7 @@ fn main() -> ExitCode {
         ["bench", "cloud", rest @ ..] => bench::cloud::run(rest),
         ["bench", "modules", rest @ ..] => bench::modules::run(rest),
         ["bench", "console", rest @ ..] => bench::console::run(rest),
+        ["bench", "confinement", rest @ ..] => bench::confinement::run(rest),
         ["bench", "parts"] => bench::parts(),
         ["bench", "files", rest @ ..] => bench::files::run(rest),
         ["bench", "pkl", rest @ ..] => bench::pkl::run(rest),

@@ -8,6 +8,7 @@
 pub(crate) mod agents;
 pub(crate) mod charts;
 pub(crate) mod cloud;
+pub(crate) mod confinement;
 pub(crate) mod console;
 mod every_type;
 pub(crate) mod files;
