@@ -77,7 +77,7 @@ impl Runner {
             )
             .await?;
         resolved.has_pending_dependencies = request.pending_dependencies;
-        let hidden_files = self.check_outside_files(&resolved, &call, before.as_ref())?;
+        self.check_outside_files(&resolved, &call, before.as_ref())?;
         let planned = self.plan(&resolved, &call, context.operation.is_some()).await?;
         // A new call gets a marker, and an existing one the changes of its declaration.
         let mut all = match (&request.native_id, &resolved.stored.call) {
@@ -120,21 +120,19 @@ impl Runner {
         // A module's deprecations are not the user's to fix, so an empty plan stays quiet.
         if !all.is_empty() {
             opinion.warnings.extend(self.edited_files(&resolved, &call));
-            opinion.warnings.extend(hidden_files);
             opinion.warnings.extend(planned.warnings.iter().cloned());
         }
         Ok(opinion)
     }
 
-    /// Checks sent code that reads files outside its module. `fileset` is empty where it may not read, and the plan would
-    /// then delete objects. Fails if the call loses the server's directory, and otherwise warns of `fileset`.
+    /// Fails if a call that may read files in the server's directory loses it by becoming sent code.
     fn check_outside_files(
         &self,
         resolved: &ResolvedCall,
         call: &Call,
         before: Option<&Directory>,
-    ) -> Result<Option<String>, Failure> {
-        let Some(sent) = &resolved.sent else { return Ok(None) };
+    ) -> Result<(), Failure> {
+        let Some(sent) = &resolved.sent else { return Ok(()) };
         let module = self.module(resolved, call)?;
         let looks_outside = |opening: &str| {
             let mut arguments = module.sources.iter().flat_map(|source| source.text.split(opening).skip(1));
@@ -146,12 +144,7 @@ impl Runner {
         {
             sent.require_directory(&usual)?;
         }
-        if !looks_outside("fileset(") {
-            return Ok(None);
-        }
-        let warning =
-            "in code that was sent, `fileset` finds no files outside the module and its working directory";
-        Ok(Some(warning.to_owned()))
+        Ok(())
     }
 
     /// Names the files that have changed since a call last ran.

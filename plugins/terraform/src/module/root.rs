@@ -216,6 +216,8 @@ pub(super) struct Root {
     pub(super) recorder: Option<Arc<Recorder>>,
     /// Set if it runs code that was sent, or reads a state that such code wrote.
     pub(super) sent: Option<Arc<SentCode>>,
+    /// Set for a plan of sent code that uses [`fileset`](super::filesets).
+    pub(super) checked_path: Option<String>,
     /// The types of the state's resources.
     stored_types: HashSet<String>,
 }
@@ -262,6 +264,7 @@ impl Root {
             parallelism: None,
             plan_time: reads::now(),
             recorder: None,
+            checked_path: None,
             sent: parts.sent.cloned(),
             stored_types: parts.stored.types(),
         };

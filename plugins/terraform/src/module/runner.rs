@@ -3,6 +3,7 @@
 
 use super::call::{Call, text};
 use super::changes::{self, Change};
+use super::filesets;
 use super::idle::{self, PlanActivity};
 use super::jobs::Jobs;
 use super::journal::Journal;
@@ -493,6 +494,19 @@ impl Runner {
         lock(&self.0.plans).retain(|(.., kept)| !Arc::ptr_eq(kept, planned));
     }
 
+    /// The check for each `fileset` of a module that runs as sent code.
+    fn fileset_check(&self, resolved: &ResolvedCall, module: &Module) -> Result<Option<String>, Failure> {
+        let Some(sent) = &resolved.sent else { return Ok(None) };
+        filesets::check_templates(module)?;
+        if !module.mentions(&["fileset"]) {
+            return Ok(None);
+        }
+        let usual = working_directory(&self.0.directory, &resolved.targets, None);
+        filesets::checked_path(sent, &usual)
+            .map(Some)
+            .map_err(|error| Failure::Unavailable(format!("cannot confine the module: {error}")))
+    }
+
     /// Runs `plan` with the flag `mode`, and converts its result into changes.
     async fn make_plan(
         &self,
@@ -505,7 +519,9 @@ impl Runner {
         let manifest = module.manifest.clone();
         let has_data_sources = outside::has_data_sources(&module);
         let makes_reads = has_data_sources || module.mentions(&["plantimestamp"]);
+        let checked_path = self.fileset_check(resolved, &module)?;
         let mut root = self.root(resolved, Some((module, call))).await?;
+        root.checked_path = checked_path;
         let is_deferred = has_data_sources && resolved.has_pending_dependencies;
         if is_deferred {
             root.defer_reads();
@@ -522,15 +538,19 @@ impl Runner {
                 .map(|(address, id)| json!({ "to": format!("{}.{address}", super::CALL), "id": text(id) }))
                 .collect();
         }
-        let workspace = Workspace::new(self.journal()?.directory(), &root, &stored.state, &[])?;
+        let mut workspace = Workspace::new(self.journal()?.directory(), &root, &stored.state, &[])?;
         let out = format!("-out={PLAN}");
         let replacements = requests.arguments();
         let mut arguments = [&["plan", mode, out.as_str()][..], &QUIET].concat();
         arguments.extend(replacements.iter().map(String::as_str));
         let mut activity = PlanActivity::default();
-        let mut warnings = self
+        let ran = self
             .run_read_only(resolved, &root, &workspace, &arguments, |document| activity.note(&document))
-            .await?;
+            .await;
+        if let Some(alarm) = workspace.alarm.take() {
+            alarm.check(ran.as_ref().err())?;
+        }
+        let mut warnings = ran?;
         warnings.extend(root.recorder.as_deref().and_then(Recorder::warning));
         // A plan that changes nothing follows from the state, which saves the run of `show`.
         let mut plan = Json::Null;

@@ -3,6 +3,7 @@
 //! **Architecture invariant:** such code, and the providers that read a state which it wrote, run only in a strict
 //! sandbox. Its files can be had only from the [`SentCode`] that has this sandbox.
 
+use super::copies::{self, COPIES};
 use super::manifest::{FILES, MANIFEST_FILE};
 use super::workspace::RunDirectory;
 use crate::confinement;
@@ -58,6 +59,11 @@ impl SentCode {
             .map_err(|error| Failure::Unavailable(format!("cannot unpack the module's code: {error}")))?;
         let copies = delivery.copies();
         let copy = delivery.copy();
+        copies::keep(&copy);
+        if let Some(all_targets) = delivery.directory.parent() {
+            copies::prune(all_targets, &sandbox.clone().strict(Grant::default()));
+            super::workspace::sweep(all_targets);
+        }
         let Delivery { directory, mut environment, grant, .. } = delivery;
         environment.entry("PATH".to_owned()).or_insert_with(|| SYSTEM_PATH.to_owned());
         Ok(Some(Arc::new(Self {
@@ -78,6 +84,24 @@ impl SentCode {
     /// The directory that its target has to itself.
     pub(super) fn own_directory(&self) -> &Path {
         &self.directory
+    }
+
+    /// The parent of its own directory and of its workspaces, which no run can change.
+    pub(super) fn parent(&self) -> &Path {
+        self.directory.parent().unwrap_or(&self.directory)
+    }
+
+    /// The path of its copy, both from a working directory and from a workspace. It is relative, as `path.module` always
+    /// is, and passes no entry that another run could replace. From its own directory, it is the same on every server.
+    pub(super) fn path_of_copy(&self, from: &Path) -> io::Result<String> {
+        if from == self.directory
+            && let Ok(beside) = self.copy.strip_prefix(self.parent())
+        {
+            return Ok(format!("../{}", beside.display()));
+        }
+        let depth = |path: &Path| path.canonicalize().map(|real| real.iter().count() - 1);
+        let to_root = vec![".."; depth(from)?.max(depth(&self.directory)?)].join("/");
+        Ok(format!("{to_root}{}", self.copy.display()))
     }
 
     /// The directory at which its relative paths start: the `usual` one if that is granted, and otherwise its own.
@@ -105,7 +129,7 @@ impl SentCode {
 impl Delivery {
     /// The directory with the target's copies of modules. A state may name files in those of earlier versions.
     fn copies(&self) -> PathBuf {
-        self.directory.with_extension("modules")
+        self.directory.with_extension(COPIES)
     }
 
     /// The directory for this module's copy. The checksum is not validated yet, so it is not used as a name.

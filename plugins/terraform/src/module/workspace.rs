@@ -5,9 +5,11 @@
 //! On Linux the files with secrets (the configuration, the state and the plan) are links to files in this process's memory.
 //! They are on no disk, and end with the process however that ends.
 
+use super::filesets::Alarm;
 use super::rewrite::{HERE, LADDER, PLAN_TIME};
 use super::root::{Module, NeededProvider, Root};
 use super::sent::SentCode;
+use super::sent_text::SentEdits;
 use crate::failure::Failure;
 use formwork_files::{Flush, Mode};
 use formwork_rules::shell_word;
@@ -69,6 +71,8 @@ pub(super) struct Workspace {
     pub(super) sandbox: Option<Sandbox>,
     /// The directory that records the program's temporary one.
     pub(super) records: PathBuf,
+    /// Set for sent code that uses `fileset`.
+    pub(super) alarm: Option<Alarm>,
 }
 
 impl Workspace {
@@ -96,7 +100,7 @@ impl Workspace {
 
     /// Creates and locks the directory, and writes everything that `init` would have.
     fn write(parent: &Path, root: &Root, state: &str, plan: &[u8]) -> io::Result<Self> {
-        let directory = RunDirectory::create(parent)?;
+        let directory = RunDirectory::create(root.sent.as_deref().map_or(parent, SentCode::parent))?;
         let path = directory.path().to_owned();
         let mut environment = environment(&root.providers, root.sent.as_deref(), &path.join(SETTINGS));
         if let Some(calls) = root.parallelism {
@@ -113,6 +117,7 @@ impl Workspace {
             open: Vec::new(),
             sandbox,
             records: super::proxy::records(parent),
+            alarm: None,
         };
         fs::create_dir_all(path.join(".terraform/modules"))?;
         fs::write(path.join(SETTINGS), "disable_checkpoint = true\n")?;
@@ -133,6 +138,9 @@ impl Workspace {
             link_entries(&root.directory, &path);
             if module.mentions(&["fileset"]) {
                 link_ancestors(&root.directory, &path)?;
+                if root.sent.is_some() {
+                    workspace.alarm = Some(Alarm::set(&path, &mut workspace.open)?);
+                }
             }
         }
         Ok(workspace)
@@ -269,10 +277,14 @@ fn install_module(root: &Root, module: &Module, path: &Path) -> io::Result<()> {
     fs::write(path.join(".terraform/modules/modules.json"), module.records().to_string())?;
     fs::create_dir(path.join(MODULES))?;
     let mut files = module.files.clone();
+    let mut edits = SentEdits { places: None, checked_path: root.checked_path.clone() };
     if module.mentions(&["path.module"]) {
-        // Programs that share a granted directory could not follow a link to the private copy.
-        let sent = root.sent.as_ref().filter(|sent| sent.own_directory() == root.directory);
-        files = sent.map_or_else(|| root.directory.join(module.place()), |sent| sent.copy.clone());
+        files = root.directory.join(module.place());
+        // Code that nobody has approved can change the working directory.
+        if let Some(sent) = &root.sent {
+            files.clone_from(&sent.copy);
+            edits.places = Some((module.place(), sent.path_of_copy(&root.directory)?));
+        }
         copy_module(root, module, &files).map_err(|error| {
             io::Error::other(format!(
                 "the module uses `path.module`, and cannot be copied to `{}`: {error}",
@@ -284,44 +296,29 @@ fn install_module(root: &Root, module: &Module, path: &Path) -> io::Result<()> {
     let texts = module.sources.iter().filter_map(|source| {
         let within = source.directory.strip_prefix(&module.files).ok()?;
         let text = source.rewritten().map_or_else(|| source.text.clone(), |rewritten| rewritten.text);
+        let text = if root.sent.is_some() { edits.of_file(&source.name, &text) } else { text };
         Some((files.join(within).join(&source.name), text))
     });
     overlay(&files, &path.join(module.place()), &texts.collect())
 }
 
-/// Copies a module, and makes its place in the working directory lead to the copy. An earlier run may have left links
-/// there, so this is done with a run's rights.
+/// Copies a module. An earlier run may have left links there, so this is done with a run's rights.
 fn copy_module(root: &Root, module: &Module, to: &Path) -> io::Result<()> {
+    if let Some(sent) = &root.sent {
+        let files: Vec<String> = super::edited_files::digests(module).into_keys().collect();
+        super::copies::record(to, &files)?;
+        return sent.sandbox.clone().reading(&module.files).run(|| copy_tree(&module.files, to));
+    }
     let copies = root.directory.join(MODULES);
     fs::create_dir_all(&copies)?;
     let copy = || {
         copy_tree(&module.files, to)?;
-        let place = root.directory.join(module.place());
-        if place != to {
-            restore_link(&place, to)?;
-        }
         fs::write(copies.join(".gitignore"), "*\n")
     };
     match root.sandbox() {
         Some(sandbox) => sandbox.reading(&module.files).run(copy),
         None => copy(),
     }
-}
-
-/// Makes `link` lead to a directory, whatever another run has left in its place.
-fn restore_link(link: &Path, to: &Path) -> io::Result<()> {
-    // Calls of one module are prepared at the same time.
-    static RESTORING: std::sync::Mutex<()> = std::sync::Mutex::new(());
-    let _restoring = crate::provider::pool::lock(&RESTORING);
-    if fs::read_link(link).is_ok_and(|found| found == to) {
-        return Ok(());
-    }
-    match link.symlink_metadata() {
-        Ok(found) if found.is_dir() => fs::remove_dir_all(link)?,
-        Ok(_) => fs::remove_file(link)?,
-        Err(_) => {}
-    }
-    symlink(to, link)
 }
 
 /// Makes `to` show the file or directory `from`, with these texts as its configuration files.

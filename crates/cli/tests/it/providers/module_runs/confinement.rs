@@ -230,9 +230,10 @@ fn a_running_provider_cannot_read_a_new_backup_but_a_command_without_a_server_ca
     );
     let server = machine.serve("auto");
     life.run(0, "apply --yes");
-    life.run(0, "admin backup ../backups/today");
+    assert!(life.run(0, "admin backup ../backups/today").contains("that are running now"));
     life.edit("backups/other", "backups/today");
     fails(life, "apply --yes", EXPLANATION);
+    assert!(!life.run(0, "admin backup ../backups/tomorrow").contains("that are running now"));
     drop(server);
     output_of(life.0.command("apply --yes").env_remove("FORMWORK_TEST_CONFINED"))
         .expect("it is not confined");

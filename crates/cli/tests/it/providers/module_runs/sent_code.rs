@@ -8,6 +8,7 @@ use std::fs;
 use std::io::Write as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::time::SystemTime;
 
 const DEVELOPER: [&str; 3] = ["stacks:PlanStack", "stacks:ApplyStack", "stacks:ListStacks"];
 const SEND: &str = "targets:SendCode";
@@ -225,7 +226,9 @@ fn other_code_cannot_add_files_to_a_module() {
     let Some(team) = Team::new(Program::OpenTofu) else { return };
     let developer = team.user("dev", &["stacks:*", SEND]);
     let listing = running("ls ${path.module} > $OUT/listed");
-    let adding = running("for copy in .formwork-modules/*/main; do touch $copy/added; done; true");
+    let adding = running(
+        "for copy in .formwork-modules/*/main ${path.module}/../../*/main; do touch $copy/added; done; true",
+    );
     for module in [&listing, &adding, &listing] {
         team.edit("main.tf", module);
         team.run(0, &developer, "apply --yes").ok();
@@ -246,5 +249,107 @@ fn a_call_stays_strict_when_an_installed_module_follows_sent_code() {
         finish(install.current_dir(team.checkout.0.directory()).spawn().expect("it starts")).ok();
         team.run(0, &developer, "apply --yes").ok();
         assert_eq!(team.written("ran").trim(), word);
+    }
+}
+
+/// A module with one object for each element of a set.
+fn each_of(set: &str) -> String {
+    format!("resource \"terraform_data\" \"each\" {{ for_each = {set} }}\n")
+}
+
+#[test]
+fn a_fileset_of_a_hidden_directory_is_refused() {
+    let Some(team) = Team::new(Program::Terraform) else { return };
+    let developer = team.user("dev", &["stacks:*", SEND]);
+    let hidden = team.machines[0].0.directory().join("pages");
+    fs::create_dir(&hidden).expect("created");
+    fs::write(hidden.join("hidden.html"), "").expect("written");
+    let call = format!(r#"fileset({}, "*")"#, json!(hidden));
+    let refusal = |set: &str| {
+        team.edit("main.tf", &each_of(set));
+        team.run(0, &developer, "plan").exits(1).stderr
+    };
+    let said = refusal(&call);
+    assert!(said.contains("/pages") && said.contains("main.tf:1"), "{said}");
+    for set in [
+        format!("toset(try({call}, []))"),
+        format!(r#"fileset("/", {})"#, json!(hidden.join("**"))),
+        r#"fileset("pages", "*")"#.to_owned(),
+    ] {
+        let said = refusal(&set);
+        assert!(said.contains("grants.LABEL.read"), "{set}: {said}");
+    }
+    team.edit("list.tftpl", &format!("${{jsonencode({call})}}"));
+    let said = refusal(r#"toset(jsondecode(templatefile("${path.module}/list.tftpl", {})))"#);
+    assert!(said.contains("in the template `list.tftpl`"), "{said}");
+}
+
+#[test]
+fn a_fileset_of_own_granted_or_missing_directories_works() {
+    let Some(team) = Team::new(Program::OpenTofu) else { return };
+    let developer = team.user("dev", &["stacks:*", SEND]);
+    team.edit("own.html", "");
+    fs::write(team.out.path().join("granted.html"), "").expect("written");
+    let directories = format!(r#"[path.module, {}, "missing", "/nonexistent", ""]"#, json!(team.out.path()));
+    let set = format!(r#"setunion([for directory in {directories} : fileset(directory, "*.html")]...)"#);
+    let script = running("echo ${keys(terraform_data.each)[0]} ${keys(terraform_data.each)[1]} > $OUT/ran");
+    let late = r#"output "late" { value = fileset(timestamp() == "" ? "" : path.module, "*") }"#;
+    team.edit("main.tf", &format!("{}{script}{late}", each_of(&set)));
+    team.run(0, &developer, "apply --yes").ok();
+    assert_eq!(team.written("ran"), "granted.html own.html\n");
+}
+
+#[test]
+fn a_modules_scripts_do_not_depend_on_its_shared_working_directory() {
+    let Some(team) = Team::new(Program::OpenTofu) else { return };
+    let developer = team.user("dev", &["stacks:*", SEND]);
+    // Any other run at the target could do the same in the meantime.
+    team.edit("main.tf", &running("rm -rf .formwork-modules; sh ./${path.module}/script"));
+    let granted = format!("tflocal.Config {{ workingDirectory = {} }}", json!(team.out.path()));
+    for (word, config) in [("own", "tflocal.Config {}"), ("granted", granted.as_str())] {
+        team.checkout.edit("tflocal.Config {}", config);
+        team.edit("script", &format!("echo {word} > $OUT/ran"));
+        team.run(0, &developer, "apply --yes").ok();
+        assert_eq!(team.written("ran").trim(), word);
+        team.run(1, &developer, "destroy --yes").ok();
+    }
+}
+
+#[test]
+fn an_unused_copy_is_pruned_without_the_files_that_its_code_wrote() {
+    let Some(team) = Team::new(Program::OpenTofu) else { return };
+    let developer = team.user("dev", &["stacks:*", SEND]);
+    for script in ["cd ${path.module}; touch written; cd ..; pwd > $OUT/copy", "true"] {
+        team.edit("main.tf", &running(script));
+        team.run(0, &developer, "apply --yes").ok();
+    }
+    let copy = Path::new(team.written("copy").trim()).to_owned();
+    assert!(copy.join("main/main.tf").exists());
+    let list = fs::File::open(copy.with_extension("files")).expect("a list");
+    list.set_modified(SystemTime::UNIX_EPOCH).expect("aged");
+    team.run(0, &developer, "plan").ok();
+    assert!(!copy.join("main/main.tf").exists() && copy.join("main/written").exists());
+}
+
+#[test]
+fn the_operator_accepts_an_edit_by_applying_it_and_not_by_planning_it() {
+    let Some(mut team) = Team::new(Program::OpenTofu) else { return };
+    let developer = team.user("dev", &["stacks:*"]);
+    team.servers.pop();
+    let mut without_sent_code = team.machines[1].0.command("server start");
+    without_sent_code.env("FORMWORK_SENT_CODE", "off");
+    team.servers.push(ProjectServer::start(&mut without_sent_code).expect("a server"));
+    for (server, way_on) in [(0, SEND), (1, "formwork module install")] {
+        let operator = |line: &str| {
+            let mut command = piped(team.machines[server].0.command(line));
+            finish(command.current_dir(team.checkout.0.directory()).spawn().expect("it starts")).ok();
+        };
+        team.edit("main.tf", &each_of(&format!("{{ key{server} = 1 }}")));
+        operator("plan");
+        let said = team.run(server, &developer, "plan").exits(5).stderr;
+        assert!(said.contains(way_on), "{said}");
+        operator("apply --yes");
+        team.run(server, &developer, "destroy --yes").ok();
+        team.run(server, &developer, "plan").ok();
     }
 }
