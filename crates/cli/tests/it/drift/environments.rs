@@ -181,6 +181,7 @@ fn new_text_is_not_absorbed_until_a_changed_secret_is_settled() {
     assert!(said.contains("the changed secret of `key`") && !said.contains("ByHand99"), "{said}");
     assert_eq!([site.read("dev.yaml"), site.read("main.pkl")], ["env: dev\nworkers: 8\n", FORMA]);
     site.run("dev", "apply --yes --force=key --force=notes --on-drift keep").ok();
+    site.never_prints("ByHand99", &["blame notes"]);
     site.run("dev", "drift --absorb --yes").ok();
     assert!(site.read("dev.yaml").contains("good day"));
 }
@@ -202,7 +203,10 @@ fn an_ignored_value_stays_concealed_after_an_update_has_recorded_it() {
     site.edit("main.pkl", r#""none""#, r#""none"; mode = "0600"; ignoreChanges { "content" }"#);
     site.run("dev", "apply --yes").ok();
     site.edit("main.pkl", "0600", "0640");
-    site.never_prints("first-token", &["plan --json", "apply --yes", "plan --json"]);
+    site.never_prints(
+        "first-token",
+        &["plan --json", "apply --yes", "plan --json", "state show notes", "blame notes"],
+    );
     assert_eq!(site.read("dev-notes"), "use first-token");
 }
 

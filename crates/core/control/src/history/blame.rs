@@ -161,6 +161,8 @@ impl History {
                 });
                 properties.push(BlamedProperty { path, value, source });
             }
+            let values = properties.iter_mut().map(|property| &mut property.value).collect();
+            self.pipeline.observer.conceal_recorded(p, &project, row, values).await?;
             let mut named = Vec::new();
             for record in operations.into_values().rev() {
                 let provenance = self.provenance(p, &record).await?;

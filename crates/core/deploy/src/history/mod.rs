@@ -119,8 +119,9 @@ impl Starter {
         for stack in &plan.stacks {
             entries
                 .push(HistorySubject::Earlier(&stack.id).entry(&EarlierRows::of(plan, &stack.id, &touched)));
-            let secrets = NewSecrets::of(&stack.id, &touched);
-            if !secrets.digests.is_empty() {
+            let mut secrets = NewSecrets::of(&stack.id, &touched);
+            secrets.pasted = prepared.stack_secrets.concealed_digests(plan, &stack.id, &self.locator.key);
+            if !secrets.digests.is_empty() || !secrets.pasted.is_empty() {
                 entries.push(HistorySubject::Secrets(&stack.id).entry(&secrets));
             }
         }

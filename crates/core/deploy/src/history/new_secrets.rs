@@ -10,6 +10,9 @@ use serde::{Deserialize, Serialize};
 #[serde(default)]
 pub(crate) struct NewSecrets {
     pub(crate) digests: Vec<Digest>,
+    /// Those of the live strings that its plan has concealed, since a secret may have been pasted into them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) pasted: Vec<Digest>,
 }
 
 impl NewSecrets {
@@ -33,6 +36,6 @@ impl NewSecrets {
                 });
             }
         }
-        Self { digests }
+        Self { digests, pasted: Vec::new() }
     }
 }

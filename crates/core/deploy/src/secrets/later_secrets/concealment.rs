@@ -11,6 +11,7 @@ use formwork_core_model::{
     secret_paths_of,
 };
 use formwork_engine::Recogniser;
+use formwork_planner::IgnoredChanges;
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 /// The shortest value that is looked for in other strings, in bytes. Shorter ones occur by chance.
@@ -24,7 +25,7 @@ pub(super) struct SecretRows {
     paths: HashMap<RowId, BTreeSet<Path>>,
     /// The rows that have had each label, with their stacks.
     labels: HashMap<Label, BTreeSet<(StackId, RowId)>>,
-    digests: Vec<Digest>,
+    pub(super) digests: Vec<Digest>,
     /// The scalars that the state shows, in canonical form.
     public: HashSet<String>,
 }
@@ -56,10 +57,12 @@ impl SecretRows {
         }
     }
 
-    /// Notes the values that a row shows in the clear, which need no concealing.
+    /// Notes the values that a row declares in the clear, which need no concealing.
     pub(super) fn add_public_values(&mut self, row: &Row) {
         if let Some(object) = &row.current {
-            for_each_scalar(&object.sent.masked(), &mut |scalar| {
+            let managed =
+                IgnoredChanges::of(row.declared_metadata()).map(|ignored| ignored.removed_from(&object.sent));
+            for_each_scalar(&managed.as_ref().unwrap_or(&object.sent).masked(), &mut |scalar| {
                 self.public.insert(canonical(scalar));
             });
         }
@@ -91,7 +94,7 @@ impl LaterSecrets {
 
     /// Whether no row has had a secret at any path.
     pub fn is_empty(&self) -> bool {
-        self.rows.paths.is_empty()
+        self.rows.paths.is_empty() && self.rows.digests.is_empty()
     }
 
     /// The paths of a row's secrets.

@@ -62,6 +62,8 @@ struct StackProgress {
     present: HashSet<RowId>,
     /// The number of the oldest operation.
     before: Option<u64>,
+    /// The same for the entries with pasted secrets.
+    pasted_before: Option<u64>,
 }
 
 /// Finds the secrets that resources have had since some moment.
@@ -113,6 +115,14 @@ impl SecretHistory {
             let entries: Vec<EarlierRows> =
                 self.entries(&HistorySubject::Earlier(&stack).key(), moment, &mut progress.before).await?;
             let earlier: Vec<Row> = entries.into_iter().flat_map(|entry| entry.rows).collect();
+            if is_own {
+                // The operation at the moment counts too: it is the one that has read these values.
+                let from = Moment { operation: None, ..moment };
+                let entries: Vec<NewSecrets> = self
+                    .entries(&HistorySubject::Secrets(&stack).key(), from, &mut progress.pasted_before)
+                    .await?;
+                rows.digests.extend(entries.into_iter().flat_map(|entry| entry.pasted));
+            }
             // Follow the rows that have left the stack to the stack that has them now.
             for row in &earlier {
                 if is_own && !progress.present.contains(&row.id) && departed.insert(row.id.clone()) {

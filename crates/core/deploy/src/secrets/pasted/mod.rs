@@ -6,30 +6,27 @@
 //!
 //! The reads themselves stay as they are: the engine compares them with its own, and sends ignored values again.
 
+mod search;
 pub(crate) mod texts;
 
-use self::texts::{SHORTEST, confidential_parts, is_small_edit, managed_texts, new_texts, texts_of};
-use crate::describe::changes::PlanChange;
+use self::texts::{SHORTEST, has_ignored_text, managed_texts, new_texts};
 use crate::describe::drift::{DriftFound, ResourceDrift};
 use crate::effects::Clearance;
-use crate::observe::remains::Remains;
 use crate::stages::Observer;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::group::{OUTPUTS, secret_marks_property};
 use formwork_core_model::{
-    Amend, Catalog, Digest, Inputs, InstanceKey, Json, Observation, Patch, Path, Plan, Planned, PlannedLeaf,
-    ProjectId, Ref, RefPath, Row, RowId, Secret, StackId, Stored, StoredLeaf, Unabsorbed, digest_of, mask,
-    target_stack,
+    Catalog, Digest, Json, Observation, Path, ProjectId, Ref, RefPath, Row, RowId, Secret, StackId, Stored,
+    StoredLeaf, mask, target_stack,
 };
 use formwork_engine::{Recogniser, Share};
 use formwork_identity::Principal;
 use formwork_planner::{IgnoredChanges, changed_inner_secrets, changed_secrets};
-use formwork_secret::{Redactor, for_each_text};
+use formwork_rules::without_id_suffix;
+use formwork_secret::Redactor;
 use futures_util::future::{BoxFuture, join_all};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The number of parts of one secret that are searched for. A bundle of certificates has thousands.
-const MAX_PARTS: usize = 64;
 /// The number of rows whose secrets are fetched at once.
 const PARALLEL: usize = 16;
 
@@ -138,6 +135,28 @@ impl Observer {
         })
     }
 
+    /// Masks a stack's secrets in a row's applied values. An apply records an ignored property as it finds it.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn conceal_recorded<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: &'a ProjectId,
+        row: &'a Row,
+        values: Vec<&'a mut Json>,
+    ) -> BoxFuture<'a, Result<(), ControlError>> {
+        Box::pin(async move {
+            if has_ignored_text(row) {
+                let secrets = self.load_secrets(p, project, &row.stack, SecretSources::State).await?;
+                for value in values {
+                    secrets.conceal(value);
+                }
+            }
+            Ok(())
+        })
+    }
+
     /// The secrets of a stack. If providers may be called, its unread objects with secrets are read, to see whether those
     /// have changed.
     async fn load_secrets(
@@ -159,7 +178,13 @@ impl Observer {
             reads.extend(self.observe_with(clearance, project, unread, &rows, Share::Spare).await?);
         }
         let sources = SecretSources::StateAndProviders(clearance, &reads);
-        Ok(self.stack_secrets(p, project, &rows, &selected, sources).await)
+        let mut secrets = self.stack_secrets(p, project, &rows, &selected, sources).await;
+        // Only a plan asks for the remains that tell an edited secret file from a deleted one.
+        if rows.iter().any(|row| may_be_edited_secret(row, &reads)) {
+            secrets.with_unknown.insert(stack.clone());
+            secrets.add_all_suspects(&rows, sources);
+        }
+        Ok(secrets)
     }
 
     /// Whether a read shows that one of a row's secrets has another value, and that change is not ignored.
@@ -212,11 +237,7 @@ impl Observer {
                     secrets.with_unknown.insert(row.stack.clone());
                 }
             }
-            for row in rows {
-                if let Some(live) = sources.live(row) {
-                    secrets.add_suspects(row, live);
-                }
-            }
+            secrets.add_all_suspects(rows, sources);
             secrets.digests = Some(Recogniser::new(digests, &self.key));
             for batch in rows.chunks(PARALLEL) {
                 let mut fetches = Vec::new();
@@ -287,6 +308,14 @@ pub(crate) fn has_new_text(row: &Row, reads: &Reads) -> bool {
     !new_texts(row, properties).is_empty()
 }
 
+/// Whether an object with a secret is reported as gone, and has no identity of its own that would rule out an edit.
+fn may_be_edited_secret(row: &Row, reads: &Reads) -> bool {
+    let (Some(object), Some(Observation::Gone { .. })) = (&row.current, reads.get(&row.id)) else {
+        return false;
+    };
+    without_id_suffix(object.native_id.as_str()).is_some() && !digests_in(&object.sent).is_empty()
+}
+
 fn digests_in(value: &Stored) -> Vec<Digest> {
     let mut digests = Vec::new();
     value.for_each_leaf(&mut |_, leaf| digests.extend(leaf.digest()));
@@ -308,194 +337,5 @@ impl ResourceDrift {
         let has_room =
             |live: &Json| !live.is_number() && *live != mask() && live.to_string().len() > SHORTEST;
         changes.iter().filter_map(|change| change.is.as_ref()).any(has_room)
-    }
-}
-
-impl StackSecrets {
-    fn add(&mut self, secret: &Secret<Json>) {
-        for_each_text(secret.expose(), &mut |text| {
-            if text.len() >= SHORTEST && !self.public.contains(text) {
-                self.plaintexts.add(&Secret::new(text.to_owned()));
-            }
-            for part in confidential_parts(text).into_iter().take(MAX_PARTS) {
-                if part != text && !self.public.contains(part) && !self.answered.contains(part) {
-                    self.plaintexts.add(&Secret::new(part.to_owned()));
-                }
-            }
-        });
-    }
-
-    /// Notes the strings of a read that may contain a secret which was changed outside.
-    fn add_suspects(&mut self, row: &Row, live: &Stored) {
-        let Some(object) = &row.current else { return };
-        if !self.with_unknown.contains(&row.stack) {
-            return;
-        }
-        let earlier = texts_of(&object.echo);
-        for text in new_texts(row, live) {
-            if !self.public.contains(&text) && !earlier.iter().any(|old| is_small_edit(old, &text)) {
-                self.suspects.push(Secret::new(text));
-            }
-        }
-    }
-
-    /// Takes account of the edited objects that their providers have reported as gone.
-    pub fn add_remains(&mut self, rows: &[Row], remains: &Remains, reads: &Reads) {
-        if remains.is_empty() {
-            return;
-        }
-        for row in rows {
-            if let (Some(object), Some(left)) = (&row.current, remains.get(&row.id))
-                && crate::observe::remains::changes(left, &object.sent)
-                    .iter()
-                    .any(|change| change.was == Some(mask()))
-            {
-                self.with_unknown.insert(row.stack.clone());
-            }
-        }
-        for row in rows {
-            if let Some(live) = remains.get(&row.id).or_else(|| SecretSources::StateAndReads(reads).live(row))
-            {
-                self.add_suspects(row, live);
-            }
-        }
-    }
-
-    /// Drops the suspects that are not drift. The state needs a provider's outputs, such as ids, in the clear.
-    fn suspect_only(&mut self, drift: &BTreeMap<RowId, ResourceDrift>) {
-        let mut drifted = BTreeSet::new();
-        for found in drift.values() {
-            let DriftFound::Changed(changes) = &found.found else { continue };
-            for live in changes.iter().filter_map(|change| change.is.as_ref()) {
-                for_each_text(live, &mut |text| _ = drifted.insert(text));
-            }
-        }
-        self.suspects.retain(|suspect| drifted.contains(suspect.expose().as_str()));
-    }
-
-    fn occur_in(&self, text: &str) -> bool {
-        if self.suspects.iter().any(|suspect| suspect.expose() == text) {
-            return true;
-        }
-        let mut recognised = self.digests.iter().flat_map(|digests| digests.secrets_in(text));
-        self.plaintexts.redact(text) != text || recognised.any(|secret| !self.public.contains(secret))
-    }
-
-    /// The paths of the strings that contain a secret, and of the objects that have one in a key.
-    fn paths_in(&self, value: &Json, at: &Path) -> Vec<Path> {
-        match value {
-            Json::String(text) if self.occur_in(text) => vec![at.clone()],
-            Json::Object(members) if members.keys().any(|key| self.occur_in(key)) => vec![at.clone()],
-            Json::Object(members) => members
-                .iter()
-                .flat_map(|(key, member)| self.paths_in(member, &at.key(key.as_str())))
-                .collect(),
-            Json::Array(items) => items
-                .iter()
-                .enumerate()
-                .flat_map(|(index, item)| self.paths_in(item, &at.index(index)))
-                .collect(),
-            _ => Vec::new(),
-        }
-    }
-
-    fn conceal(&self, value: &mut Json) {
-        for path in self.paths_in(value, &Path::root()) {
-            if let Some(part) = path.get_mut(value) {
-                *part = mask();
-            }
-        }
-    }
-
-    /// Masks the live values of a report.
-    pub fn conceal_drift(&self, drift: &mut ResourceDrift) {
-        let DriftFound::Changed(changes) = &mut drift.found else { return };
-        for live in changes.iter_mut().flat_map(|change| change.is.iter_mut().chain(&mut change.was)) {
-            self.conceal(live);
-        }
-    }
-
-    /// Masks the values that absorbing would write.
-    pub fn conceal_amendments(&self, drift: &mut Unabsorbed) {
-        let Unabsorbed::Changed(properties) = drift else { return };
-        for property in properties {
-            for amendment in &mut property.amendments {
-                if self.occur_in(&amendment.path.to_string()) {
-                    amendment.path = Path::of([&property.name]);
-                    amendment.op = Amend::Replace(mask());
-                } else if let Amend::Add(live) | Amend::Replace(live) = &mut amendment.op {
-                    self.conceal(live);
-                }
-            }
-        }
-    }
-
-    /// Masks the live values in a plan's change.
-    pub(crate) fn conceal_change(&self, change: &mut PlanChange, key: &InstanceKey) {
-        if let Some(drift) = &mut change.drift {
-            self.conceal_amendments(drift);
-        }
-        if let Some(diff) = &mut change.diff {
-            // An ignored property keeps its live value, which is then on both sides.
-            for side in diff.current.iter_mut().chain([&mut diff.desired]) {
-                self.conceal(side);
-            }
-        }
-        let inner = change.details.inner_changes.iter_mut().flat_map(|inner| &mut inner.properties);
-        let properties = change.details.properties.iter_mut().flatten().chain(inner);
-        for property in properties {
-            if property.before.is_some() {
-                self.conceal_sides(property.before.as_mut(), property.after.as_mut(), key);
-            }
-        }
-    }
-
-    /// A plan with digests in place of its concealed values, which can be shown but not run; `None` if it has none.
-    pub fn concealed_plan(&self, plan: &Plan, key: &InstanceKey) -> Option<Plan> {
-        // No secrets are loaded for a plan that needs no search.
-        self.digests.as_ref()?;
-        let mut shown = plan.clone();
-        for (step, original) in shown.steps.iter_mut().zip(&plan.steps) {
-            if step.row.existing().is_none() {
-                continue;
-            }
-            self.conceal_sides(step.before.as_mut(), step.after.as_mut(), key);
-            if let Patch::Final(patch) = &mut step.patch {
-                for change in patch {
-                    self.conceal_sides(change.before.as_mut(), change.after.as_mut(), key);
-                }
-            }
-            if *step != *original && original.has_inputs() {
-                step.inputs = Some(Inputs::empty_object());
-                step.recorded = None;
-            }
-        }
-        (shown.steps != plan.steps).then_some(shown)
-    }
-
-    /// Replaces the concealed parts of an old and a new value with their digests.
-    fn conceal_sides(&self, before: Option<&mut Stored>, after: Option<&mut Planned>, key: &InstanceKey) {
-        if let Some(before) = before {
-            for path in self.paths_in(&before.masked(), &Path::root()) {
-                before.replace_plain(&path, |value| StoredLeaf::Digest(digest_of(key, &value)));
-            }
-        }
-        if let Some(after) = after {
-            for path in self.paths_in(&after.masked(), &Path::root()) {
-                after.replace_plain(&path, |value| PlannedLeaf::Secret(digest_of(key, &value)));
-            }
-        }
-    }
-
-    /// Replaces the concealed parts of a read with their digests. Those that are as applied stay, or they would be drift.
-    fn conceal_read(&self, live: &mut Stored, applied: &Stored, key: &InstanceKey) {
-        let Json::Object(properties) = live.masked() else { return };
-        for (name, value) in &properties {
-            for path in self.paths_in(value, &Path::of([name.as_str()])) {
-                if live.at(&path) != applied.at(&path) {
-                    live.replace_plain(&path, |value| StoredLeaf::Digest(digest_of(key, &value)));
-                }
-            }
-        }
     }
 }

@@ -244,7 +244,7 @@ impl State {
             let listed @ (stack, row) = find_row(name, &rows)?;
             let object = row.current.as_ref();
             let may_plan = authorise::may(p, &stack_request(PLAN, &project, stack));
-            Ok(vec![StateEntry {
+            let mut shown = StateEntry {
                 properties: object.map(|object| shown_properties(object, &self.catalog)),
                 attributes: if may_plan {
                     object.map(|object| shown_attributes(object, &self.catalog))
@@ -252,7 +252,10 @@ impl State {
                     None
                 },
                 ..entry(listed)
-            }])
+            };
+            let values = shown.properties.iter_mut().chain(&mut shown.attributes).collect();
+            self.pipeline.observer.conceal_recorded(p, &project, row, values).await?;
+            Ok(vec![shown])
         })
     }
 
