@@ -108,7 +108,7 @@ pub fn absorb_changes<'d>(
     search.try_overrides(&overrides);
     let outcome = |(index, &change): (usize, &Change<'d>)| {
         let refusal = search.obstacles.get(&index).map(|obstacle| Refusal {
-            fragment: if matches!(obstacle, Obstacle::Secret | Obstacle::Mixed) {
+            fragment: if matches!(obstacle, Obstacle::Secret | Obstacle::Mixed | Obstacle::OfCheckout) {
                 None
             } else {
                 source.fragment(change)

@@ -64,6 +64,7 @@ fn a_copy_in_another_checkout_is_neither_absorbed_nor_overwritten_unasked() {
     for command in ["apply --yes", "drift --absorb --yes"] {
         let said = life.run(3, command);
         assert!(said.contains("older than the last apply") && said.contains("--force=notes"), "{said}");
+        assert!(!said.contains("the live value is"), "{said}");
     }
     life.run(0, "apply --yes --force=notes");
     assert_eq!(life.read("notes.txt").as_deref(), Some("first"));
