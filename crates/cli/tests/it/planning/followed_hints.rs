@@ -169,7 +169,8 @@ object = "notes"; role = (new database.TableResolvable { label = "orders"; stack
 #[test]
 fn an_absorbed_serial_column_can_be_created_again() {
     let Some(project) = shop("") else { return };
-    project.server.execute("postgres", r#"ALTER TABLE orders ADD "No" serial, OWNER TO app"#);
+    project.server.execute("postgres", r#"ALTER TABLE orders ADD "No" serial"#);
+    project.server.execute("postgres", "ALTER TABLE orders OWNER TO app");
     project.follow("formwork drift --absorb --file shop.pkl");
     project.follow("formwork apply shop.pkl");
     for loss in [r#"ALTER TABLE orders DROP "No""#, "DROP TABLE orders"] {

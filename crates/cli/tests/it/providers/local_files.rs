@@ -46,10 +46,12 @@ fn an_edited_file_stops_an_apply_until_the_source_has_its_content() {
     let Some(life) = Life::with(&["local"], FORMA) else { return };
     life.apply("to create");
     fs::write(life.0.directory().join("notes.txt"), "hotfix").unwrap();
+    assert!(life.run(3, "apply --yes").contains(r#""first" → "hotfix""#));
+    life.run(0, "drift --absorb --yes");
     fs::write(life.0.directory().join("key.txt"), "new secret").unwrap();
     life.run(0, "apply --yes --on-drift keep");
     let said = life.run(3, "apply --yes") + &life.run(3, "drift --absorb --yes");
-    assert!(said.contains(r#""first" → "hotfix""#) && !said.contains("new secret"), "{said}");
+    assert!(!said.contains("new secret"), "{said}");
     life.edit("old secret", "new secret");
     life.apply("");
     assert_eq!(life.read("notes.txt").as_deref(), Some("hotfix"));
