@@ -84,7 +84,7 @@ fn project(program: &Path, modules: &[(&str, &str)], body: &str) -> Option<Life>
     }
     let imports = imports.join(".pkl\"\nimport \"");
     let forma = format!(
-        r#"amends "@formae/forma.pkl"
+        r#"extends "@formae/forma.pkl"
 import "{imports}.pkl"
 import "@tflocal/tflocal.pkl"
 {body}
@@ -216,7 +216,7 @@ data "local_file" "late" {
 data "local_file" "hidden" { filename = file("choice.txt") == "one.txt" ? sensitive("private.txt") : "two.txt" }
 "#;
     let body = r#"local first = new file.File { label = "first"; filename = "first.txt"; content = read("choice.txt").text }
-local resources = List(first, new reader.Module { label = "job"; after = first.res.id })"#;
+local resources = List(first, new reader.Module { label = "job"; after = first.res.id; dependsOn { first.res } })"#;
     let Some(life) = project(&terraform.program(), &[("reader", module)], body) else { return };
     for file in ["choice.txt", "one.txt", "two.txt", "three.txt", "private.txt"] {
         write(&life, file, "one.txt");
@@ -226,7 +226,7 @@ local resources = List(first, new reader.Module { label = "job"; after = first.r
     write(&life, "choice.txt", "two.txt");
     let said = life.run(0, "plan --out saved.plan");
     for expected in
-        ["changed since the last read:", r#""one.txt" → "two.txt""#, r#""./one.txt" → "./two.txt""#]
+        ["changed since the last read:", r#"filename  "one.txt" → "two.txt""#, r#""./one.txt" → "./two.txt""#]
     {
         assert!(said.contains(expected), "{expected}: {said}");
     }
