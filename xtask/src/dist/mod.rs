@@ -114,6 +114,7 @@ fn contents(binary: &Path, version: &str, notices: String) -> Result<Vec<File>, 
         ("share/doc/formwork/LICENSE", 0o644, read(&root().join("LICENSE"))?),
         ("share/doc/formwork/NOTICES", 0o644, notices.into_bytes()),
         ("share/doc/formwork/CHANGELOG.md", 0o644, read(&root().join("CHANGELOG.md"))?),
+        ("share/doc/formwork/UPGRADING.md", 0o644, read(&root().join("UPGRADING.md"))?),
         ("share/man/man1/formwork.1", 0o644, man_page(version, &help, &commands).into_bytes()),
     ];
     for (shell, path) in COMPLETIONS {
