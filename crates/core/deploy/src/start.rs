@@ -3,7 +3,6 @@
 use crate::assess::assessment::{GuardFacts, Intent};
 use crate::assess::prepared::PreparedPlan;
 use crate::assess::{AssessRequest, AssessedPlan, ShownPlan};
-use crate::describe::changes::PlanChange;
 use crate::effects::{Clearance, target_owner_writes};
 use crate::refresh::read_log::Beginning;
 use crate::restore::RestoreNote;
@@ -89,7 +88,7 @@ impl Starter {
         if let Some(emergency) = &facts.emergency {
             audit.extend(self.emergency_records(clearance, emergency, &prepared.plan.project, &operation.id));
         }
-        let begin = self.begin_request(clearance, prepared, &shown.changes, facts, &operation, audit).await?;
+        let begin = self.begin_request(clearance, prepared, facts, &operation, audit).await?;
         // Planning goes on without its client, and may have taken minutes.
         if clearance.via.cutoff.is_set() {
             let message =
@@ -107,7 +106,6 @@ impl Starter {
         &self,
         clearance: &Clearance,
         mut prepared: PreparedPlan,
-        changes: &[PlanChange],
         mut facts: GuardFacts,
         operation: &NewOperation,
         audit: Vec<AuditRecord>,
@@ -116,10 +114,9 @@ impl Starter {
         let minted = mint_rows(&prepared.plan);
         let review = facts.review.as_ref().map(|review| &review.record);
         let reason = facts.emergency.as_ref().map(|emergency| &emergency.reason);
-        let history = self.history_entries(clearance, &prepared, changes, &minted, review, reason).await?;
+        let history = self.history_entries(clearance, &prepared, &minted, review, reason).await?;
         if let Some(emergency) = &facts.emergency {
-            let writes =
-                self.emergency_writes(clearance, emergency, &prepared, changes, &operation.id).await?;
+            let writes = self.emergency_writes(clearance, emergency, &prepared, &operation.id).await?;
             prepared.records.extend(writes);
         }
         let beginning = Beginning { operation: &operation.id, minted: &minted };

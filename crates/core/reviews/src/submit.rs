@@ -393,7 +393,7 @@ impl Reviews {
             parts: Some(parts),
             confirmations,
             affected,
-            changes: Provenance::count(plan, &planned.changes),
+            changes: Provenance::count(plan),
             submitter: self.participant(principal).await?,
             report: formwork_identity::ClientReport {
                 commit_url: principal.via.commit_url(),

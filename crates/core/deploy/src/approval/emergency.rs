@@ -8,7 +8,6 @@ use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, Intent, RefusalKind};
 use crate::assess::prepared::PreparedPlan;
 use crate::conventions::StackConventions;
-use crate::describe::changes::PlanChange;
 use crate::history::{Provenance, person_of};
 use crate::stages::Starter;
 use formwork_access::authorise::{self, AccessRequest, audit_record};
@@ -167,7 +166,6 @@ impl Starter {
         principal: &Principal,
         emergency: &Emergency,
         prepared: &PreparedPlan,
-        changes: &[PlanChange],
         operation: &OperationId,
     ) -> Result<Vec<ObjectWrite>, ControlError> {
         let plan = &*prepared.plan;
@@ -181,7 +179,7 @@ impl Starter {
         let person =
             person_of(&*self.reader, principal).await?.unwrap_or_else(|| principal.actor.to_string());
         let command = command_of(prepared);
-        let changes = Provenance::count(plan, changes);
+        let changes = Provenance::count(plan);
         let reason = emergency.reason.as_str();
         let audience = self.notifier.audience(event, self.clock.now()).await?;
         let mut writes = audience.writes(|subscriber| {

@@ -2,10 +2,8 @@
 
 use crate::approval::ReviewRecord;
 use crate::assess::prepared::PreparedPlan;
-use crate::describe::changes::PlanChange;
-use crate::describe::details::ShownAction;
 use formwork_control_core::error::ControlError;
-use formwork_core_model::{Action, EditRole, Json, OperationId, OperationKind, Plan};
+use formwork_core_model::{Action, Condition, EditRole, Json, OperationId, OperationKind, is_target_stack};
 use formwork_identity::{ClientReport, Principal};
 use formwork_store_core::Reader;
 use serde::{Deserialize, Serialize};
@@ -36,7 +34,7 @@ pub struct Provenance {
     /// The generator that it rotates, as `STACK/LABEL`, if it does nothing else.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rotates: Option<String>,
-    /// The number of planned changes of resources and targets, by action.
+    /// The number of planned changes of resources, by action.
     pub changes: BTreeMap<String, usize>,
 }
 
@@ -56,7 +54,6 @@ impl Provenance {
         person: Option<String>,
         principal: &Principal,
         prepared: &PreparedPlan,
-        changes: &[PlanChange],
         review: Option<&ReviewRecord>,
     ) -> Self {
         let notes = &prepared.notes;
@@ -85,17 +82,37 @@ impl Provenance {
             emergency: None,
             rollback_to: notes.rollback_to.clone(),
             rotates: notes.rotates.clone(),
-            changes: Self::count(&prepared.plan, changes),
+            changes: Self::count(&prepared.plan),
         }
     }
 
-    /// The number of a plan's changes by action, as its summary counts them.
-    pub fn count(plan: &Plan, changes: &[PlanChange]) -> BTreeMap<String, usize> {
+    /// The number of changes of resources in a plan, by action.
+    pub fn count(plan: &formwork_core_model::Plan) -> BTreeMap<String, usize> {
         let mut counts = BTreeMap::new();
-        for action in changes.iter().filter_map(|change| counted_action(plan, change)) {
-            *counts.entry(action.to_owned()).or_insert(0) += 1;
+        for step in &plan.steps {
+            // These steps are part of another change, or change no object.
+            let is_part = matches!(step.when, Condition::Collided(_))
+                || matches!(
+                    step.action,
+                    Action::Delete { replacing: true }
+                        | Action::Cleanup { .. }
+                        | Action::Read
+                        | Action::Record
+                        | Action::Resolve
+                        | Action::Edit { role: EditRole::Gives | EditRole::Leaves | EditRole::Follows }
+                        | Action::NoOp
+                );
+            if !is_part && !is_target_stack(&step.stack) {
+                // A state edit counts as it does for a whole resource.
+                let name = match step.action {
+                    Action::Edit { .. } if plan.kind == OperationKind::Delete => "forget",
+                    Action::Edit { .. } => "rename",
+                    _ => step.action.name(),
+                };
+                *counts.entry(name).or_insert(0) += 1;
+            }
         }
-        counts
+        counts.into_iter().map(|(action, count)| (action.to_owned(), count)).collect()
     }
 }
 
@@ -108,23 +125,4 @@ pub async fn person_of(reader: &dyn Reader, principal: &Principal) -> Result<Opt
         doc["username"].as_str()
     };
     Ok(name.map(str::to_owned).or_else(|| principal.via.report.as_ref()?.account.clone()))
-}
-
-/// The action under which a change is counted; `None` if it changes nothing.
-fn counted_action(plan: &Plan, change: &PlanChange) -> Option<&'static str> {
-    let step = plan.step(*change.details.steps.first()?)?;
-    // A state edit counts as it does for a whole resource.
-    if matches!(&step.action, Action::Edit { role } if !matches!(role, EditRole::Follows)) {
-        return Some(if plan.kind == OperationKind::Delete { "forget" } else { "rename" });
-    }
-    match change.details.shown_action {
-        ShownAction::Create => Some("create"),
-        ShownAction::Adopt | ShownAction::Overwrite => Some("adopt"),
-        ShownAction::Update => Some("update"),
-        ShownAction::Move => Some("rename"),
-        ShownAction::Replace => Some("replace"),
-        ShownAction::Delete | ShownAction::ReplaceCleanup => Some("delete"),
-        ShownAction::Forget | ShownAction::ReplaceRetained => Some("forget"),
-        ShownAction::Record | ShownAction::Read | ShownAction::NoOp => None,
-    }
 }

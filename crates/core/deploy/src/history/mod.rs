@@ -19,7 +19,7 @@ pub use properties::{Creation, PropertyEntry, leaves, member};
 pub use variables::{Literals, shown_variables};
 
 use crate::assess::prepared::PreparedPlan;
-use crate::describe::changes::{PlanChange, StoredSettings};
+use crate::describe::changes::StoredSettings;
 use crate::stages::Starter;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{Json, Path, ProjectId, Row, RowId, StackId, Step, WireCode};
@@ -101,14 +101,13 @@ impl Starter {
         &self,
         principal: &Principal,
         prepared: &PreparedPlan,
-        changes: &[PlanChange],
         minted: &[RowId],
         review: Option<&crate::approval::ReviewRecord>,
         emergency: Option<&crate::approval::EmergencyReason>,
     ) -> Result<Vec<HistoryEntry>, ControlError> {
         let plan = &*prepared.plan;
         let mut about =
-            Provenance::of(person_of(&*self.reader, principal).await?, principal, prepared, changes, review);
+            Provenance::of(person_of(&*self.reader, principal).await?, principal, prepared, review);
         about.emergency = emergency.map(|reason| reason.as_str().to_owned());
         let mut entries = vec![HistorySubject::About(&plan.project).entry(&about)];
         let settings = StoredSettings::of(self.conventions, prepared);
