@@ -10,10 +10,11 @@ use super::workspace::is_configuration;
 use crate::failure::Failure;
 use crate::provider::printable;
 use formwork_hcl::{Links, Package};
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Read as _, Write as _};
 use std::os::fd::{AsRawFd as _, OwnedFd};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// The link to the pipe, in a workspace.
 const ALARM: &str = ".terraform/hidden-directory";
@@ -41,7 +42,7 @@ impl Alarm {
         let detail =
             failure.map(|failure| format!(". The module failed with: {failure}")).unwrap_or_default();
         Err(Failure::rejected(format!(
-            "`fileset` names a directory that code which was sent cannot read, so its files would seem to be gone. Move \
+            "`fileset` names a directory, or reaches a link to one, that code which was sent cannot read, so its files would seem to be gone. Move \
              them into the module, or ask the server's operator to add the directory to \
              `terraform-modules.grants.LABEL.read` in `plugins.json`, where LABEL is the target's label, and restart the \
              server. A relative path needs `write` on the server's working directory{detail}"
@@ -53,7 +54,11 @@ impl Alarm {
 pub(super) fn checked_path(sent: &SentCode, usual: &Path) -> io::Result<String> {
     let with_slash = |path: &Path| quoted(&path.join("").to_string_lossy());
     let mut readable = vec![r#""${abspath(".")}/""#.to_owned()];
-    readable.extend(sent.sandbox.readable_directories()?.iter().map(|path| with_slash(path)));
+    let directories = sent.sandbox.readable_directories()?;
+    let links: Vec<String> =
+        leaving_links(&sent.granted, &directories).iter().map(|link| with_slash(link)).collect();
+    let links = links.join(", ");
+    readable.extend(directories.iter().map(|path| with_slash(path)));
     let readable = readable.join(", ");
     let own = with_slash(&sent.own_directory().canonicalize()?);
     let usual = with_slash(usual);
@@ -67,13 +72,53 @@ pub(super) fn checked_path(sent: &SentCode, usual: &Path) -> io::Result<String> 
     let is_left_behind = format!(
         r#"startswith(start, {own}) && can(fileexists(start)) && !can(fileexists(join("", [{usual}, trimprefix(start, {own})])))"#
     );
+    let pattern = r#"abspath("${coalesce(given[0], ".")}/${given[1]}")"#;
+    let reaches_link = format!(
+        r#"can(regex("[*][*]", {pattern})) || length(split("/", link)) <= length(split("/", {pattern}))"#
+    );
+    let follows_link = format!(
+        r#"anytrue([for link in [{links}] : startswith("${{start}}/", link) || (startswith(link, "${{start}}/") && ({reaches_link}))])"#
+    );
     // Both branches of a condition are evaluated, so the condition chooses the file.
     let path = format!(
         r#""${{given[0]}}${{file(hidden ? "{ALARM}" : "/dev/null")}}${{file(hidden ? start : "/dev/null")}}""#
     );
     Ok(format!(
-        "[for start in [{start}] : [for hidden in [({is_unreadable}) || ({is_left_behind})] : {path}][0]][0]"
+        "[for start in [{start}] : [for hidden in [({is_unreadable}) || ({is_left_behind}) || {follows_link}] : {path}][0]][0]"
     ))
+}
+
+/// The links below the granted paths that lead to a directory which is not readable.
+fn leaving_links(granted: &[PathBuf], readable: &BTreeSet<PathBuf>) -> Vec<PathBuf> {
+    let real = granted.iter().filter_map(|path| path.canonicalize().ok());
+    let granted: Vec<PathBuf> = real.chain(granted.iter().cloned()).collect();
+    let is_granted = |path: &&PathBuf| granted.iter().any(|root| path.starts_with(root));
+    let mut pending: Vec<PathBuf> = readable.iter().filter(is_granted).cloned().collect();
+    let mut leaving = Vec::new();
+    let mut staying = Vec::new();
+    while let Some(directory) = pending.pop() {
+        for entry in std::fs::read_dir(directory).into_iter().flatten().flatten() {
+            let Ok(kind) = entry.file_type() else { continue };
+            if kind.is_dir() {
+                pending.push(entry.path());
+            } else if kind.is_symlink()
+                && let Ok(target) = entry.path().canonicalize()
+                && target.is_dir()
+            {
+                if target.ancestors().any(|above| readable.contains(above)) {
+                    staying.push((entry.path(), target));
+                } else {
+                    leaving.push(entry.path());
+                }
+            }
+        }
+    }
+    // With `current` leading to `v1`, the link `v1/pages` is also `current/pages`.
+    let mut aliases = Vec::new();
+    for (link, target) in &staying {
+        aliases.extend(leaving.iter().filter_map(|path| Some(link.join(path.strip_prefix(target).ok()?))));
+    }
+    [leaving, aliases].concat()
 }
 
 /// Fails if a template calls `fileset`. Providers read the same file, so it cannot be given the check.

@@ -125,7 +125,7 @@ impl Runner {
         Ok(opinion)
     }
 
-    /// Fails if a call that may read files in the server's directory loses it by becoming sent code.
+    /// Fails if a call that may read files in the server's directory loses it, by becoming sent code or with its grant.
     fn check_outside_files(
         &self,
         resolved: &ResolvedCall,
@@ -182,6 +182,11 @@ impl Runner {
             .await?;
         let unwritten = resolved.stored.files_only_in(before.as_ref());
         self.refresh(&mut resolved).await?;
+        // The next plan must see that sent code has lost the grant of its working directory.
+        let usual = working_directory(&self.0.directory, &resolved.targets, None);
+        if resolved.sent.is_some() && before == Some(Directory::of(&usual)) {
+            resolved.stored.directory = before;
+        }
         Ok((resolved.stored, unwritten))
     }
 }

@@ -43,6 +43,8 @@ pub(super) struct SentCode {
     /// Has the copy for `path.module`. No run of other code can change it.
     pub(super) copy: PathBuf,
     writable: Vec<PathBuf>,
+    /// Its own directory, and the paths that its target is granted.
+    pub(super) granted: Vec<PathBuf>,
     pub(super) environment: Vec<(OsString, OsString)>,
     pub(super) sandbox: Sandbox,
 }
@@ -69,6 +71,7 @@ impl SentCode {
         Ok(Some(Arc::new(Self {
             unpacked,
             writable: grant.write.clone(),
+            granted: grant.read.iter().chain(&grant.write).chain([&directory]).cloned().collect(),
             environment: environment.into_iter().map(|(name, value)| (name.into(), value.into())).collect(),
             sandbox: sandbox.strict(grant).writing(&directory).reading(&copies).writing(&copy),
             copy,

@@ -285,6 +285,46 @@ fn a_fileset_of_a_hidden_directory_is_refused() {
 }
 
 #[test]
+fn a_fileset_that_follows_a_link_out_of_its_grant_is_refused() {
+    let Some(team) = Team::new(Program::OpenTofu) else { return };
+    let developer = team.user("dev", &["stacks:*", SEND]);
+    let hidden = tempfile::tempdir().expect("a directory");
+    let out = team.out.path();
+    fs::create_dir(out.join("v1")).expect("created");
+    std::os::unix::fs::symlink(hidden.path(), out.join("v1/pages")).expect("linked");
+    std::os::unix::fs::symlink("v1", out.join("current")).expect("linked");
+    let plan = |pattern: &str| {
+        team.edit("main.tf", &each_of(&format!(r#"fileset({}, "{pattern}")"#, json!(out))));
+        team.run(0, &developer, "plan")
+    };
+    for pattern in ["v1/pages/*", "current/pages/*", "*/*/*.html", "**"] {
+        let said = plan(pattern).exits(1).stderr;
+        assert!(said.contains("grants.LABEL.read"), "{pattern}: {said}");
+    }
+    plan("*/*.html").ok();
+}
+
+#[test]
+fn a_fileset_of_the_working_directory_is_refused_once_its_grant_is_revoked() {
+    let Some(mut team) = Team::new(Program::OpenTofu) else { return };
+    let developer = team.user("dev", &["stacks:*", SEND]);
+    let restart = |team: &mut Team| {
+        team.servers.pop();
+        let mut command = team.machines[1].0.command("server start");
+        team.servers.push(ProjectServer::start(command.current_dir(team.out.path())).expect("a server"));
+    };
+    restart(&mut team);
+    fs::write(team.out.path().join("page.html"), "").expect("written");
+    team.edit("main.tf", &each_of(r#"fileset(".", "*.html")"#));
+    team.run(1, &developer, "apply --yes").ok();
+    fs::write(team.machines[1].0.home().join(".config/formwork/plugins.json"), "{}").expect("written");
+    restart(&mut team);
+    team.run(1, &developer, "sync");
+    let said = team.run(1, &developer, "apply --yes").exits(1).stderr;
+    assert!(said.contains("grants.LABEL.write"), "{said}");
+}
+
+#[test]
 fn a_fileset_of_own_granted_or_missing_directories_works() {
     let Some(team) = Team::new(Program::OpenTofu) else { return };
     let developer = team.user("dev", &["stacks:*", SEND]);
