@@ -121,6 +121,7 @@ impl Starter {
         }
         let beginning = Beginning { operation: &operation.id, minted: &minted };
         let side_records = self.side_records(&prepared, &facts, Some(beginning)).await?;
+        let concealed_plan = prepared.stack_secrets.plan_to_store(&prepared.plan, &self.locator.key);
         let PreparedPlan {
             plan, secrets, mut handover, rows, mut records, state_edit, restore_inputs, ..
         } = prepared;
@@ -147,6 +148,7 @@ impl Starter {
             trace: clearance.trace.clone(),
             requires: vec![plan.project.to_string()],
             plan,
+            concealed_plan: concealed_plan.map(Into::into),
             secrets,
             handover,
             rows,

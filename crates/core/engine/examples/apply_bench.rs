@@ -122,6 +122,7 @@ fn request(plan: Plan) -> BeginRequest {
         trace: None,
         plan: Arc::new(plan),
         secrets: SecretSlots::new(),
+        concealed_plan: None,
         handover: Handover::default(),
         rows: Vec::new(),
         minted,

@@ -13,7 +13,7 @@ use crate::run::lease::Lease;
 use crate::run::recovery::{LoadError, load, replay};
 use crate::run::supervisor::supervise;
 use crate::shared::{RunPermit, Shared};
-use crate::slots::{StoredSlots, seal_all};
+use crate::slots::{StoredSlots, seal_all, seal_plan};
 use crate::versions::{VersionChoice, Versions};
 use crate::{
     BeginError, BeginRequest, CancelOutcome, Clock, Endpoint, EngineOptions, Hooks, Misplaced,
@@ -554,6 +554,7 @@ async fn begin(
         actor,
         trace,
         plan,
+        concealed_plan,
         secrets,
         mut handover,
         rows,
@@ -617,13 +618,17 @@ async fn begin(
         failure: None,
     };
     handover.parallelism = Requester::current().parallelism();
+    let mut slots = seal_all(&shared.key, &id, &handover.stored_with(&secrets));
+    if concealed_plan.is_some() {
+        slots.push(seal_plan(&shared.key, &id, &plan));
+    }
     let begin = Begin {
         operation: record,
         locks,
         owner: shared.options.owner.clone(),
         ttl_millis: shared.options.lease_millis,
-        plan: Arc::clone(&plan),
-        slots: seal_all(&shared.key, &id, &handover.stored_with(&secrets)),
+        plan: concealed_plan.unwrap_or_else(|| Arc::clone(&plan)),
+        slots,
         new_rows: opening.new_rows,
         started: opening.started,
         events,

@@ -24,6 +24,9 @@ pub struct BeginRequest {
     pub trace: Option<String>,
     /// The plan to execute.
     pub plan: Arc<Plan>,
+    /// The plan to store, if `plan` has live values that contain a secret. That one is then stored encrypted, until the
+    /// operation ends.
+    pub concealed_plan: Option<Arc<Plan>>,
     /// The plaintexts of the plan's slots.
     pub secrets: SecretSlots,
     /// The other facts that the operation needs.

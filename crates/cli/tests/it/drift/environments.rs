@@ -194,6 +194,8 @@ fn a_pasted_part_of_a_secret_is_in_no_report_or_plan_file() {
     assert!(!site.read("saved").contains("first-token"));
     site.run("dev", "apply --yes --plan saved").ok();
     assert_eq!(site.read("dev-notes"), "none");
+    let database = std::fs::read(site.0.data().join("formwork.db")).expect("the database");
+    assert!(!String::from_utf8_lossy(&database).contains("first-token"));
 }
 
 #[test]

@@ -21,7 +21,7 @@ impl Assessor {
         clearance: &Clearance,
         prepared: &mut PreparedPlan,
     ) -> Result<(), ControlError> {
-        if prepared.is_unattended {
+        if prepared.is_unattended && prepared.plan.is_no_op() {
             return Ok(());
         }
         let mut overwrites = self.overwrites(prepared).await?;

@@ -127,7 +127,7 @@ impl Starter {
         let recreated = crate::assess::relabelled::recreated(prepared);
         for row in &touched {
             let is_recreated = row.steps.iter().any(|step| recreated.contains(&step.id));
-            properties::add_entries(row, is_recreated, &prepared.notes, &mut entries);
+            properties::add_entries(row, is_recreated, prepared, &self.locator.key, &mut entries);
         }
         Ok(entries)
     }

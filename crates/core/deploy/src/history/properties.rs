@@ -1,7 +1,10 @@
 //! The history entries that record which operation set each property, so that it is found without reading any plan.
 
-use super::{ChangedRow, HistorySubject, Line, Notes};
-use formwork_core_model::{Action, Json, Leaf, Patch, Path, Step, StepId, Stored, StoredLeaf, Tree, same};
+use super::{ChangedRow, HistorySubject, Line};
+use crate::assess::prepared::PreparedPlan;
+use formwork_core_model::{
+    Action, InstanceKey, Json, Leaf, Patch, Path, Step, StepId, Stored, StoredLeaf, Tree, same,
+};
 use formwork_store_core::HistoryEntry;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -123,12 +126,13 @@ pub fn member(value: &Stored, path: &Path) -> Option<Stored> {
 pub(super) fn add_entries(
     row: &ChangedRow<'_>,
     is_recreated: bool,
-    notes: &Notes,
+    prepared: &PreparedPlan,
+    key: &InstanceKey,
     entries: &mut Vec<HistoryEntry>,
 ) {
     let (sent, echo) =
         row.row.and_then(|row| row.current.as_ref()).map(|object| (&object.sent, &object.echo)).unzip();
-    let lines_of = |step: &Step| notes.lines.get(&step.id);
+    let lines_of = |step: &Step| prepared.notes.lines.get(&step.id);
     let declaring = row.steps.iter().rev().find(|step| step.after.is_some());
     let creates = |step: &&&Step| {
         matches!(step.action, Action::Create | Action::Adopt { .. })
@@ -154,6 +158,7 @@ pub(super) fn add_entries(
     for path in step.after.iter().flat_map(leaves) {
         if let Some(mut entry) = PropertyEntry::of(step, [sent.as_ref(), echo.as_ref()], &path) {
             entry.line = lines_of(step).and_then(|lines| lines.get(&path.pointer()).cloned()).or(entry.line);
+            prepared.stack_secrets.conceal_sides(entry.live.as_mut(), None, key);
             entries.push(HistorySubject::Property(row.id, &path).entry(&entry));
         }
     }

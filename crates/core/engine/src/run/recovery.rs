@@ -5,7 +5,7 @@ use crate::concurrency::Requester;
 use crate::run::driver::{Driver, DriverParts, PreviousOwner, StartMode};
 use crate::run::lease::Lease;
 use crate::shared::Shared;
-use crate::slots::{SlotError, StoredSlots, open_all};
+use crate::slots::{SlotError, StoredSlots, open_all, open_plan};
 use formwork_core_model::{
     Handover, InputLeaf, InputPart, Inputs, OperationId, OperationRecord, Plan, Row, RowId, RowRef,
     Timestamp, target_stack,
@@ -84,6 +84,9 @@ pub(crate) async fn replay(shared: &Shared, id: &OperationId) -> Result<Replayed
     let record = record.ok_or_else(|| LoadError::unreadable(id, Unreadable::NoRecord))?;
     let plan = reader.plan(id).await.map_err(stored)?;
     let plan = plan.ok_or_else(|| LoadError::unreadable(id, Unreadable::NoPlan))?;
+    let sealed = reader.slots(id).await.map_err(stored)?;
+    let whole = open_plan(&shared.key, id, &sealed).map_err(|error| LoadError::unreadable(id, error))?;
+    let plan = whole.map_or(plan, Arc::new);
     let journal = reader.journal(id).await.map_err(stored)?;
     let rows = rows_of(&*reader, &plan).await.map_err(stored)?;
     let stored_slots = StoredSlots::of(&rows);

@@ -269,6 +269,7 @@ impl Host {
             trace: None,
             plan: Arc::new(plan),
             secrets,
+            concealed_plan: None,
             handover,
             rows,
             decisions: BTreeMap::new(),

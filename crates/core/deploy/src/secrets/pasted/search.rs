@@ -195,8 +195,29 @@ impl StackSecrets {
         (shown.steps != plan.steps).then_some(shown)
     }
 
+    /// A plan with digests in place of the concealed values that it has read; `None` if it has none. Its new values
+    /// stay, since a restore compares with them.
+    pub(crate) fn plan_to_store(&self, plan: &Plan, key: &InstanceKey) -> Option<Plan> {
+        self.digests.as_ref()?;
+        let mut stored = plan.clone();
+        for step in &mut stored.steps {
+            self.conceal_sides(step.before.as_mut(), None, key);
+            if let Patch::Final(patch) = &mut step.patch {
+                for change in patch {
+                    self.conceal_sides(change.before.as_mut(), None, key);
+                }
+            }
+        }
+        (stored.steps != plan.steps).then_some(stored)
+    }
+
     /// Replaces the concealed parts of an old and a new value with their digests.
-    fn conceal_sides(&self, before: Option<&mut Stored>, after: Option<&mut Planned>, key: &InstanceKey) {
+    pub(crate) fn conceal_sides(
+        &self,
+        before: Option<&mut Stored>,
+        after: Option<&mut Planned>,
+        key: &InstanceKey,
+    ) {
         if let Some(before) = before {
             for path in self.paths_in(&before.masked(), &Path::root()) {
                 before.replace_plain(&path, |value| StoredLeaf::Digest(digest_of(key, &value)));

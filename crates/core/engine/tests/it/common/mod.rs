@@ -123,6 +123,7 @@ pub fn request(id: &str, plan: &Arc<Plan>, rows: Vec<Row>) -> BeginRequest {
         trace: None,
         plan: Arc::clone(plan),
         secrets: SecretSlots::new(),
+        concealed_plan: None,
         handover: Handover::default(),
         rows,
         minted: plans::minted(plan, id),
