@@ -46,6 +46,17 @@ pub fn instance_of_call(
     })
 }
 
+/// A whole state, in the form in which a root module adopts it.
+pub fn instance_of_root(state: &Json) -> Secret<Json> {
+    Secret::new(json!({
+        "address": "",
+        "lineage": state["lineage"],
+        "serial": state["serial"],
+        "outputs": state["outputs"],
+        "resources": state["resources"].as_array().cloned().unwrap_or_default(),
+    }))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

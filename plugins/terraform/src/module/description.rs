@@ -14,8 +14,19 @@ use serde_json::json;
 use std::fmt::Write as _;
 
 /// The properties of a call.
-const FIELDS: [&str; 7] =
-    ["source", "version", "checksum", "inputs", "secretInputs", "nullInputs", "protectedInModule"];
+const FIELDS: [&str; 11] = [
+    "source",
+    "version",
+    "checksum",
+    "inputs",
+    "secretInputs",
+    "nullInputs",
+    "protectedInModule",
+    "workspace",
+    "environmentInputs",
+    "secretEnvironmentInputs",
+    "variableFiles",
+];
 
 /// The properties of the plugin's manifest.
 pub fn manifest() -> Json {
@@ -50,8 +61,11 @@ pub fn config() -> ConfigDescriptor {
     let described = json!({
         "Module": "terraform.pkl",
         "Class": "Providers",
-        "Schema": { "Hints": { "Targets": { "CreateOnly": false } } },
-        "Fields": { "Targets": { "Name": "targets", "Required": false, "Kinds": [] } },
+        "Schema": { "Hints": { "Targets": { "CreateOnly": false }, "workingDirectory": { "CreateOnly": false } } },
+        "Fields": {
+            "Targets": { "Name": "targets", "Required": false, "Kinds": [] },
+            "workingDirectory": { "Name": "workingDirectory", "Required": false, "Kinds": [] },
+        },
     });
     serde_json::from_value(described).expect("it has the members of a descriptor")
 }
@@ -62,7 +76,8 @@ pub fn types() -> Vec<ResourceDescriptor> {
         json!({
             "CreateOnly": false, "WriteOnly": false, "Required": name == "source" || name == "checksum",
             "RequiredOnCreate": false, "RequiredOnUpdate": false, "HasProviderDefault": false,
-            "Opaque": name == "secretInputs", "AttachesTo": false, "EdgeKind": "default", "IndexField": "",
+            "Opaque": matches!(name, "secretInputs" | "secretEnvironmentInputs" | "variableFiles"),
+            "AttachesTo": false, "EdgeKind": "default", "IndexField": "",
             "UpdateMethod": "Atomic", "Format": "",
         })
     };

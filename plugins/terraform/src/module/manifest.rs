@@ -34,6 +34,9 @@ pub struct Manifest {
     pub outputs: Vec<Output>,
     /// The addresses, without keys, of the resources with `prevent_destroy` in it and in those modules.
     pub protected: Vec<String>,
+    /// Whether it runs as a root module, with its own `provider` blocks.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_root: bool,
     /// The module without its `.tofu` files, if it has any. The other members describe it as OpenTofu reads it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub terraform: Option<InTerraform>,
@@ -43,7 +46,8 @@ impl Manifest {
     /// The name of the module with these files. It covers the source and the version, since the generated class has them.
     pub fn checksum(&self, files: &Package) -> String {
         let identity = serde_json::json!([self.source, self.version, self.directory, files.checksum()]);
-        formwork_model::sha256_hex(identity.to_string().as_bytes())
+        let kind = if self.is_root { "root" } else { "" };
+        formwork_model::sha256_hex(format!("{kind}{identity}").as_bytes())
     }
 }
 

@@ -52,7 +52,7 @@ mod versions;
 mod watchdog;
 mod workspace;
 
-pub use adoption::instance_of_call;
+pub use adoption::{instance_of_call, instance_of_root};
 pub use formwork_model::MODULE_TYPE as TYPE;
 pub(crate) use providers::short;
 pub(crate) use versions::written_by;
