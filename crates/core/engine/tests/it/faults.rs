@@ -193,6 +193,29 @@ async fn a_shutdown_drains_and_the_next_engine_finishes() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_operation_whose_stored_plan_is_concealed_resumes_with_the_whole_one() {
+    let world = World::new();
+    let engine = world.engine();
+    world.provider.next(Operation::Create, "a", How::Slow(Duration::from_secs(4)));
+    let mut concealed = three_steps();
+    concealed.steps[2].inputs = Some(Inputs::empty_object());
+    let concealed = Some(Arc::new(concealed));
+    let mut asked = request("op", &Arc::new(three_steps()), Vec::new());
+    asked.concealed_plan.clone_from(&concealed);
+    let handle = engine.begin(asked).await.expect("it begins");
+    world.provider.saw(Operation::Create, "a").await;
+    engine.shutdown(Duration::from_secs(30)).await;
+    assert_eq!(handle.finished().await, Finished::Left);
+
+    let recovered = world.engine().recover(&|_| false).await.expect("the store reads");
+    assert_eq!(recovered[0].finished().await, succeeded());
+    assert_eq!(world.provider.names(), ["a", "b", "c"]);
+    let reader = world.store.reader();
+    assert_eq!(reader.plan(&"op".into()).await.expect("the store reads"), concealed);
+    assert!(reader.slots(&"op".into()).await.expect("the store reads").is_empty());
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_shutdown_waits_no_longer_than_its_grace() {
     let world = World::new();
     let engine = world.engine();
