@@ -40,9 +40,18 @@ pub(crate) fn configure(profile: Option<String>, eval_limits: EvalLimits) {
 
 /// Records the project of a path or of the working directory, with the environment of the flag or else of the variable.
 pub(crate) fn select_project(path: Option<&Path>, flag: Option<&str>) {
+    set_project(path, named_environment(flag).as_deref());
+}
+
+/// The environment that the flag or else the variable names.
+pub(crate) fn named_environment(flag: Option<&str>) -> Option<String> {
     let variable = Environment::from_process().path(name::ENVIRONMENT);
-    let variable = variable.as_ref().map(|name| name.to_string_lossy());
-    let project = Project::select(path, flag.or(variable.as_deref()));
+    flag.map(str::to_owned).or_else(|| Some(variable?.to_string_lossy().into_owned()))
+}
+
+/// Records the project of a path or of the working directory, with this environment or else its default one.
+pub(crate) fn set_project(path: Option<&Path>, environment: Option<&str>) {
+    let project = Project::select(path, environment);
     let mut context = CONTEXT.lock().unwrap_or_else(PoisonError::into_inner);
     context.project = project.map(|found| found.map(Arc::new));
     context.subject = path.map(Path::to_owned);

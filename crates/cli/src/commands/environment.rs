@@ -20,6 +20,8 @@ enum EnvironmentUse {
     Optional,
     /// It plans or changes something, so a project with environments must be told which.
     Required,
+    /// It may add an environment, and checks the selection itself.
+    Adds,
 }
 
 /// Records the project in the context. An error that may not concern the command is kept there, and ends the command
@@ -40,6 +42,9 @@ pub(super) fn select(global: &Global, command: &Command) -> Result<(), CommandEr
         Command::Resource(_) | Command::Routed(_) => (None, EnvironmentUse::None),
     };
     context::select_project(path.filter(|path| path.as_os_str() != "-"), global.environment.as_deref());
+    if usage == EnvironmentUse::Adds && context().project().is_err() {
+        context::set_project(path, None);
+    }
     let context = context();
     // A broken project file does not stop a command that needs no environment.
     if usage == EnvironmentUse::None && global.environment.is_none() && context.project().is_err() {
@@ -109,6 +114,9 @@ fn path_and_usage(command: &Static) -> (Option<&Path>, EnvironmentUse) {
             (None, EnvironmentUse::Required)
         }
         Static::State(arguments) if !arguments.only_reads() => (None, EnvironmentUse::Required),
+        Static::Import(Import::Terraform(arguments)) if arguments.source.is_some() => {
+            (Some(arguments.out.as_path()), EnvironmentUse::Adds)
+        }
         Static::Import(Import::Terraform(arguments)) => {
             (Some(arguments.out.as_path()), EnvironmentUse::Required)
         }

@@ -4,7 +4,7 @@
 
 use crate::Cause;
 use crate::comments::Comments;
-use crate::draft::is_digest;
+use crate::draft::{Failure, is_digest};
 use crate::expressions::needs_value;
 use crate::fit::{Fitted, Secrets, Slot};
 use crate::freeze::Frozen;
@@ -14,7 +14,7 @@ use crate::names::{comment, string};
 use crate::shape::{Field, Fields, Shape};
 use crate::stored::{is_within, sensitive_pointers};
 use crate::term::{Gap, Term, Translated, Ty};
-use crate::translator::{Translator, site};
+use crate::translator::{SITE, Translator, site};
 use formwork_hcl::hcl::edit::expr::Expression;
 use formwork_hcl::hcl::edit::structure::{Block, Body, Structure};
 use formwork_hcl::hcl::edit::visit::Visit as _;
@@ -169,7 +169,11 @@ impl Translator<'_> {
                 continue;
             };
             let at = at.below(Some(&format!("/{key}")));
-            // In a provider, or without a fixed place in the state, there is no stored value to fall back on.
+            if at.object.is_none() {
+                written.lines.extend(self.provider_member(member, field, &at)?);
+                continue;
+            }
+            // Without a fixed place in the state, there is no stored value to fall back on.
             let Some((position, pointer)) = at.object.zip(at.pointer.as_deref()) else {
                 written.lines.extend(self.member(member, field, &at)?.0);
                 continue;
@@ -181,9 +185,11 @@ impl Translator<'_> {
                 written.lines.extend(self.data_argument(position, member, field, &at));
                 continue;
             }
-            let translated = self
-                .check_not_failed_before(&name)
-                .and_then(|()| self.without_secrets(|this| this.member(member, field, &at)));
+            if self.lessons.failed.get(&name) == Some(&Failure::Value) {
+                written.lines.extend(self.rejected_translation(member, field, &at));
+            }
+            let translated =
+                self.check_not_failed_before(&name).and_then(|()| self.resource_argument(member, field, &at));
             if translated.is_err() && member.expression().is_none() {
                 written.lines.extend(self.comment_lines(&member.comments()));
             }
@@ -219,6 +225,31 @@ impl Translator<'_> {
             .lines
             .extend(self.comment_lines(&Comments::found(|comments| comments.add(body.decor().suffix()))));
         Ok(written)
+    }
+
+    /// Translates a resource's member. It uses only those secret variables that stay variables.
+    fn resource_argument(
+        &mut self,
+        member: &Member<'_>,
+        field: &Field,
+        at: &BodyLocation,
+    ) -> Translated<(Vec<String>, bool)> {
+        let (translated, reads) = self.tracking_reads(|this| this.member(member, field, at));
+        if reads.secret && (translated.is_err() || !self.keeps_secret_variables(member.mentions())) {
+            return Err(Gap::secret());
+        }
+        translated
+    }
+
+    /// A member's translation as a comment, for one that would change its object.
+    fn rejected_translation(&mut self, member: &Member<'_>, field: &Field, at: &BodyLocation) -> Vec<String> {
+        let Ok((lines, _)) = self.without_secrets(|this| this.member(member, field, at)) else {
+            return Vec::new();
+        };
+        let code = lines.iter().flat_map(|text| text.lines()).filter(|line| !line.starts_with(SITE));
+        let mut comments = vec![comment("The provider plans a change for this translation:")];
+        comments.extend(code.map(|line| format!("// {line}")));
+        comments
     }
 
     /// The lines of a data source's member. It can use secret variables, but has no stored value for a placeholder to keep.

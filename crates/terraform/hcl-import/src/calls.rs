@@ -274,7 +274,7 @@ impl Translator<'_> {
             &format!("providers of {name}"),
             &[&format!("{name}_providers"), &format!("providers_{name}")],
         );
-        let label = string(&format!("{}-module-{name}", self.source.stack));
+        let label = self.target_label(&format!("{}-module-{name}", self.source.stack));
         let config = format!("new {terraform}.Providers {{\ntargets {{ {} }}\n}}", entries.join("; "));
         let text = format!(
             "{}\nlocal {symbol} = new {formae}.Target {{\nlabel = {label}\nconfig = {config}\n}}",
@@ -300,7 +300,7 @@ impl Translator<'_> {
             return Ok(reference);
         }
         let formae = self.formae();
-        let label = string(&target.label);
+        let label = self.target_label(&target.label);
         let block = source
             .configuration
             .of_kind("provider")
@@ -346,13 +346,9 @@ impl Translator<'_> {
             match self
                 .check_not_failed_before(&own)
                 .and(field)
-                .and_then(|field| self.member(member, field, &at))
+                .and_then(|field| self.provider_member(member, field, &at))
             {
-                Ok((written, _)) => lines.extend(written),
-                Err(gap) if gap.is_secret => {
-                    let why = "it has a secret. Set the provider's environment variable, or use a sensitive variable";
-                    lines.push(self.leave_out(member.span(), &subject, &Gap::because(Cause::Secret, why)));
-                }
+                Ok(written) => lines.extend(written),
                 Err(gap) => {
                     let stand_in = self.refuse(member.span(), &subject, &gap);
                     lines.push(format!(

@@ -1,11 +1,22 @@
 //! Translates the values that differ between workspaces and checkouts into variables and relative paths.
 
 use crate::mentions::Mentions;
-use crate::names::string;
+use crate::names::{escaped, string};
 use crate::remote_states::{VariableNames, added_variable};
 use crate::term::{Term, Translated, Ty};
 use crate::translator::{Section, Translator, site};
+use formwork_hcl::Configuration;
 use formwork_hcl::hcl::edit::expr::{Expression, FuncCall};
+
+/// The name of the variable that stands for `terraform.workspace`.
+pub fn workspace_variable(configuration: &Configuration) -> String {
+    VariableNames::of(configuration).take("workspace")
+}
+
+/// The name of the variable with the stack's label.
+pub fn stack_variable(configuration: &Configuration) -> String {
+    VariableNames::of(configuration).take("stack_name")
+}
 
 /// The argument of `call`, if it calls `function` with exactly one argument.
 fn argument_of<'c>(call: &'c FuncCall, function: &str) -> Option<&'c Expression> {
@@ -66,10 +77,26 @@ impl Translator<'_> {
         self.import("@formae/ext/paths.pkl", &["paths", "path_functions"])
     }
 
+    /// The code of the stack's label. It is a variable, so that each environment has its own stack.
+    pub(crate) fn stack_label(&mut self) -> String {
+        let name = stack_variable(self.source.configuration);
+        let description = "The label of the stack, with which those of its targets begin.";
+        let value = self.source.stack.into();
+        self.property(&added_variable(name, description.to_owned()), Some(&value), false).code
+    }
+
+    /// The code of the label of one of the stack's own targets, which begins with the stack's.
+    pub(crate) fn target_label(&mut self, label: &str) -> String {
+        match label.strip_prefix(self.source.stack).filter(|rest| rest.starts_with('-')) {
+            Some(rest) => format!("\"\\({}){}\"", self.stack_label(), escaped(rest)),
+            None => string(label),
+        }
+    }
+
     /// The variable that stands for `terraform.workspace`.
     pub(crate) fn workspace(&mut self) -> Translated {
         self.once("terraform.workspace", |this| {
-            let name = VariableNames::of(this.source.configuration).take("workspace");
+            let name = workspace_variable(this.source.configuration);
             let description = "The name of Terraform's workspace. Each workspace needs a stack of its own.";
             let value = this.source.workspace.into();
             Ok(this.property(&added_variable(name, description.to_owned()), Some(&value), false))

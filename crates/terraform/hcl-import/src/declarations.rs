@@ -118,7 +118,7 @@ pub fn providers_of_call(configuration: &Configuration, call: &TopLevelBlock) ->
 }
 
 /// The Terraform address of a `resource`, `data` or `module` block; `None` for other blocks.
-fn address_of(declared: &TopLevelBlock) -> Option<String> {
+pub(crate) fn address_of(declared: &TopLevelBlock) -> Option<String> {
     let first = declared.label(0)?;
     let second = declared.label(1);
     match declared.kind() {

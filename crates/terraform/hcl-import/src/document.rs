@@ -123,7 +123,9 @@ impl<'a> Translator<'a> {
             lines.push(format!("target = {target}"));
         }
         lines.extend([body.clone(), site("")].into_iter().filter(|line| !line.is_empty()));
-        lines.extend(self.depends_on(position, &body));
+        // A reference in a comment implies no dependency.
+        let code: String = body.lines().filter(|line| !line.starts_with("// ")).collect();
+        lines.extend(self.depends_on(position, &code));
         lines.extend(self.lifecycle(position, &mut written.ignored));
         // The state has only the last answer of a data source, in which the provider may have rewritten the arguments.
         if declared.kind() != "data" {

@@ -47,6 +47,15 @@ pub struct Lessons {
     pub answers: BTreeMap<String, ConsoleAnswer>,
     /// The sites whose translation failed. A site is an argument, a loop, a local or an output.
     pub(crate) failed: BTreeMap<String, Failure>,
+    /// The arguments of the last draft that are not equal to the state's. Their providers decide whether they fit.
+    pub(crate) doubts: Vec<Doubt>,
+}
+
+/// An argument of one instance, which the provider may have stored in a form of its own.
+pub(crate) struct Doubt {
+    site: String,
+    label: String,
+    key: String,
 }
 
 /// The labels and values that the state has for the instances of one block.
@@ -87,6 +96,23 @@ pub struct Draft {
 }
 
 impl Lessons {
+    /// Whether only a plan can tell if the last draft fits the state.
+    pub fn has_doubts(&self) -> bool {
+        !self.doubts.is_empty()
+    }
+
+    /// Marks the doubtful arguments that a plan changes as failed. `is_changed` gets a label and an argument's name.
+    /// Returns whether the next draft will differ.
+    pub fn learn_from_plan(&mut self, is_changed: impl Fn(&str, &str) -> bool) -> bool {
+        let before = self.failed.len();
+        for Doubt { site, label, key } in self.doubts.drain(..) {
+            if is_changed(&label, &key) {
+                self.failed.insert(site, Failure::Value);
+            }
+        }
+        self.failed.len() > before
+    }
+
     /// Whether a translation has given a result that differs from the state.
     pub fn has_mismatch(&self) -> bool {
         self.failed.values().any(|failure| *failure != Failure::Evaluation)
@@ -140,6 +166,7 @@ impl Draft {
     /// Returns whether the next draft will differ.
     pub fn learn_from_values(&self, evaluated: &BTreeMap<String, Json>, lessons: &mut Lessons) -> bool {
         let before = lessons.failed.len();
+        lessons.doubts.clear();
         for ExpectedInstances { address, labels, may_have_more, values } in &self.expected {
             // The labels of a block's instances begin with its address, so they are adjacent in the map.
             let near = evaluated.range(address.clone()..).map(|(label, _)| label);
@@ -152,7 +179,8 @@ impl Draft {
             }
             for (label, key, stored) in values {
                 if evaluated.get(label).is_some_and(|own| !could_be_stored_as(&own[key], stored)) {
-                    lessons.failed.insert(format!("{address}/{key}"), Failure::Value);
+                    let site = format!("{address}/{key}");
+                    lessons.doubts.push(Doubt { site, label: label.clone(), key: key.clone() });
                 }
             }
         }

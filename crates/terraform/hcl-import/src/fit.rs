@@ -4,6 +4,7 @@
 
 use crate::expressions::needs_value;
 use crate::names::string;
+use crate::secret_settings::is_dispensable;
 use crate::shape::{Fields, Setter, Shape};
 use crate::term::{Form, Gap, Term, Translated, Ty};
 use crate::translator::Translator;
@@ -255,12 +256,21 @@ impl Translator<'_> {
         };
         let mut members = Vec::new();
         // Terraform drops the attributes that an object type does not have.
-        for (field, part) in parts.iter().filter_map(|(key, part)| Some((fields.get(key)?, part))) {
+        for (key, part) in &parts {
+            let Some(field) = fields.get(key) else { continue };
             if part.is_null() && !part.is_named && field.setter != Setter::Required {
                 continue;
             }
             let slot = Slot { is_secret: slot.is_secret || field.is_secret, ..slot };
-            let fitted = match self.fit(part, &field.shape, slot)? {
+            let fitted = self.fit(part, &field.shape, slot);
+            if fitted.as_ref().is_err_and(|gap| gap.is_secret)
+                && self.current.is_some_and(|declared| declared.kind() == "provider")
+                && is_dispensable(key, field, &part.frame)
+            {
+                members.push(self.leave_out_setting(None, key));
+                continue;
+            }
+            let fitted = match fitted? {
                 Fitted::Body(members) if matches!(term.form, Form::Computed) => {
                     Fitted::Nullable { members, source: part.operand() }
                 }

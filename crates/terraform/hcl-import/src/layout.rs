@@ -120,6 +120,7 @@ impl Translator<'_> {
         members: &BTreeMap<String, FileMembers>,
     ) -> Result<Vec<Part>, Vec<String>> {
         let formae = self.formae();
+        let stack = self.stack_label();
         // Only definitions that are used are written. Targets always count as used, since a resource does not name its
         // target if there is only one.
         let always = self
@@ -129,7 +130,8 @@ impl Translator<'_> {
         let mut roots: Vec<&str> = always.map(|definition| definition.symbol.as_str()).collect();
         roots.extend(members.values().flat_map(|members| &members.outputs).map(String::as_str));
         roots.push(&formae);
-        let guards = self.guards(&self.used_by(roots.clone(), |_| true)).concat();
+        roots.push(&stack);
+        let guards: String = self.pins.values().map(String::as_str).collect();
         roots.push(&guards);
         let used: BTreeSet<String> = self.used_by(roots, |_| true).into_iter().map(str::to_owned).collect();
         self.check_variables_have_values(&used)?;
@@ -307,7 +309,7 @@ impl Translator<'_> {
             definitions(layout, MAIN),
             resources.join("\n"),
             self.formae(),
-            string(self.source.stack)
+            self.stack_label()
         )
     }
 

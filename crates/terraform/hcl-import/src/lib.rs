@@ -28,6 +28,7 @@ mod fit;
 mod freeze;
 mod functions;
 mod helpers;
+mod inputs;
 mod layout;
 mod literals;
 mod mentions;
@@ -35,6 +36,7 @@ mod names;
 mod options;
 mod remote_states;
 mod scope;
+mod secret_settings;
 mod secrets;
 mod shape;
 mod stored;
@@ -50,12 +52,13 @@ mod variable_types;
 mod variables;
 mod warnings;
 
+pub use checkout::{stack_variable, workspace_variable};
 pub use declarations::{configuration_name, provider_of, providers_of_call};
 pub use draft::{ConsoleAnswer, Draft, Lessons, Part};
 pub use layout::MAIN;
 pub use literals::{public_words, words_among};
 pub use remote_states::{is_remote_state, remote_values};
-pub use variables::{assigned_values, secret_candidates};
+pub use variables::{assigned_values, given_values, secret_candidates};
 pub use warnings::{Cause, Warning};
 
 use formwork_hcl::{Configuration, Output, Variable};
@@ -122,6 +125,8 @@ pub struct Module {
     pub name: String,
     /// Its variables.
     pub variables: Vec<Variable>,
+    /// Its code, if it could be read.
+    pub configuration: Option<Configuration>,
     /// Its outputs.
     pub outputs: Vec<Output>,
     /// Its provider configurations, each with the one of the root module that the call passes for it.

@@ -7,17 +7,30 @@ use formwork_hcl::hcl::edit::visit::{Visit, visit_traversal};
 use std::collections::BTreeSet;
 
 /// The addresses that expressions begin with, such as `local.name`, `aws_vpc.main` and `data.aws_ami.base`.
+/// The second list has each of them with the attribute that is read from it.
 #[derive(Clone, Default)]
-pub(crate) struct Mentions(pub(crate) Vec<String>);
+pub(crate) struct Mentions(pub(crate) Vec<String>, pub(crate) Vec<Access>);
+
+/// A use of a named value or a block.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Access {
+    pub(crate) address: String,
+    /// The attribute or output; `None` if the whole is used.
+    pub(crate) member: Option<String>,
+}
 
 impl Visit for Mentions {
     fn visit_traversal(&mut self, node: &Traversal) {
         if let (Expression::Variable(root), Some((first, rest))) = (&node.expr, attribute(&node.operators)) {
-            self.0.push(match (root.as_str(), attribute(rest)) {
-                ("data", Some((second, _))) => format!("data.{first}.{second}"),
-                ("resource", Some((second, _))) => format!("{first}.{second}"),
-                (root, _) => format!("{root}.{first}"),
-            });
+            let (address, rest) = match (root.as_str(), attribute(rest)) {
+                ("data", Some((second, rest))) => (format!("data.{first}.{second}"), rest),
+                ("resource", Some((second, rest))) => (format!("{first}.{second}"), rest),
+                (root, _) => (format!("{root}.{first}"), rest),
+            };
+            // An index or a splat may choose instances before the attribute is named.
+            let member = attribute(rest).or_else(|| attribute(rest.get(1..)?));
+            self.0.push(address.clone());
+            self.1.push(Access { address, member: member.map(|(name, _)| name.to_owned()) });
         }
         visit_traversal(self, node);
     }
@@ -28,6 +41,10 @@ impl Mentions {
         let mut mentions = Self::default();
         mentions.visit_expr(expression);
         mentions
+    }
+
+    pub(crate) fn has(&self, address: &str) -> bool {
+        self.0.iter().any(|own| own == address)
     }
 
     /// Whether the value differs between the instances of its block.

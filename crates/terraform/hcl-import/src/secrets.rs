@@ -267,6 +267,18 @@ impl<'a> Translator<'a> {
         secret.filter(|variable| reached.contains(&format!("var.{}", variable.name))).collect()
     }
 
+    /// Whether a resource can use the secret variables behind some mentions. Each needs a value for the import. One that
+    /// only counts as sensitive must be required anyway, and have no other parts that would be hidden with its secret.
+    pub(crate) fn keeps_secret_variables(&self, mentions: Mentions) -> bool {
+        let is_kept = |variable: &&Variable| {
+            let is_declared = !self.withheld.implicit_secret_variables.contains(&variable.name);
+            let value = self.source.variables.get(&variable.name);
+            value.is_some_and(|value| is_declared || variable.is_required && value.is_string())
+        };
+        let used = self.secret_variables(mentions);
+        !used.is_empty() && used.iter().all(is_kept)
+    }
+
     /// Whether a data source with a secret is behind some mentions.
     fn reads_secret(&self, mentions: Mentions) -> bool {
         let source = self.source;

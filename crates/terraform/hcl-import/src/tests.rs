@@ -1,7 +1,7 @@
 //! Translations of small configurations for a made-up provider. The tests of the command line evaluate and apply others.
 
 use super::*;
-use formwork_plugin_terraform::schema::{Attribute, AttributeKind, Type};
+use formwork_plugin_terraform::schema::{Attribute, AttributeKind, NestedBlock, Nesting, Type};
 use serde_json::json;
 
 fn class() -> Class {
@@ -20,6 +20,12 @@ fn class() -> Class {
     Class { import: "@tfx/box/box.pkl".to_owned(), name: "Box".to_owned(), block }
 }
 
+/// The provider has the attributes of a box, also in the block `login`.
+fn settings() -> Block {
+    let login = NestedBlock { nesting: Nesting::List, block: class().block, min_items: 0, max_items: 1 };
+    Block { blocks: [("login".to_owned(), login)].into(), ..class().block }
+}
+
 /// Translates a configuration whose state has these `x_box` resources, each with its instances.
 fn draft(hcl: &str, boxes: &Json, lessons: &Lessons) -> Result<Draft, Vec<String>> {
     let parse =
@@ -28,18 +34,19 @@ fn draft(hcl: &str, boxes: &Json, lessons: &Lessons) -> Result<Draft, Vec<String
     let resources: Vec<Json> = boxes.as_object().expect("an object").iter().map(resource).collect();
     let configuration = parse(hcl);
     let called = parse(
-        "variable \"size\" { default = 1 }\nvariable \"key\" { sensitive = true }\noutput \"id\" { value = 1 }\n",
+        "variable \"size\" { default = 1 }\nvariable \"key\" { sensitive = true }\nvariable \"note\" { default = 1 }\noutput \"id\" { value = var.size }\n",
     );
     let module = Module {
         name: "shelf".to_owned(),
         variables: called.variables().expect("variables"),
         outputs: called.outputs().expect("outputs"),
+        configuration: Some(called),
         providers: vec![("x".to_owned(), "x".to_owned())],
     };
     let target = Target {
         label: "s-x".to_owned(),
         plugin: "tfx".to_owned(),
-        block: Block::default(),
+        block: settings(),
         settings: Some(Map::new()),
     };
     let source = Source {
@@ -108,7 +115,7 @@ fn no_secret_and_no_digest_is_written() {
     assert_has(
         &draft,
         &[
-            "name = formae.value(\"\")",
+            r#"name = "key=\(properties.key)""#,
             "password = formae.value(\"\")",
             "`tokenWo` is write-only",
             "ignoreChanges { \"script\" }",
@@ -124,15 +131,13 @@ fn a_value_or_a_loop_that_differs_from_the_state_is_replaced() {
     let mut lessons = Lessons::default();
     for count in [3, 2] {
         let evaluated = (0..count).map(|at| (format!("x_box.a[{at}]"), json!({"name": format!("new-{at}")})));
-        assert!(
-            draft(hcl, &boxes, &lessons)
-                .expect("a draft")
-                .learn_from_values(&evaluated.collect(), &mut lessons)
-        );
+        let draft = draft(hcl, &boxes, &lessons).expect("a draft");
+        assert_eq!(draft.learn_from_values(&evaluated.collect(), &mut lessons), count == 3);
     }
+    assert!(lessons.learn_from_plan(|label, key| label == "x_box.a[1]" && key == "name"));
     assert_has(
         &draft(hcl, &boxes, &lessons).expect("a draft"),
-        &["for (index in List(0, 1))", "when (index == 1) {\nname = \"old-1\""],
+        &["for (index in List(0, 1))", "// name = \"new-", "when (index == 1) {\nname = \"old-1\""],
     );
 }
 
@@ -306,4 +311,62 @@ fn a_move_that_is_not_applied_stops_the_import() {
         [r#"main.tf:2: this `moved` block has not been applied to `x_box.a["old"]`"#]
     );
     assert!(with("new").is_ok());
+}
+
+#[test]
+fn a_value_that_the_provider_stores_in_its_own_form_keeps_its_translation() {
+    let hcl = "variable \"tag\" { default = \"A\" }\nresource \"x_box\" \"a\" { name = var.tag }\n";
+    let boxes = json!({"a": [{"attributes": {"name": "a"}}]});
+    let mut lessons = Lessons::default();
+    first(hcl, &boxes)
+        .learn_from_values(&[("x_box.a".to_owned(), json!({"name": "A"}))].into(), &mut lessons);
+    assert!(lessons.has_doubts());
+    assert!(!lessons.learn_from_plan(|_, key| key == "script"));
+    assert_has(&draft(hcl, &boxes, &lessons).expect("a draft"), &["\nname = properties.tag"]);
+}
+
+#[test]
+fn a_frozen_value_pins_exactly_the_variables_that_can_reach_it() {
+    for expression in ["var.used", "module.shelf.id", "x_box.a.name", "local.indirect"] {
+        let hcl = format!(
+            r#"
+            variable "used" {{ default = "a" }}
+            variable "other" {{ default = "b" }}
+            locals {{ indirect = module.shelf.id }}
+            module "shelf" {{
+              source = "./shelf"
+              size   = x_box.a.name
+              note   = var.other
+            }}
+            resource "x_box" "a" {{
+              name   = var.used
+              script = var.other
+            }}
+            resource "x_box" "b" {{ name = sha512({expression}) }}"#
+        );
+        let draft = first(&hcl, &with_password(""));
+        assert_has(&draft, &["when (properties.used != \"a\")"]);
+        assert!(!draft.text.contains("`other` has changed"), "{}", draft.text);
+    }
+}
+
+#[test]
+fn a_frozen_value_pins_the_workspace_and_a_variable_that_nothing_else_uses() {
+    let hcl = "variable \"n\" { default = 1 }\nresource \"x_box\" \"a\" { name = uuidv5(var.n, terraform.workspace) }\n";
+    let draft = first(hcl, &json!({"a": [{"attributes": {"name": "A"}}]}));
+    assert_has(&draft, &["when (properties.n != 1)", "when (properties.workspace != \"default\")"]);
+}
+
+#[test]
+fn a_providers_address_is_not_dropped_with_its_secret() {
+    for (setting, expected) in [
+        ("login {\nname = \"db.example\"\npassword = \"hunter2\"\n}", "name = \"db.example\""),
+        ("password = \"db://app:hunter2@db.example\"", "password = properties.provider_x_password"),
+        ("login { password = \"db://app:hunter2@db.example\" }", "login = throw("),
+    ] {
+        let hcl = format!("provider \"x\" {{\n{setting}\n}}\nresource \"x_box\" \"a\" {{}}\n");
+        let draft = first(&hcl, &json!({"a": [{"attributes": {}}]}));
+        assert_has(&draft, &[expected]);
+        assert!(!draft.text.contains("hunter2"), "{}", draft.text);
+    }
 }

@@ -100,7 +100,7 @@ pub(crate) struct Translator<'a> {
     /// The declarations that it must wait for, because a value has replaced a reference.
     pub(crate) waits: BTreeSet<usize>,
     pub(crate) withheld: WithheldSecrets,
-    /// The variables on which a value from the import depends, each with the place of the first such expression.
+    /// The variables on which a value from the import depends, each with the check that rejects another value.
     pub(crate) pins: BTreeMap<String, String>,
     pub(crate) warnings: Vec<Warning>,
     pub(crate) refusals: Vec<String>,

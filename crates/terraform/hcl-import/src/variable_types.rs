@@ -63,12 +63,14 @@ fn elements<'v>(values: &[&'v Json]) -> Vec<&'v Json> {
 }
 
 impl Translator<'_> {
-    /// The type of a variable's property, without `?` and constraints.
-    pub(crate) fn declared_type(&mut self, variable: &Variable, value: Option<&Json>) -> String {
-        if variable.kind == Type::Any && value.is_some_and(Json::is_string) {
+    /// The type of a variable's property, without `?` and constraints. It takes all `values`.
+    pub(crate) fn declared_type(&mut self, variable: &Variable, values: &[&Json]) -> String {
+        let is_text = values.iter().any(|value| value.is_string())
+            && values.iter().all(|value| value.is_string() || value.is_null());
+        if variable.kind == Type::Any && is_text {
             return "String".to_owned();
         }
-        self.type_name(&variable.kind, &variable.name, value.as_slice())
+        self.type_name(&variable.kind, &variable.name, values)
     }
 
     /// The code of a value, for a property of this type. `path` is as for [`Names::class`](crate::names::Names::class).

@@ -1,7 +1,9 @@
 //! Translates input variables into the forma's properties. Each keeps its name, so that `.tfvars` files still apply.
 
 use crate::literals::{Literals, elements};
-use crate::names::comment;
+use crate::names::{comment, string};
+use crate::secret_settings::setting_property;
+use crate::secrets::Secrecy;
 use crate::term::{Gap, Term, Translated};
 use crate::translator::{Section, Translator, site};
 use crate::validations::VALIDATION_SITE;
@@ -62,8 +64,28 @@ pub fn assigned_values(
     Ok(Json::Object(variables.iter().filter_map(typed).collect()))
 }
 
+/// The values among `variables` that are not defaults, and so belong in a variable file. Sensitive ones are left out.
+pub fn given_values(configuration: &Configuration, variables: &Json) -> BTreeMap<String, Json> {
+    let mut given = BTreeMap::new();
+    for variable in configuration.variables().unwrap_or_default() {
+        if let Some(value) = variables.get(&variable.name)
+            && !variable.sensitive
+            && !variable.ephemeral
+            && declared_default(&variable).as_ref() != Some(value)
+        {
+            given.insert(variable.name, value.clone());
+        }
+    }
+    given
+}
+
+/// A variable's default, converted to its type.
+fn declared_default(variable: &Variable) -> Option<Json> {
+    variable.default.clone().map(|default| conformed(default, &variable.kind))
+}
+
 /// The values that a translation may have made secret properties, by their names: those of variables, and the inputs of
-/// modules that are written out.
+/// modules and settings of providers that are written out.
 pub fn secret_candidates(configuration: &Configuration, variables: &Json) -> BTreeMap<String, Json> {
     let literals = Literals::new(configuration, variables);
     let mut all = BTreeMap::new();
@@ -71,6 +93,12 @@ pub fn secret_candidates(configuration: &Configuration, variables: &Json) -> BTr
         for input in call.block.body.attributes() {
             let name = input_property(call.label(0).unwrap_or_default(), input.key.as_str());
             all.extend(literals.exact(&input.value).map(|value| (name, value)));
+        }
+    }
+    for provider in configuration.of_kind("provider") {
+        for setting in provider.block.body.attributes() {
+            let name = setting_property(configuration, provider, setting.key.as_str());
+            all.extend(literals.exact(&setting.value).map(|value| (name, value)));
         }
     }
     all.extend(variables.as_object().cloned().unwrap_or_default());
@@ -168,7 +196,22 @@ impl Translator<'_> {
         self.once(&format!("var.{name}"), |this| Ok(this.property(&variable, value, is_secret)))
     }
 
-    /// Declares a property of the forma. A secret one has no default.
+    /// The default of a variable's property. A required variable has none, and a secret one only an empty one.
+    fn default_value(&self, variable: &Variable, value: Option<&Json>, is_secret: bool) -> Option<Json> {
+        let declared = declared_default(variable);
+        if is_secret {
+            // Beside a real value, an empty default would erase the secret whenever a command lacks it.
+            return declared
+                .filter(|default| Some(default) == value && Term::of_json(default).frame.is_empty());
+        }
+        // Passing null restores the default, so only a default can be null. An added variable declares none.
+        if value.is_some_and(Json::is_null) || declared.is_none() && !variable.is_required {
+            return value.cloned();
+        }
+        declared.filter(|default| self.withheld.allows_all(default, Secrecy::Open))
+    }
+
+    /// Declares a property of the forma.
     pub(crate) fn property(&mut self, variable: &Variable, value: Option<&Json>, is_secret: bool) -> Term {
         let is_nullable = is_nullable(variable, value);
         let has_optional = |kind: &Type| matches!(kind, Type::Object(members) if members.iter().any(|member| member.is_optional));
@@ -181,7 +224,9 @@ impl Translator<'_> {
         if ["formae", "hcl", "network"].contains(&variable.name.as_str()) {
             self.names.property(&variable.name);
         }
-        let mut kind = self.declared_type(variable, value);
+        let default = self.default_value(variable, value, is_secret);
+        let values: Vec<&Json> = value.into_iter().chain(&default).collect();
+        let mut kind = self.declared_type(variable, &values);
         if is_nullable {
             kind.push('?');
         }
@@ -193,12 +238,22 @@ impl Translator<'_> {
             lines.push(format!("@{}.Sensitive", self.formae()));
         }
         let public_value = if is_secret { None } else { value };
-        lines.push(match public_value {
+        lines.push(match &default {
             Some(value) => format!(
                 "{name}: {kind}{constraints} = {}",
                 self.written(value, &variable.kind, &variable.name)
             ),
-            None => format!("{name}: {kind}{constraints}"),
+            None if ["String", "Number", "Boolean"].contains(&kind.as_str())
+                || value.is_some_and(Json::is_null) =>
+            {
+                format!("{name}: {kind}{constraints}")
+            }
+            // Pkl's own default for any other type would be empty or null.
+            None => {
+                let message =
+                    format!("The variable `{}` is required. Set it with `--var-file`.", variable.name);
+                format!("{name}: {kind}{constraints} = throw({})", string(&message))
+            }
         });
         // The symbol only shows that the property is used.
         let symbol = self.names.marker(&format!("var.{}", variable.name));

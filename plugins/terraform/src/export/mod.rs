@@ -12,6 +12,7 @@ mod calls;
 mod functions;
 mod installed;
 mod lifecycle;
+mod original;
 mod outputs;
 mod paths;
 mod providers;

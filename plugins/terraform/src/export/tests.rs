@@ -195,7 +195,7 @@ resource "x_thing" "web_a_b" {
         "sensitive_attributes": [[{ "type": "get_attr", "value": "password" }]] });
     assert_eq!(second["instances"][0], instance);
     assert_eq!(second["instances"][1]["deposed"], "00000001");
-    assert_eq!(export.notes.len(), 2, "{:?}", export.notes);
+    assert_eq!(export.notes.len(), 3, "{:?}", export.notes);
 }
 
 #[test]
@@ -325,4 +325,18 @@ fn a_secret_document_in_an_output_keeps_its_references() {
     let export = exported(&stack);
     assert_has(&file(&export, "outputs.tf"), "format(var.o_value_format, x_thing.a.password)");
     assert_has(&file(&export, "secrets.auto.tfvars"), r#""{\"KEY\":\"%[1]s\"}""#);
+}
+
+#[test]
+fn an_imported_stack_has_a_second_state_with_its_original_addresses() {
+    let labels = [r#"x_thing.web["a.b"]"#, r#"x_thing.web["c"]"#, "module.net[0].x_thing.gate", "added"];
+    let mut resources = labels.map(|label| thing(label, json!({}).into(), &json!({})));
+    resources[2].references = vec![0, 3];
+    let export = exported(&stack(resources.into()));
+    let state: Json = serde_json::from_str(&file(&export, "original-addresses.tfstate")).expect("it is JSON");
+    let [gate, web] = &state["resources"].as_array().expect("a list")[..] else { panic!("{state:#}") };
+    assert_eq!([&gate["module"], &gate["name"], &web["name"]], ["module.net[0]", "gate", "web"]);
+    assert_eq!(gate["instances"][0]["dependencies"], json!(["x_thing.web"]));
+    assert_eq!([0, 1].map(|at| &web["instances"][at]["index_key"]), ["a.b", "c"]);
+    assert_has(&export.notes.concat(), "`added` is not in");
 }

@@ -91,7 +91,7 @@ pub(super) fn write(stack: &StackSnapshot, catalog: &Catalog) -> Result<Export, 
             .notes
             .push("the values that the forma took from lookups are written as plain values".to_owned());
     }
-    Ok(writer.finish())
+    Ok(writer.finish(&names))
 }
 
 impl Writer<'_> {
@@ -171,7 +171,7 @@ impl Writer<'_> {
     }
 
     /// Writes the providers and outputs, and assembles the files. Empty files and repeated notes are left out.
-    fn finish(mut self) -> Export {
+    fn finish(mut self, names: &BTreeMap<usize, String>) -> Export {
         let providers = self.provider_blocks();
         let (outputs, output_values) = self.outputs();
         self.hide_secret_module_files();
@@ -183,6 +183,7 @@ impl Writer<'_> {
             "outputs": output_values,
             "resources": self.state,
         });
+        let original = self.original_state(&state, names).unwrap_or_default();
         let texts = [
             ("versions.tf", self.configurations.requirements(self.catalog), false),
             ("providers.tf", providers.join("\n"), false),
@@ -190,6 +191,7 @@ impl Writer<'_> {
             ("variables.tf", self.variables.declarations(), false),
             ("outputs.tf", outputs.join("\n"), false),
             ("secrets.auto.tfvars", self.variables.secret_values(), true),
+            (super::original::FILE, original, true),
             ("terraform.tfstate", format!("{state:#}\n"), true),
         ];
         for (path, text, is_secret) in texts.into_iter().filter(|(_, text, _)| !text.is_empty()) {

@@ -77,7 +77,7 @@ pub(super) fn key(index_key: &Json) -> Option<String> {
 }
 
 /// The parts of an address between its dots, each with its key. A key may contain dots and brackets.
-fn parts(address: &str) -> impl Iterator<Item = &str> {
+pub(crate) fn parts(address: &str) -> impl Iterator<Item = &str> {
     let mut is_quoted = false;
     let mut is_escaped = false;
     address.split(move |character| {

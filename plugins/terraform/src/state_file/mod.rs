@@ -7,6 +7,7 @@ mod delegated;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use address::parts as address_parts;
 pub use address::{ProviderConfig, call_of, selects, without_keys};
 pub use delegated::{DELEGATED_KEY, delegated};
 pub use formwork_forma_model::extract::PUBLIC_WORDS_KEY;

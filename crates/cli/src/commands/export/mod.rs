@@ -34,6 +34,11 @@ pub(super) async fn run(session: &Session, command: &Export) -> Result<Exit, Com
             "It also lists the copies of the files that the resources name. Remove those without secrets from it."
         ));
     }
+    if export.files.iter().any(|file| file.path == "original-addresses.tfstate") {
+        say(format_args!(
+            "To go back to the code that you imported, use `original-addresses.tfstate` as its state."
+        ));
+    }
     let out = text::shell_word(&out);
     say(format_args!(
         "\nCheck that the plan is empty, with `tofu` or `terraform`:\n\n  cd {out} && tofu init && tofu plan\n\n\

@@ -12,6 +12,19 @@ fn marker(forma: &Path) -> PathBuf {
     name.into()
 }
 
+/// The name under which a forma is marked for one environment alone.
+pub(super) fn in_environment(forma: &Path, environment: &str) -> PathBuf {
+    let mut name = forma.as_os_str().to_owned();
+    name.push(format!(".{environment}"));
+    name.into()
+}
+
+/// Whether a forma has the marker.
+#[cfg(feature = "terraform")]
+pub(super) fn is_marked(forma: &Path) -> bool {
+    marker(forma).exists()
+}
+
 /// Marks a forma, which need not exist yet.
 #[cfg(feature = "terraform")]
 pub(super) fn begin(forma: &Path) -> Result<(), CommandError> {
@@ -33,12 +46,13 @@ pub(super) fn end(forma: &Path) -> Result<(), CommandError> {
     }
 }
 
-/// Rejects a forma that has the marker.
+/// Rejects a forma that is marked, as a whole or for the selected environment.
 pub(super) fn reject(forma: &Path) -> Result<(), CommandError> {
-    let marker = marker(forma);
-    if !marker.exists() {
+    let mut markers = vec![marker(forma)];
+    markers.extend(crate::context::context().environment().map(|name| marker(&in_environment(forma, name))));
+    let Some(marker) = markers.iter().find(|marker| marker.exists()) else {
         return Ok(());
-    }
+    };
     Err(CommandError::Argument(format!(
         "the import of `{}` is not complete, so applying it would create its objects a second time. Run `{} import \
          terraform` again, or delete `{}` to create new objects",

@@ -46,7 +46,8 @@ impl Project {
                 .transpose()?
                 .flatten();
         }
-        match (found, environment) {
+        let default = found.as_ref().and_then(|project| project.file.default_environment.clone());
+        match (found, environment.or(default.as_deref())) {
             (found, None) => Ok(found),
             (Some(project), Some(name)) => project.with_environment(name).map(Some),
             (None, Some(name)) => Err(ProjectError::NoProject { environment: name.to_owned() }),

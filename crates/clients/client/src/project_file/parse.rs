@@ -12,8 +12,17 @@ use std::path::{Component, Path, PathBuf};
 /// The maximum size of the file.
 pub(crate) const MAX_BYTES: u64 = 64 << 10;
 
-const KEYS: [&str; 8] =
-    ["id", "refresh", "onDrift", "project", "server", "database", "tenant", "environments"];
+const KEYS: [&str; 9] = [
+    "id",
+    "refresh",
+    "onDrift",
+    "project",
+    "server",
+    "database",
+    "tenant",
+    "environments",
+    "defaultEnvironment",
+];
 const ENVIRONMENT_KEYS: [&str; 4] = ["varFiles", "server", "database", "tenant"];
 /// Parts of keys that were probably meant to name the state or its credentials.
 const MEANT_FOR_STATE: [&str; 11] =
@@ -31,6 +40,8 @@ pub(crate) struct ProjectFile {
     /// Whether the default of `--on-drift` is `keep`.
     pub(super) keeps_drift: bool,
     pub(super) environments: IndexMap<String, Environment>,
+    /// The environment of a command that names none.
+    pub(super) default_environment: Option<String>,
     /// The unknown keys of a file that has nothing but an id and defaults. Such a file has always been allowed to have them.
     pub(super) ignored: Vec<String>,
 }
@@ -72,6 +83,11 @@ impl ProjectFile {
                 .collect::<Result<_, String>>()?,
             Some(_) => return Err(r#"`environments` must be an object such as `{"dev": {}}`"#.to_owned()),
         };
+        let default_environment = match members.get("defaultEnvironment").map(Value::as_str) {
+            None => None,
+            Some(Some(name)) if environments.contains_key(name) => Some(name.to_owned()),
+            Some(_) => return Err("`defaultEnvironment` must be a name in `environments`".to_owned()),
+        };
         let tenant = tenant(&members, "")?;
         let names_state = state.is_some()
             || tenant.is_some()
@@ -93,6 +109,7 @@ impl ProjectFile {
             refresh,
             keeps_drift,
             environments,
+            default_environment,
             ignored,
         })
     }
@@ -233,6 +250,7 @@ mod tests {
             (r#""id": "a", "sever": "https://h""#, "did you mean `server`?"),
             (r#""id": "a", "refesh": "changed""#, "did you mean `refresh`?"),
             (r#""id": "a", "refresh": "canary""#, "`refresh` must be"),
+            (r#""id": "a", "defaultEnvironment": "canary""#, "`defaultEnvironment` must be"),
             (r#""id": "a", "onDrift": "canary""#, "`onDrift` must be"),
             (r#""id": "a", "backend": "https://h""#, "`backend` is unknown"),
             (r#""id": "a", "token": "canary""#, "`token` is unknown"),

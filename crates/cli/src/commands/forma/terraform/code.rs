@@ -3,6 +3,7 @@
 use formwork_diagnostics::text;
 use formwork_plugin_terraform::naming::WORKING_DIRECTORY_KEY;
 use serde_json::Value;
+use std::collections::BTreeMap;
 use std::path::Path;
 
 /// The text of a forma, followed by those of the files beside it that it imports.
@@ -13,6 +14,13 @@ pub(super) fn with_imports(main: &Path) -> String {
     let others: Vec<String> =
         beside.filter_map(|(name, _)| text::read(main.with_file_name(name)).ok()).collect();
     format!("{own}\n{}", others.join("\n"))
+}
+
+/// The variables that formatted code declares in its class `Settings`, each with the rest of its first line.
+pub(super) fn variables(code: &str) -> BTreeMap<&str, &str> {
+    let class = code.lines().skip_while(|line| *line != "class Settings {").take_while(|line| *line != "}");
+    let members = class.filter_map(|line| line.strip_prefix("  ")?.split_once(':'));
+    members.map(|(name, rest)| (name.trim_matches('`'), rest)).collect()
 }
 
 /// Rewrites generated code so that it works in any checkout: a target's working directory that is the absolute path

@@ -10,6 +10,8 @@
 mod adoptions;
 mod code;
 mod console;
+mod environment;
+mod project_file;
 mod provider_versions;
 mod providers;
 mod public_words;
@@ -31,6 +33,7 @@ use crate::session::Session;
 use crate::ui::hint;
 use crate::ui::prompt::is_attended;
 use crate::ui::{plan, say, text};
+use environment::ImportEnvironment;
 use formwork_api::view::decode;
 use formwork_api::{
     ExtractedForma, FormaCommand, FormaCommandKind, FormaMode, HttpMethod, TerraformExtract,
@@ -43,6 +46,7 @@ use formwork_client::session::Need;
 use formwork_client::settings::Assignment;
 use formwork_forma::Forma;
 use formwork_forma::wire::{self, Places};
+use formwork_hcl_import::workspace_variable;
 use formwork_module_install::relative_source;
 use formwork_plugin_terraform::state_file::{DELEGATED_KEY, PUBLIC_WORDS_KEY};
 use providers::Providers;
@@ -50,6 +54,7 @@ use root::Root;
 use source::Input;
 use std::path::PathBuf;
 use std::sync::Arc;
+use translation::Translation;
 
 const VERB: &str = "import terraform";
 
@@ -72,10 +77,14 @@ pub(crate) async fn import_terraform(
     {
         Box::pin(root.install(arguments, &input, &mut providers)).await?;
     }
+    let environment = match &root {
+        Some(root) => ImportEnvironment::open(global, arguments, &input, root)?,
+        None => None,
+    };
     crate::context::use_providers(providers.versions());
     let mut session = Session::connect(global, Need::Write).await?;
     session.report_source(global, None);
-    let import = Import { session: &session, arguments, main, input, providers, root };
+    let import = Import { session: &session, arguments, main, input, providers, root, environment };
     let outcome = Box::pin(import.run()).await;
     session.leave().await;
     outcome
@@ -91,6 +100,8 @@ struct Import<'a> {
     providers: Providers,
     /// The root module, if `--source` names it.
     root: Option<Root>,
+    /// The environment that gets the values of its variables.
+    environment: Option<ImportEnvironment>,
 }
 
 /// Prints a message on stderr.
@@ -108,9 +119,9 @@ impl Import<'_> {
         let is_new = self.main.symlink_metadata().is_err();
         let lookups =
             lookups::through(self.session, self.arguments.project_id.as_ref(), self.arguments.take_over);
-        let mut warning_summary = None;
+        let mut translation = None;
         match &self.root {
-            Some(root) if is_new => warning_summary = self.translate(root, &lookups).await?,
+            Some(root) if is_new => translation = Some(self.translate(root, &lookups).await?),
             None if is_new => self.generate().await?,
             _ => {
                 note(&format!(
@@ -119,22 +130,43 @@ impl Import<'_> {
                 ));
             }
         }
-        let outcome = Box::pin(self.adopt(is_new, &lookups)).await;
-        if let Some(count) = warning_summary {
+        let outcome = Box::pin(self.adopt(is_new, &lookups, translation.as_mut())).await;
+        if let Some(count) = translation.as_ref().and_then(Translation::summary) {
             note(&count);
         }
         outcome
     }
 
+    /// The values of the secret variables that the forma declares.
+    fn secrets(&self) -> Vec<Assignment> {
+        self.root.as_ref().map(|root| root.secrets(&code::with_imports(&self.main))).unwrap_or_default()
+    }
+
+    /// Evaluates the forma. Without an environment for them, it gets the variable files and the workspace directly.
+    fn evaluate(&self, lookups: &Lookups) -> Result<Evaluated, CommandError> {
+        let mut values = self.secrets();
+        let mut files = VarFiles { paths: Vec::new() };
+        if let (Some(root), None) = (&self.root, &self.environment) {
+            files.paths.clone_from(&self.arguments.var_file);
+            let name = workspace_variable(&root.configuration);
+            if code::variables(&code::with_imports(&self.main)).contains_key(name.as_str()) {
+                values.push(Assignment { name, value: Some(self.input.workspace.clone()) });
+            }
+        }
+        load_forma(&self.main, &files, &values, "apply", "reconcile", lookups)
+    }
+
     /// Adopts the objects that the forma declares, and plans it.
-    async fn adopt(&self, is_new: bool, lookups: &Lookups) -> Result<Exit, CommandError> {
-        let code = code::with_imports(&self.main);
-        let secrets = self.root.as_ref().map(|root| root.secrets(&code)).unwrap_or_default();
-        let Evaluated { mut forma, drawn } =
-            load_forma(&self.main, &VarFiles { paths: Vec::new() }, &secrets, "apply", "reconcile", lookups)?;
+    async fn adopt(
+        &self,
+        is_new: bool,
+        lookups: &Lookups,
+        translation: Option<&mut Translation>,
+    ) -> Result<Exit, CommandError> {
+        let Evaluated { mut forma, mut drawn } = self.evaluate(lookups)?;
         super::sent_code::send(self.session, &forma, self.arguments.project_id.as_deref()).await?;
         // Built before the adoptions are attached, for the final plan.
-        let plain = self.command(&forma);
+        let mut plain = self.command(&forma);
         let (adoptions, tally) = self.adoptions(&forma, is_new)?;
         forma.selection.adopt = adoptions;
         let adopted = self
@@ -150,10 +182,20 @@ impl Import<'_> {
         }
         // From here on, the forma may be applied like any other.
         unfinished_import::end(&self.main)?;
+        if let Some(environment) = &self.environment {
+            environment.finish()?;
+        }
+        if let (Some(root), Some(translation)) = (&self.root, translation)
+            && Box::pin(self.settle_doubts(root, lookups, translation, &plain)).await?
+        {
+            let revised = self.evaluate(lookups)?;
+            plain = self.command(&revised.forma);
+            drawn = revised.drawn;
+        }
         note(&format!("\n{} Planning {}:", tally.summary(&self.arguments.stack), self.main.display()));
         let planned =
             PlanWorkflow { verb: "plan", ..self.work(true)? }.run(self.session, plain, drawn).await?;
-        note(&self.advice(planned == Exit::Changes, &secrets));
+        note(&self.advice(planned == Exit::Changes, &self.secrets()));
         Ok(Exit::Done)
     }
 

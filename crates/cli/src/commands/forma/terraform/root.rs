@@ -33,7 +33,7 @@ pub(super) struct Root {
     /// The values of its variables.
     pub(super) variables: Secret<Value>,
     /// The outputs of the other states that it reads, by the names of the variables that may stand for them.
-    remote_values: Secret<Value>,
+    pub(super) remote_values: Secret<Value>,
     /// Its provider configurations, by name.
     pub(super) configs: BTreeMap<String, ProviderConfig>,
     /// The Pkl class of each resource type, and of each data source type as `data.TYPE`.
@@ -232,7 +232,12 @@ impl Root {
                     pairs.push((own, name));
                 }
             }
-            self.modules.insert(call.name, Module { name, variables, outputs, providers: pairs });
+            let directory = installed_module(&input.directory, &call.name, "Dir").unwrap_or(call.source);
+            let code = Configuration::read(&input.directory.join(directory)).ok();
+            self.modules.insert(
+                call.name,
+                Module { name, variables, configuration: code, outputs, providers: pairs },
+            );
         }
         // Then the root module's own resources and data sources.
         let required = configuration.providers().map_err(unusable)?;

@@ -1,7 +1,8 @@
 //! Translates the Terraform root module into `main.pkl` and the files beside it.
 //!
 //! The translation is repeated. Each attempt, a *draft*, is evaluated and compared with the state. The expressions that
-//! fail or differ are recorded as *lessons*, and the next draft replaces them.
+//! fail or differ are recorded as *lessons*, and the next draft replaces them. A provider may store an argument in a form
+//! of its own, so one that differs is replaced only if a plan of the adopted object changes it.
 
 use super::root::Root;
 use super::{Import, VERB, console, counted, load_forma, note, targets};
@@ -10,8 +11,8 @@ use crate::commands::answer::send_request;
 use crate::commands::{module, project};
 use crate::error::CommandError;
 use crate::ui::hint;
-use formwork_api::view::decode;
-use formwork_api::{HttpMethod, StackOutputs, StateEntry};
+use formwork_api::view::{Change, FormaResult, decode};
+use formwork_api::{FormaCommand, HttpMethod, StackOutputs, StateEntry};
 use formwork_client::lookups::Lookups;
 use formwork_core_model::{Expr, ExprLeaf};
 use formwork_forma::Forma;
@@ -66,7 +67,8 @@ fn summarise_warnings(warnings: &[Warning]) -> Option<String> {
     let causes: Vec<String> = causes.iter().map(|(cause, count)| format!("{count} {cause}")).collect();
     (!warnings.is_empty()).then(|| {
         format!(
-            "\nThe translation has {} ({}). Review those lines: the code does not follow them.",
+            "\nThe translation has {} ({}). Review those lines: the code does not follow them.\n\
+             To run the `.tf` files unchanged instead, import with `--as-is`.",
             counted(warnings.len(), "warning"),
             causes.join(", ")
         )
@@ -101,69 +103,165 @@ fn formatted(text: &str) -> String {
     pkl_format::format(text).unwrap_or_else(|_| text.to_owned())
 }
 
+/// The formatted text of a draft's file that declares the variables.
+fn settings_of(draft: &Draft) -> String {
+    let texts = std::iter::once(&draft.text).chain(draft.parts.iter().map(|part| &part.text));
+    texts.filter(|text| text.contains("class Settings {")).map(|text| formatted(text)).collect()
+}
+
+/// Whether a planned change sets another value for the argument `key`.
+fn changes_argument(change: &Change, key: &str) -> bool {
+    let mut properties = change.details.properties.iter().flatten();
+    change.action != "no-op" && properties.any(|property| property.name == key)
+}
+
+/// The inputs of a translation that are gathered once, and its results so far.
+pub(super) struct Translation {
+    targets: BTreeMap<String, Target>,
+    stacks: BTreeMap<String, Map<String, Value>>,
+    taken_files: BTreeSet<String>,
+    lessons: Lessons,
+    /// The warnings that have been printed.
+    warnings: Vec<Warning>,
+}
+
+impl Translation {
+    /// The closing lines about the warnings, if there are any.
+    pub(super) fn summary(&self) -> Option<String> {
+        summarise_warnings(&self.warnings)
+    }
+}
+
 impl Import<'_> {
-    /// Writes the project, and returns the line that counts its warnings. `main.pkl` is written last, since its presence
-    /// marks this step as done.
+    /// Writes the project. `main.pkl` is written last, since its presence marks this step as done.
     pub(super) async fn translate(
         &self,
         root: &Root,
         lookups: &Lookups,
-    ) -> Result<Option<String>, CommandError> {
+    ) -> Result<Translation, CommandError> {
         let arguments = self.arguments;
         self.check_stack_has_no_other_resources().await?;
         let targets = self.targets(root).await?;
         std::fs::create_dir_all(&arguments.out)
             .map_err(|source| CommandError::Write { path: arguments.out.clone(), source })?;
-        let relative = self.relative_directory()?;
         let stacks = self.stack_outputs().await?;
         let entries = std::fs::read_dir(&arguments.out).into_iter().flatten().flatten();
-        let taken_files =
-            entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect::<BTreeSet<_>>();
-        let source = Source {
-            configuration: &root.configuration,
-            state: &self.input.state,
-            excluded: &arguments.exclude,
-            stack: &arguments.stack,
-            variables: root.variables.expose(),
-            classes: &root.classes,
-            targets: &targets,
-            modules: &root.modules,
-            directory: &self.input.directory.to_string_lossy(),
-            relative_directory: &relative,
-            workspace: &self.input.workspace,
-            stacks: &stacks,
-            taken_files: &taken_files,
-        };
-        let next = |lessons: &Lessons| {
-            translate(&source, lessons).map_err(|problems| {
-                CommandError::Unavailable(format!(
-                    "nothing was imported:\n{}Check `--source`, run `terraform apply` first, or leave objects out with `--exclude`",
-                    format_problems(&problems)
-                ))
-            })
-        };
-        let mut lessons = Lessons::default();
-        let mut draft = next(&lessons)?;
+        let taken_files = entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect();
         let plugins: BTreeSet<String> = targets.values().map(|target| target.plugin.clone()).collect();
+        let mut translation =
+            Translation { targets, stacks, taken_files, lessons: Lessons::default(), warnings: Vec::new() };
+        let first = self.draft(root, &translation)?;
         project::provide(&arguments.out, &Vec::from_iter(plugins), self.providers.pins()).await?;
         if !root.locked.is_empty() {
             module::record(&arguments.out, &Vec::from_iter(root.locked.clone()))?;
         }
-        // Improve the draft until nothing more is learnt. Its questions are expressions for Terraform's console to
-        // evaluate, and its refusals are code that cannot be translated.
+        let draft = self.improve(root, lookups, &mut translation, first)?;
+        for part in &draft.parts {
+            let path = self.write_beside(&part.name, &formatted(&part.text))?;
+            note(&format!("Wrote {}.", path.display()));
+        }
+        self.write_main(&formatted(&draft.text))?;
+        for name in translation.taken_files.iter().filter(|name| is_translation(&arguments.out.join(name))) {
+            note(&format!("`{name}` is from an earlier import, and this one does not use it."));
+        }
+        // With refusals the files are still written, so that the user can complete them.
+        if draft.refusals.is_empty() {
+            return Ok(translation);
+        }
+        Err(CommandError::Unavailable(format!(
+            "nothing was imported:\n{}Replace each `throw` in `{}`, and run `{} {VERB}` again. Or import into a new directory with `--as-is`",
+            format_problems(&draft.refusals),
+            if draft.parts.is_empty() { &self.main } else { &arguments.out }.display(),
+            hint::program()
+        )))
+    }
+
+    /// Plans the adopted objects, and rewrites the code if a provider would change an argument that differs from the
+    /// state. Returns whether it did.
+    pub(super) async fn settle_doubts(
+        &self,
+        root: &Root,
+        lookups: &Lookups,
+        translation: &mut Translation,
+        request: &FormaCommand,
+    ) -> Result<bool, CommandError> {
+        if !translation.lessons.has_doubts() {
+            return Ok(false);
+        }
+        let request = FormaCommand { simulate: true, ..request.clone() };
+        let answer = self.work(true)?.submit(self.session, &request, None, &Arc::default()).await?;
+        let planned: FormaResult = decode(&answer)?;
+        let is_changed = |label: &str, key: &str| {
+            planned
+                .plan
+                .changes
+                .iter()
+                .any(|change| change.logical_id == label && changes_argument(change, key))
+        };
+        if !translation.lessons.learn_from_plan(is_changed) {
+            return Ok(false);
+        }
+        let next = self.draft(root, translation)?;
+        let draft = self.improve(root, lookups, translation, next)?;
+        for part in &draft.parts {
+            self.write_beside(&part.name, &formatted(&part.text))?;
+        }
+        self.write_beside(MAIN, &formatted(&draft.text))?;
+        Ok(true)
+    }
+
+    /// Translates the root module with the lessons so far.
+    fn draft(&self, root: &Root, translation: &Translation) -> Result<Draft, CommandError> {
+        let source = Source {
+            configuration: &root.configuration,
+            state: &self.input.state,
+            excluded: &self.arguments.exclude,
+            stack: &self.arguments.stack,
+            variables: root.variables.expose(),
+            classes: &root.classes,
+            targets: &translation.targets,
+            modules: &root.modules,
+            directory: &self.input.directory.to_string_lossy(),
+            relative_directory: &self.relative_directory()?,
+            workspace: &self.input.workspace,
+            stacks: &translation.stacks,
+            taken_files: &translation.taken_files,
+        };
+        translate(&source, &translation.lessons).map_err(|problems| {
+            CommandError::Unavailable(format!(
+                "nothing was imported:\n{}Check `--source`, run `terraform apply` first, or leave objects out with `--exclude`",
+                format_problems(&problems)
+            ))
+        })
+    }
+
+    /// Improves a draft until nothing more is learnt, and prints its new warnings. Its questions are expressions for
+    /// Terraform's console to evaluate, and its refusals are code that cannot be translated.
+    fn improve(
+        &self,
+        root: &Root,
+        lookups: &Lookups,
+        translation: &mut Translation,
+        mut draft: Draft,
+    ) -> Result<Draft, CommandError> {
         for _ in 0..MAX_DRAFTS {
+            if let Some(environment) = &self.environment {
+                environment.write_values(root, &settings_of(&draft))?;
+            }
+            let lessons = &mut translation.lessons;
             if !draft.questions.is_empty() {
                 lessons.answers.extend(console::ask(root, &self.input, &draft.questions));
-            } else if !draft.refusals.is_empty() || !self.learn(root, lookups, &draft, &mut lessons)? {
+            } else if !draft.refusals.is_empty() || !self.learn(root, lookups, &draft, lessons)? {
                 break;
             }
-            draft = next(&lessons)?;
+            draft = self.draft(root, translation)?;
         }
         draft.warnings.extend(root.workspace_warnings(&self.input));
-        for warning in &draft.warnings {
+        for warning in draft.warnings.iter().filter(|warning| !translation.warnings.contains(warning)) {
             note(&format!("warning: {warning}"));
         }
-        if lessons.has_mismatch() {
+        translation.warnings.clone_from(&draft.warnings);
+        if translation.lessons.has_mismatch() {
             note(&format!(
                 "hint: if Terraform had other variables, or an edit is not applied, put that right, delete `{}`, and import again",
                 self.main.display()
@@ -171,27 +269,10 @@ impl Import<'_> {
         }
         if !draft.questions.is_empty() {
             return Err(CommandError::Unavailable(
-                "too many expressions cannot be translated; nothing was imported".to_owned(),
+                "too many expressions cannot be translated; nothing was imported. Try `--as-is`".to_owned(),
             ));
         }
-        for part in &draft.parts {
-            let path = self.write_beside(&part.name, &formatted(&part.text))?;
-            note(&format!("Wrote {}.", path.display()));
-        }
-        self.write_main(&formatted(&draft.text))?;
-        for name in taken_files.iter().filter(|name| is_translation(&arguments.out.join(name))) {
-            note(&format!("`{name}` is from an earlier import, and this one does not use it."));
-        }
-        // With refusals the files are still written, so that the user can complete them.
-        if draft.refusals.is_empty() {
-            return Ok(summarise_warnings(&draft.warnings));
-        }
-        Err(CommandError::Unavailable(format!(
-            "nothing was imported:\n{}Replace each `throw` in `{}`, and run `{} {VERB}` again",
-            format_problems(&draft.refusals),
-            if draft.parts.is_empty() { &self.main } else { &arguments.out }.display(),
-            hint::program()
-        )))
+        Ok(draft)
     }
 
     /// Writes a file beside the forma, and returns its path.

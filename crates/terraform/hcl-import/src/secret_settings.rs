@@ -1,0 +1,89 @@
+//! Keeps the secrets of a `provider` block out of the code, without losing the settings around them.
+//!
+//! A provider that lacks a credential fails or reads its environment. One that lacks its address falls back on a default,
+//! and may reach another server. So only a credential is left out.
+
+use crate::bodies::{BodyLocation, Member};
+use crate::fit::Slot;
+use crate::literals::{Literals, strings};
+use crate::remote_states::added_variable;
+use crate::shape::{Field, Setter};
+use crate::term::{Gap, Translated};
+use crate::translator::Translator;
+use crate::{Cause, provider_of};
+use formwork_hcl::{Configuration, TopLevelBlock};
+use std::ops::Range;
+
+/// The words in the names of settings that say where a provider connects.
+const ADDRESS_WORDS: [&str; 20] = [
+    "addr",
+    "address",
+    "addresses",
+    "connection",
+    "database",
+    "dsn",
+    "endpoint",
+    "endpoints",
+    "host",
+    "hostname",
+    "hosts",
+    "kubeconfig",
+    "port",
+    "proxy",
+    "region",
+    "server",
+    "servers",
+    "uri",
+    "url",
+    "urls",
+];
+
+/// The name of the variable that replaces a secret which is written into a `provider` block.
+pub(crate) fn setting_property(configuration: &Configuration, provider: &TopLevelBlock, key: &str) -> String {
+    format!("provider_{}_{key}", provider_of(configuration, provider).replace(['.', '-'], "_"))
+}
+
+/// Whether a provider can do without a setting, and still connects to the same place. `text` is its code or value.
+pub(crate) fn is_dispensable(key: &str, field: &Field, text: &str) -> bool {
+    let is_url = text.contains("://") && !key.contains("credentials");
+    let is_address = is_url || key.split('_').any(|word| ADDRESS_WORDS.contains(&word));
+    !is_address && field.setter != Setter::Required && field.shape.fields().is_none()
+}
+
+impl Translator<'_> {
+    /// Translates a setting of a provider, at any depth. A secret is left out, or else becomes a secret variable.
+    pub(crate) fn provider_member(
+        &mut self,
+        member: &Member<'_>,
+        field: &Field,
+        at: &BodyLocation,
+    ) -> Translated<Vec<String>> {
+        let gap = match self.member(member, field, at) {
+            Err(gap) if gap.is_secret => gap,
+            other => return other.map(|(lines, _)| lines),
+        };
+        let (Some(provider), Some(expression)) = (self.current, member.expression()) else { return Err(gap) };
+        let source = self.source;
+        let value = Literals::new(source.configuration, source.variables).exact(expression);
+        let text = value.as_ref().map_or_else(|| expression.to_string(), |value| strings(value).concat());
+        if is_dispensable(member.key, field, &text) {
+            return Ok(vec![self.leave_out_setting(member.span(), member.key)]);
+        }
+        // The import finds the values of such variables among the block's own arguments.
+        if value.is_none() || provider.attribute(member.key) != Some(expression) {
+            return Err(gap);
+        }
+        let name = setting_property(source.configuration, provider, member.key);
+        let term = self.property(&added_variable(name, String::new()), value.as_ref(), true);
+        let fitted = self.fit(&term, &field.shape, Slot { is_secret: true, secrets: at.secrets })?;
+        Ok(vec![fitted.member(&self.names.property(&field.name))])
+    }
+
+    /// Warns that a credential of the current provider is left out, and returns a comment that says so.
+    pub(crate) fn leave_out_setting(&mut self, span: Option<Range<usize>>, key: &str) -> String {
+        let name =
+            self.current.map(|block| provider_of(self.source.configuration, block)).unwrap_or_default();
+        let why = "it has a secret. Set the provider's environment variable, or use a sensitive variable";
+        self.leave_out(span, &format!("`{key}` of the provider `{name}`"), &Gap::because(Cause::Secret, why))
+    }
+}
