@@ -51,7 +51,9 @@ pub(super) fn select(global: &Global, command: &Command) -> Result<(), CommandEr
         return Ok(());
     }
     let Some(project) = context.project()? else { return Ok(()) };
-    hint::set_environment(project.environment());
+    if usage != EnvironmentUse::Adds {
+        hint::set_environment(project.environment());
+    }
     if global.is_environment_hidden && !project.environments().is_empty() {
         let program = crate::args::program();
         let verb = &global.command;

@@ -225,6 +225,7 @@ fn the_first_apply_after_an_import_keeps_the_secrets_in_a_map() {
     let variables = [
         ("KUBE_CONFIG_PATH", cluster.kubeconfig().display().to_string()),
         ("TF_VAR_password", "second-value".to_owned()),
+        ("FORMWORK_VAR_password", "second-value".to_owned()),
     ];
     let project = Project::new(formwork(), &["kubernetes"], &variables).unwrap();
     std::fs::remove_file(project.directory().join("main.pkl")).unwrap();

@@ -3,6 +3,7 @@
 mod functions;
 mod structure;
 mod translated;
+mod variables;
 
 use crate::common::{Home, Ran, canary, finish};
 use formwork_rig::{Program, Terraform, close_environment, or_skip, output_of};

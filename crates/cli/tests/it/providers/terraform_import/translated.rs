@@ -45,7 +45,7 @@ fn a_root_module_keeps_its_loops_references_guards_and_module_calls(program: Pro
     assert_eq!(canary::found(&SECRETS, [imported.shown(), code].concat().as_bytes()), [""; 0]);
     applied.assert_stores_no_secret();
 
-    applied.run(r#"apply site/main.pkl --yes -p pages={"home":"Start","about":"About"} --only local_file.page["home"]"#).ok();
+    applied.run(r#"apply site/main.pkl --yes -p token=token-from-a-variable -p pages={"home":"Start","about":"About"} --only local_file.page["home"]"#).ok();
     assert_eq!(applied.read("tf/out/home.html"), "<h1 class=\"title\">Start</h1>\n<p>${literal}</p>\n");
 }
 
@@ -88,4 +88,13 @@ fn an_edited_variable_gives_what_terraform_would_or_is_refused() {
 
     let refused = applied.run(r#"plan site/main.pkl -p names=["x","z"]"#);
     assert!(refused.stderr.contains("`names` has changed, but the value"), "{}", refused.shown());
+}
+
+#[test]
+fn the_original_code_plans_no_change_with_an_exported_state() {
+    let Some(applied) = applied() else { return };
+    applied.run(&format!("{IMPORT} --source tf")).ok();
+    applied.run("export terraform --stack site --out back").ok();
+    applied.tofu("state push -force ../back/original-addresses.tfstate");
+    applied.tofu("plan -detailed-exitcode");
 }
