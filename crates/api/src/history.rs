@@ -63,6 +63,9 @@ pub struct Provenance {
     /// The number of planned changes of resources, by action.
     #[serde(default)]
     pub changes: BTreeMap<String, u64>,
+    /// The same for the objects of Terraform roots and module calls.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub object_changes: BTreeMap<String, u64>,
 }
 
 /// The origin of each property of a resource.
@@ -83,6 +86,26 @@ pub struct Blame {
     /// Whether the object was read for this request. If not, `drift` is that of the last sync.
     #[serde(default)]
     pub live: bool,
+    /// The objects of a Terraform root or module call, if the caller may plan the stack.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub objects: Vec<BlamedObject>,
+}
+
+/// One object of a Terraform root or module call, with its last change.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct BlamedObject {
+    /// Its address there.
+    pub address: String,
+    /// The operation that last changed it; absent if that was pruned, or the caller may not see it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub operation_id: Option<String>,
+    /// The file that declared it then.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub file: Option<String>,
+    /// The line in that file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub line: Option<u32>,
 }
 
 /// One applied property. Secrets read `{"no_echo": true}`.

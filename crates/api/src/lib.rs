@@ -85,7 +85,8 @@ pub use formation::{
 pub use formwork_http::Proxies;
 pub use generator::{FormaGenerator, GeneratorUser};
 pub use history::{
-    Blame, BlamedOperation, BlamedProperty, MAX_SOURCE_TEXT, Provenance, Rollback, Rotation, SOURCE_HEADER,
+    Blame, BlamedObject, BlamedOperation, BlamedProperty, MAX_SOURCE_TEXT, Provenance, Rollback, Rotation,
+    SOURCE_HEADER,
 };
 pub use inventory::{
     ENVIRONMENT_HEADER, InstalledPlugin, PROVIDERS_HEADER, PluginSchema, ProviderUse, Stats, TargetsReaped,
@@ -123,7 +124,7 @@ pub use sign_on::{
     IdentityProvider, IssuedLogin, OAuthError, SignOnRule, TokenRequest, UpdateIdentityProvider,
     UpdateSignOnRule,
 };
-pub use state::{StackOutputs, StateCommand, StateEntry, StateMove};
+pub use state::{StackOutputs, StateCommand, StateEntry, StateMove, StateObject};
 pub use terraform::{
     ExportCopy, ExportFile, TerraformExport, TerraformExtract, TerraformResource, TerraformTarget,
 };

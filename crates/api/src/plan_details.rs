@@ -130,6 +130,9 @@ pub struct InnerChange {
     /// Whether the object is deleted, replaced or dropped from the state.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub destroys: bool,
+    /// Where the module declares it, if it still does.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub place: Option<SourcePlace>,
 }
 
 /// The old and the new value of a property. In both, `{"$secret": N}` is a secret (equal numbers within one property

@@ -35,6 +35,23 @@ pub struct StateEntry {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<Object>)]
     pub attributes: Option<Json>,
+    /// The objects of a Terraform root or module call. Only in a list, and for a caller who may plan the stack.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub objects: Vec<StateObject>,
+}
+
+/// One object of a Terraform root or module call.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct StateObject {
+    /// Its address there, such as `aws_subnet.private[0]`.
+    pub address: String,
+    /// The provider's name for its type.
+    #[serde(rename = "type")]
+    pub type_name: String,
+    /// The provider's id, unless that is secret.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub id: Option<String>,
 }
 
 /// A request to change the state without calling a provider.

@@ -21,6 +21,8 @@ pub const ACTION: &str = "$action";
 pub const MOVED_FROM: &str = "$movedFrom";
 /// The key, beside an object's attributes, of the names of those that force its replacement.
 pub const FORCED_BY: &str = "$forcedBy";
+/// The key, beside an object's attributes, of its [`Declaration`].
+pub const DECLARED_AT: &str = "$declaredAt";
 /// The property that a patch sets if it lists all objects of a new call.
 pub const PLANNED: &str = "$planned";
 /// The property with a mark for each secret output, which changes with the output.
@@ -71,6 +73,27 @@ impl InnerAction {
     /// Whether the existing object is deleted.
     pub fn deletes(self) -> bool {
         matches!(self, Self::Replace | Self::Delete)
+    }
+}
+
+/// The place in a module's code that declares an object.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Declaration {
+    /// The file, as the module's user would find it.
+    pub file: String,
+    /// The first line of its block, from 1.
+    pub line: u32,
+    /// The lines of the attributes that the block sets.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub attributes: BTreeMap<String, u32>,
+}
+
+impl Declaration {
+    /// The place of an attribute if the block sets it, and otherwise that of the block.
+    pub fn place(&self, attribute: Option<&str>) -> crate::Place {
+        let line = attribute.and_then(|name| self.attributes.get(name)).copied().unwrap_or(self.line);
+        crate::Place { file: self.file.as_str().into(), line, column: 1, end_line: line, end_column: 1 }
     }
 }
 

@@ -29,6 +29,9 @@ pub struct Requested {
     pub replace: Vec<String>,
     /// The ids of those to import, by address. An id may be secret.
     pub import: BTreeMap<String, String>,
+    /// The addresses to limit the plan to, with what they depend on. Empty for the whole call.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub only: Vec<String>,
 }
 
 /// One edit of a call's state, or one stage of a move between two resources.

@@ -104,7 +104,7 @@ pub(crate) struct FormaApply {
     /// Delete this removed resource before creating or updating any, if its object is in the way (repeatable)
     #[arg(long, value_name = "LABEL", conflicts_with_all = ["plan", "only"])]
     pub(crate) delete_first: Vec<String>,
-    /// Apply only this resource and what it depends on (repeatable)
+    /// Apply only this resource or `CALL/ADDRESS`, and what it depends on (repeatable)
     #[arg(long, value_name = "LABEL", conflicts_with = "plan")]
     pub(crate) only: Vec<String>,
     /// Leave out this resource and what depends on it (repeatable)

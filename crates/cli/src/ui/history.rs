@@ -23,7 +23,7 @@ pub(crate) fn list(found: &CommandStatuses, about: &[Provenance]) -> String {
             status.stacks.join(", "),
             status.start_ts.to_string(),
             about.person.clone().unwrap_or_else(|| status.subject.clone()),
-            counts(&about.changes),
+            all_counts(about),
             commit(about.commit.as_deref(), about.dirty),
             text::fitted(
                 about.emergency.as_deref().or(about.message.as_deref()).unwrap_or_default(),
@@ -51,6 +51,14 @@ fn command<'a>(command: &'a CommandStatus, about: &Provenance) -> &'a str {
     } else {
         &command.command
     }
+}
+
+/// The numbers of an operation's changes, followed by those inside its Terraform roots and modules.
+fn all_counts(about: &Provenance) -> String {
+    if about.object_changes.is_empty() {
+        return counts(&about.changes);
+    }
+    format!("{} (objects: {})", counts(&about.changes), counts(&about.object_changes))
 }
 
 /// The numbers of changes, each after its symbol in a plan.
@@ -150,12 +158,17 @@ pub(crate) fn blame(blame: &Blame) -> String {
     };
     for property in &blame.properties {
         let _ = writeln!(shown, "\n{} = {}", clean(&property.path), value(&property.value));
-        shown += &origin(blame, property);
+        shown += &origin(blame, property.operation_id.as_ref(), property.file.as_ref().zip(property.line));
+        shown += &earlier_value(property);
         // Drift is listed under the property that contains it. The rest follows at the end.
         let is_within = |path: &str| {
             path.strip_prefix(&property.pointer).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
         };
         shown.extend(drift.extract_if(.., |change| is_within(&change.path)).map(drifted));
+    }
+    for object in &blame.objects {
+        let _ = writeln!(shown, "\n{}", clean(&object.address));
+        shown += &origin(blame, object.operation_id.as_ref(), object.file.as_ref().zip(object.line));
     }
     if !drift.is_empty() {
         shown += "\nOther properties\n";
@@ -177,11 +190,9 @@ pub(crate) fn blame(blame: &Blame) -> String {
     shown
 }
 
-/// The lines that say which operation set a property, and which value it had before.
-fn origin(blame: &Blame, property: &BlamedProperty) -> String {
-    let Some(operation) =
-        blame.operations.iter().find(|operation| Some(&operation.id) == property.operation_id.as_ref())
-    else {
+/// The line that says which operation set a property, or last changed an object.
+fn origin(blame: &Blame, id: Option<&String>, place: Option<(&String, u32)>) -> String {
+    let Some(operation) = blame.operations.iter().find(|operation| Some(&operation.id) == id) else {
         return "  set by  an operation that was pruned, or that you may not see\n".to_owned();
     };
     let about = operation.provenance.clone().unwrap_or_default();
@@ -190,12 +201,7 @@ fn origin(blame: &Blame, property: &BlamedProperty) -> String {
         operation.started_at.to_string(),
         about.person.unwrap_or_else(|| operation.actor.clone()),
         commit(about.commit.as_deref(), about.dirty),
-        property
-            .file
-            .as_ref()
-            .zip(property.line)
-            .map(|(file, line)| format!("{file}:{line}"))
-            .unwrap_or_default(),
+        place.map(|(file, line)| format!("{file}:{line}")).unwrap_or_default(),
         about.rollback_to.map(|id| format!("rollback to {id}")).unwrap_or_default(),
         (about.emergency.as_deref())
             .map(|reason| format!("emergency {}", literal::quoted(&text::fitted(reason, MESSAGE_WIDTH))))
@@ -206,11 +212,14 @@ fn origin(blame: &Blame, property: &BlamedProperty) -> String {
             .unwrap_or_default(),
     ];
     let parts: Vec<String> = parts.into_iter().filter(|part| !part.is_empty()).collect();
-    let mut shown = format!("  set by  {}\n", clean(&parts.join("  ")));
-    if property.before.is_some() || property.reverted_drift {
-        let before = property.before.as_ref().map_or_else(|| "not set".to_owned(), value);
-        let _ =
-            writeln!(shown, "  before  {before}{}", if property.reverted_drift { " (drift)" } else { "" });
+    format!("  set by  {}\n", clean(&parts.join("  ")))
+}
+
+/// The line with the value that a property had before; empty if it had none.
+fn earlier_value(property: &BlamedProperty) -> String {
+    if property.before.is_none() && !property.reverted_drift {
+        return String::new();
     }
-    shown
+    let before = property.before.as_ref().map_or_else(|| "not set".to_owned(), value);
+    format!("  before  {before}{}\n", if property.reverted_drift { " (drift)" } else { "" })
 }

@@ -555,7 +555,7 @@ impl PlanText<'_> {
         if action == ShownAction::Forget {
             title.push_str("   leaves the state; the object is kept");
         }
-        self.write_title(&action, &title, None);
+        self.write_title(&action, &title, change.place.as_ref());
         let is_new = action == ShownAction::Create;
         let named: Vec<_> =
             change.properties.iter().map(|property| (literal::name(&property.name), property)).collect();

@@ -52,7 +52,9 @@ const commandRow = (/** @type {Command} */ it) => [
     ${it.Provenance?.emergency ? html`${badge("red", "Emergency")}<div class="text">${clean(it.Provenance.emergency)}</div>` : nothing}
     <div class="quiet">${verbOf(it)} · ${clean(stacksOf(it))}</div>`,
   status(it.State),
-  changeCounts(it.Provenance?.changes),
+  it.Provenance?.object_changes
+    ? html`${changeCounts(it.Provenance.changes)}<div class="quiet">Objects: ${changeCounts(it.Provenance.object_changes)}</div>`
+    : changeCounts(it.Provenance?.changes),
   html`${personOf(it)}${it.Provenance?.approved_by ? html`<div class="quiet">approved by ${clean(it.Provenance.approved_by)}</div>` : nothing}`,
   html`${ago(it.StartTs)}<div class="quiet unbroken">${date(it.StartTs)}</div>`,
   commit(it.Provenance) || none,

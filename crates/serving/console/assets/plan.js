@@ -31,10 +31,10 @@ function shortList(all, view) {
 }
 
 /** @param {Inner} inner */
-const innerView = ({ action, label, from, id, rows: all }) => html`
+const innerView = ({ action, label, from, id, place: declared, rows: all }) => html`
   <div class="inner">
     <div class="change-title">${actionBadge(action)}<code>${clean(label)}</code>${from ? html`<span class="quiet">from ${clean(from)}</span>` : nothing}
-      ${id ? html`<span class="quiet">id ${clean(id)}</span>` : nothing}</div>
+      ${id ? html`<span class="quiet">id ${clean(id)}</span>` : nothing}${place(declared)}</div>
     ${rows(all)}
   </div>`;
 

@@ -6,7 +6,7 @@ import { changedLines, valueLines } from "./value_diff.js";
 /** @import { Change, Json, Place, Plan, Property, Setting } from "./types.js" */
 /** @import { Line } from "./value_diff.js" */
 /** @typedef {{name: string, lines: Line[], forces: string, place?: Place}} Row */
-/** @typedef {{action: string, label: string, from?: string, id?: string, rows: Row[]}} Inner */
+/** @typedef {{action: string, label: string, from?: string, id?: string, place?: Place, rows: Row[]}} Inner */
 /** @typedef {{notes: string[], rows: Row[], outputs?: string[], warnings: string[], inner: Inner[]}} Details */
 /** @typedef {{action: string, type: string, label: string, id?: string}} Loss Something whose data can be lost. */
 /**
@@ -154,6 +154,7 @@ function detailsOf(change, action) {
       label: it.address,
       from: it.moved_from,
       id: it.id,
+      place: it.place,
       rows:
         it.action === "read"
           ? argumentRows(it.properties ?? [])

@@ -71,7 +71,7 @@ export async function resourcesScreen() {
   const filter = { search: param("search"), stack: param("stack"), type: param("type"), drifted: param("drifted") };
   /** @type {[Page<StateEntry>, Stack[]]} */
   const [page, stacks] = await Promise.all([
-    getInProject("overview/resources", { ...filter, limit: PAGE, offset: offset() }),
+    getInProject("overview/resources", { ...filter, objects: true, limit: PAGE, offset: offset() }),
     loadStacks(),
   ]);
   const searched = stacks.filter((stack) => !filter.stack || stack.name === filter.stack);
@@ -89,8 +89,9 @@ export async function resourcesScreen() {
 
 /** The drift that the last sync found. Blame lacks that of an object that is gone. @param {StateEntry} entry */
 async function loadDrift({ address, stack, type, label }) {
+  const filter = { stack, type, search: label, drifted: true, objects: true, limit: 100 };
   /** @type {Page<StateEntry>} */
-  const page = await getInProject("overview/resources", { stack, type, search: label, drifted: true, limit: 100 });
+  const page = await getInProject("overview/resources", filter);
   return page.data.find((found) => found.address === address)?.drift;
 }
 
@@ -101,19 +102,30 @@ async function loadEntry(address) {
   return found?.find((/** @type {StateEntry} */ it) => it.address === address) ?? found?.[0];
 }
 
+/** @param {Blame} blame @param {string | undefined} id */
+function operationCell(blame, id) {
+  const operation = blame.operations.find((it) => it.id === id);
+  if (!operation) return html`<span class="quiet">Not in the history that you can see</span>`;
+  const about = operation.provenance;
+  return html`<a href=${to.operation(operation.id)}>${clean(about?.message || operation.id)}</a>
+    <div class="quiet">${clean(about?.person ?? operation.actor)}, ${ago(operation.started_at)} ${commit(about)}</div>`;
+}
+
 /** @param {Blame} blame @param {BlamedProperty} property */
-function blameRow(blame, property) {
-  const operation = blame.operations.find((it) => it.id === property.operation_id);
-  const about = operation?.provenance;
-  return [
-    html`<code class="name">${clean(property.path)}</code><div>${place(property)}</div>`,
-    value(property.value),
-    html`${property.before === undefined ? none : value(property.before)}${property.reverted_drift ? badge("orange", "drift") : nothing}`,
-    operation
-      ? html`<a href=${to.operation(operation.id)}>${clean(about?.message || operation.id)}</a>
-          <div class="quiet">${clean(about?.person ?? operation.actor)}, ${ago(operation.started_at)} ${commit(about)}</div>`
-      : html`<span class="quiet">Not in the history that you can see</span>`,
-  ];
+const blameRow = (blame, property) => [
+  html`<code class="name">${clean(property.path)}</code><div>${place(property)}</div>`,
+  value(property.value),
+  html`${property.before === undefined ? none : value(property.before)}${property.reverted_drift ? badge("orange", "drift") : nothing}`,
+  operationCell(blame, property.operation_id),
+];
+
+/** The objects of a Terraform root or module call. @param {Blame} blame */
+function objectTable(blame) {
+  const rows = (blame.objects ?? []).map((it) => [
+    html`<a class="name" href=${to.resource(`${blame.address}/${it.address}`)}>${clean(it.address)}</a><div>${place(it)}</div>`,
+    operationCell(blame, it.operation_id),
+  ]);
+  return rows.length ? html`<h2>Objects</h2>${table("Objects", ["Address", "Last changed by"], rows)}` : nothing;
 }
 
 /** @param {Visit} visit @returns {Promise<Screen>} */
@@ -124,10 +136,12 @@ export async function resourceScreen(visit) {
   if (entry) blame.drift ??= await loadDrift(entry);
   const stack = entry?.stack ?? blame.address.split("/")[0];
   const title = entry?.label ?? blame.address;
+  // The address of a call's object has the call's type. The graph has only whole resources.
+  const isObject = entry !== undefined && !entry.address.startsWith(`${stack}/${entry.type}/`);
   const action = new Action(visit);
   const check = () => action.run(async () => (blame = await getInProject("blame", { address, live: true })));
   const actions = () => html`
-    <a class="button" href=${href("graph", { stack, around: blame.address })}>Graph</a>
+    <a class="button" href=${href("graph", isObject ? { stack } : { stack, around: blame.address })}>Graph</a>
     <a class="button" href=${href("history", { resource: blame.address })}>History</a>
     <button aria-disabled=${action.busy} @click=${check}>${action.busy ? "Checking…" : "Check now"}</button>`;
   const view = () => html`
@@ -144,6 +158,7 @@ export async function resourceScreen(visit) {
       ])}
     </div>
     ${blame.drift ? html`<div class="section-title"><h2>Drift</h2>${DRIFT_LEGEND}</div>${driftCard(blame.drift)}` : nothing}
+    ${objectTable(blame)}
     <h2>Properties and blame</h2>
     ${
       blame.properties.length
@@ -154,6 +169,6 @@ export async function resourceScreen(visit) {
           )
         : empty("No properties")
     }
-    ${Object.keys(entry?.attributes ?? {}).length ? html`<h2>Outputs of the provider</h2><div class="card">${members(entry?.attributes)}</div>` : nothing}`;
+    ${!isObject && Object.keys(entry?.attributes ?? {}).length ? html`<h2>Outputs of the provider</h2><div class="card">${members(entry?.attributes)}</div>` : nothing}`;
   return { title, view };
 }

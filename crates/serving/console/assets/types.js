@@ -48,7 +48,7 @@
  */
 /**
  * @typedef {{address: string, action: string, destroys?: boolean, moved_from?: string,
- *   id?: string, properties?: Property[]}} InnerChange
+ *   id?: string, properties?: Property[], place?: Place}} InnerChange
  */
 /**
  * @typedef {{stack?: string, logical_id: string, resource_type: string, action: string, physical_resource_id?: string,
@@ -79,7 +79,7 @@
  * @typedef {{person?: string, host?: string, commit?: string, dirty?: boolean, file?: string, message?: string,
  *   variables?: Record<string, Json>, review_id?: string, approved_by?: string, rollback_to?: string,
  *   rotates?: string,
- *   emergency?: string, changes?: Record<string, number>}} Provenance
+ *   emergency?: string, changes?: Record<string, number>, object_changes?: Record<string, number>}} Provenance
  */
 /**
  * @typedef {{StackName: string, ResourceType: string, ResourceLabel: string, Operation: string, State: string,
@@ -100,7 +100,10 @@
  */
 /** @typedef {{id: string, actor: string, started_at: string, provenance?: Provenance}} BlamedOperation */
 /** @typedef {Place & {path: string, value: Json, operation_id?: string, before?: Json, reverted_drift: boolean}} BlamedProperty */
-/** @typedef {{address: string, properties: BlamedProperty[], operations: BlamedOperation[], drift?: Drift, live: boolean}} Blame */
+/**
+ * @typedef {{address: string, properties: BlamedProperty[], operations: BlamedOperation[], drift?: Drift, live: boolean,
+ *   objects?: (Place & {address: string, operation_id?: string})[]}} Blame
+ */
 
 /** @typedef {{id: string, agent_id: string, trace_id?: string, status: string, stop_reason?: string, input?: Json, created_at: string}} Generation */
 /**

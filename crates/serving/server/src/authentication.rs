@@ -5,7 +5,9 @@ use crate::caller::Caller;
 use crate::failure::ApiFailure;
 use crate::{cookies, request_context, site};
 use axum::http::header::AUTHORIZATION;
-use axum::http::{HeaderMap, Method};
+use axum::http::{HeaderMap, HeaderValue, Method};
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
 use formwork_control::Principal;
 use formwork_core_model::WireCode;
 use formwork_secret::Secret;
@@ -47,4 +49,25 @@ pub(crate) async fn caller(app: &App, headers: &HeaderMap) -> Result<Caller, Api
     }
     let principal = app.control.authentication().authenticate(&Secret::new(token.to_owned())).await?;
     Ok(Caller(Principal { trace: request_context::traceparent(), ..principal }))
+}
+
+/// Takes the password of basic authentication as the bearer token. The user name is ignored.
+pub(crate) fn accept_basic(headers: &mut HeaderMap) {
+    for (_, header) in headers.iter_mut().filter(|(name, _)| **name == AUTHORIZATION) {
+        if let Some(bearer) = basic_as_bearer(header) {
+            *header = bearer;
+        }
+    }
+}
+
+fn basic_as_bearer(header: &HeaderValue) -> Option<HeaderValue> {
+    let (scheme, encoded) = header.to_str().ok()?.split_once(' ')?;
+    if !scheme.eq_ignore_ascii_case("basic") {
+        return None;
+    }
+    let login = Secret::new(String::from_utf8(BASE64_STANDARD.decode(encoded.trim()).ok()?).ok()?);
+    let (_, token) = login.expose().split_once(':')?;
+    let mut bearer = HeaderValue::from_str(&format!("Bearer {}", token.trim())).ok()?;
+    bearer.set_sensitive(true);
+    Some(bearer)
 }

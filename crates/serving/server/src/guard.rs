@@ -1,7 +1,7 @@
 //! The middleware before every route: authentication, parsing of the query, and limits on concurrency and time.
 
 use crate::app::App;
-use crate::authentication::bearer_or_cookie;
+use crate::authentication::{accept_basic, bearer_or_cookie};
 use crate::caller::Caller;
 use crate::endpoint::Pace;
 use crate::failure::ApiFailure;
@@ -42,6 +42,10 @@ pub(crate) async fn authenticate(State(app): State<App>, mut request: Request, n
         && let Err(failure) = require_current_key(&app).await
     {
         return failure.into_response();
+    }
+    // Terraform's `http` backend cannot send a bearer token. No other route takes a login that a browser repeats by itself.
+    if request.uri().path().strip_prefix("/api/v1") == Some(crate::routes::remote_state::PATH) {
+        accept_basic(request.headers_mut());
     }
     // Only `dispatch` in this process can give a request its caller beforehand.
     let is_known = request.extensions().get::<Caller>().is_some();

@@ -203,6 +203,7 @@ fn change_details(change: &control::PlanChange) -> wire::ChangeDetails {
         change.properties = inner.properties.iter().map(property).collect();
         change.id.clone_from(&inner.id);
         change.destroys = inner.destroys();
+        change.place = inner.place.as_ref().map(Into::into);
         view.inner_changes.push(change);
     }
     view

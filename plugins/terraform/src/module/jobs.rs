@@ -276,6 +276,7 @@ impl Runner {
         root.module.iter().for_each(Module::accept);
         let mut stored = resolved.stored;
         stored.has_attempted_sent_code |= root.sent.is_some();
+        stored.partial_run.clone_from(&planned.skipped_outputs);
         stored.kept_on_destroy.extend(root.module.iter().flat_map(|module| OnDestroy::of(module).kept));
         // The state may get these secrets even if the run fails, so they are recorded before it starts.
         let mut sent = stored.sent_secrets();
@@ -343,8 +344,11 @@ impl Runner {
             record.stored.clear_doubts();
             if let Some((module, call)) = root.module.zip(call) {
                 record.stored.call = Some(call);
-                record.stored.attempted_secrets.clear();
-                record.stored.edited.clear();
+                // The objects that a partial run left out may still have earlier secrets.
+                if record.stored.partial_run.is_none() {
+                    record.stored.attempted_secrets.clear();
+                    record.stored.edited.clear();
+                }
                 // An installed module may keep entries that sent code wrote, and its checksum does not show that.
                 record.stored.has_attempted_sent_code =
                     root.sent.as_ref().is_some_and(|sent| sent.modules().is_none());

@@ -102,6 +102,9 @@ impl Runner {
         // A read alone is no reason for a run: that of a `check` block is in every plan.
         if !all.is_empty() && context.operation.is_none() {
             opinion.changes.extend(planned.deferred_reads.iter().map(Part::shown));
+            let host = self.host(&resolved).await?;
+            let module = self.module(&resolved, &call)?.read_by(host)?;
+            super::declarations::add(&module, host, &mut opinion.changes);
         }
         // An operation has the reads already.
         if let Some(reads) = &planned.reads

@@ -1,4 +1,4 @@
-//! `--replace CALL/ADDRESS` and `--adopt CALL/ADDRESS=ID`, as parts of the program's plan. Nothing here does I/O.
+//! `--replace`, `--adopt` and `--only` with a `CALL/ADDRESS`, as parts of the program's plan. Nothing here does I/O.
 
 use super::changes::Change;
 use super::instances::{addresses, not_found, parsed};
@@ -19,6 +19,8 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Default)]
 pub(super) struct Requests {
     replace: Vec<ObjectAddress>,
+    /// The objects that the plan is limited to; empty for all.
+    only: Vec<ObjectAddress>,
     /// The ids of the objects to import, by address.
     pub(super) import: BTreeMap<String, String>,
     /// The objects before the plan.
@@ -50,7 +52,8 @@ impl Requests {
             }
         }
         let replace = requested.replace.iter().map(|address| parsed(address)).collect::<Result<_, _>>()?;
-        Ok(Self { replace, import: requested.import, existing })
+        let only = requested.only.iter().map(|address| parsed(address)).collect::<Result<_, _>>()?;
+        Ok(Self { replace, only, import: requested.import, existing })
     }
 
     /// The arguments of `plan`. The program takes only single instances.
@@ -64,6 +67,32 @@ impl Requests {
         let all = self.existing.iter().filter(is_selected).chain(named);
         let current: BTreeSet<_> = all.filter(|address| address.deposed.is_none()).collect();
         current.into_iter().map(|address| format!("-replace={CALL}.{address}")).collect()
+    }
+
+    /// Whether the plan is limited to some objects.
+    pub(super) fn is_partial(&self) -> bool {
+        !self.only.is_empty()
+    }
+
+    /// The arguments that limit the plan. It also covers the objects to replace and to import, and the `adopted` ones.
+    pub(super) fn targets(&self, adopted: &BTreeMap<String, String>) -> Vec<String> {
+        if !self.is_partial() {
+            return Vec::new();
+        }
+        let named = self.only.iter().chain(&self.replace).map(ToString::to_string);
+        let imported = self.import.keys().chain(adopted.keys()).cloned();
+        named.chain(imported).map(|address| format!("-target={CALL}.{address}")).collect()
+    }
+
+    /// Rejects an address of `--only` that is in neither the state nor the plan. The program ignores it.
+    pub(super) fn check_targets(&self, plan: &Json) -> Result<(), Failure> {
+        for selector in &self.only {
+            let exists = self.existing.iter().any(|address| selector.selects(address));
+            if !exists && !planned_objects(plan).any(|(address, _)| selector.selects(&address)) {
+                return Err(not_found(selector, &self.existing));
+            }
+        }
+        Ok(())
     }
 
     /// Rejects a plan, in the form of `show -json`, that lacks a requested replacement. The program ignores an address

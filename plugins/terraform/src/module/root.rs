@@ -144,6 +144,17 @@ impl Module {
         let path = self.files.join(within);
         let source = self.sources.iter().find(|source| source.directory.join(&source.name) == path);
         let line = source.and_then(Source::rewritten).map_or(line, |rewritten| rewritten.original_line(line));
+        let (origin, relative) = self.origin_of(within)?;
+        let relative = format!("{relative}:{line}");
+        Some(if origin.starts_with(['.', '/']) {
+            format!("{}/{relative}", origin.trim_start_matches("./").trim_end_matches('/'))
+        } else {
+            format!("{relative} of {origin}")
+        })
+    }
+
+    /// The source that one of its files comes from, and the file's path from there.
+    pub(super) fn origin_of(&self, within: &Path) -> Option<(&str, String)> {
         // The first call that leads into a package is the one that fetched it.
         let calls = self.manifest.calls.iter().map(|call| (&call.source, &call.directory));
         let mut entries = std::iter::once((&self.manifest.source, &self.manifest.directory)).chain(calls);
@@ -153,12 +164,7 @@ impl Module {
             .ancestors()
             .enumerate()
             .find_map(|(up, ancestor)| Some((up, within.strip_prefix(ancestor).ok()?)))?;
-        let relative = format!("{}{}:{line}", "../".repeat(up), rest.display());
-        Some(if origin.starts_with(['.', '/']) {
-            format!("{}/{relative}", origin.trim_start_matches("./").trim_end_matches('/'))
-        } else {
-            format!("{relative} of {origin}")
-        })
+        Some((origin, format!("{}{}", "../".repeat(up), rest.display())))
     }
 
     /// The list of installed modules that `init` would write.

@@ -19,6 +19,7 @@ use super::requests::Requests;
 use super::root::{Module, PENDING, Root, RootInputs, working_directory};
 use super::sent::{CODE, SentCode};
 use super::stored::{CallState, Output};
+use super::targeting::SkippedOutputs;
 use super::workspace::{PLAN, Workspace};
 use crate::bridge::private_files;
 use crate::directory::Directory;
@@ -107,6 +108,8 @@ pub(super) struct ModulePlan {
     /// The outputs that will be known, and how all change.
     pub(super) outputs: BTreeMap<String, Output>,
     pub(super) output_changes: Vec<Change>,
+    /// Set if it is limited to some objects.
+    pub(super) skipped_outputs: Option<SkippedOutputs>,
     /// The types of the root's outputs.
     output_types: BTreeMap<String, Json>,
     pub(super) warnings: Vec<String>,
@@ -237,7 +240,9 @@ impl Runner {
     /// A call's properties, with the mark by which a plan may skip it if its module is self-contained, and with the effects of
     /// its destroy.
     pub(super) fn marked(&self, stored: &CallState, mut properties: Json) -> Json {
-        if self.traits(stored, None).is_some_and(|traits| traits.is_self_contained) {
+        if stored.partial_run.is_none()
+            && self.traits(stored, None).is_some_and(|traits| traits.is_self_contained)
+        {
             properties[SELF_CONTAINED] = true.into();
         }
         let addresses = properties[RESOURCES].as_object().into_iter().flat_map(serde_json::Map::keys);
@@ -540,9 +545,9 @@ impl Runner {
         }
         let mut workspace = Workspace::new(self.journal()?.directory(), &root, &stored.state, &[])?;
         let out = format!("-out={PLAN}");
-        let replacements = requests.arguments();
+        let requested = [requests.arguments(), requests.targets(&resolved.adopted)].concat();
         let mut arguments = [&["plan", mode, out.as_str()][..], &QUIET].concat();
-        arguments.extend(replacements.iter().map(String::as_str));
+        arguments.extend(requested.iter().map(String::as_str));
         let mut activity = PlanActivity::default();
         let ran = self
             .run_read_only(resolved, &root, &workspace, &arguments, |document| activity.note(&document))
@@ -577,11 +582,17 @@ impl Runner {
             changes::of_objects(&plan, &root.secrets, |address, kind| providers.block_of(address, kind))?;
         objects.extend(changes::of_actions(&plan, &root.secrets));
         requests.check_replacements(&plan)?;
+        requests.check_targets(&plan)?;
         requests.mark_imports(&plan, &mut objects, &root.secrets, &providers)?;
         let mut sent = stored.sent_secrets();
         call.add_secrets(&mut sent);
         let value = |name: &str| plan["output_changes"][name]["after"].clone();
-        let outputs = stored.outputs_from(&manifest, &self.0.providers, sent, value);
+        let mut outputs = stored.outputs_from(&manifest, &self.0.providers, sent, value);
+        let skipped_outputs = requests.is_partial().then(|| SkippedOutputs::of(&plan, &outputs));
+        if let Some(skipped) = &skipped_outputs {
+            skipped.keep(&stored.outputs, &mut outputs);
+            warnings.retain(|warning| !warning.contains(super::targeting::WARNING));
+        }
         let typed = plan["planned_values"]["outputs"].as_object().into_iter().flatten();
         let output_types = typed.map(|(name, output)| (name.clone(), output["type"].clone())).collect();
         let exchanges = root.recorder.as_deref().map(Recorder::exchanges).unwrap_or_default();
@@ -601,6 +612,7 @@ impl Runner {
             is_deferred,
             output_changes: changes::of_outputs(&plan, &stored.outputs, &outputs),
             outputs,
+            skipped_outputs,
             file: workspace.plan()?,
             state: stored.state.clone(),
             warnings,

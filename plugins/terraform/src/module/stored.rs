@@ -6,6 +6,7 @@ use super::manifest::Manifest;
 use super::providers::Providers;
 use super::read_arguments::{Exchange, ReadsOfType};
 use super::root::{IS_SECRET, VALUE};
+use super::targeting::SkippedOutputs;
 use crate::directory::Directory;
 use crate::failure::Failure;
 use crate::local_files;
@@ -78,6 +79,9 @@ pub(super) struct CallState {
     /// Whether sent code may have written the state, whatever the checksum in `call` is. The host reads both.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) has_attempted_sent_code: bool,
+    /// Set if the last run was limited to some objects, so that the others may not follow `call` yet.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) partial_run: Option<SkippedOutputs>,
     /// Makes the marks of secret outputs unguessable.
     salt: String,
 }
@@ -111,6 +115,7 @@ impl CallState {
             files: BTreeMap::new(),
             read_arguments: BTreeMap::new(),
             has_attempted_sent_code: false,
+            partial_run: None,
             salt: hex(&random_bytes::<32>()),
         }
     }
@@ -243,8 +248,12 @@ impl CallState {
     pub(super) fn read_outputs(&mut self, manifest: &Manifest, providers: &Providers) {
         let document = self.document();
         let value = |name: &str| document["outputs"][name]["value"].clone();
-        self.outputs = self.outputs_from(manifest, providers, self.sent_secrets(), value);
-        self.output_types.clear();
+        let mut outputs = self.outputs_from(manifest, providers, self.sent_secrets(), value);
+        match &self.partial_run {
+            Some(skipped) => skipped.keep(&self.outputs, &mut outputs),
+            None => self.output_types.clear(),
+        }
+        self.outputs = outputs;
     }
 
     /// Keeps the arguments of the data sources in the state that a run has left, for later plans to compare with.

@@ -89,7 +89,7 @@ pub(crate) const KINDS: &[Kind] = &[
         "submitReview listReviews getReview approveReview rejectReview applyReview listApprovalRequirements requireApproval",
     ),
     kind(2, "a rule", rules::any, "listRules storeRule deleteRule testRule"),
-    kind(2, "a secret output", reads::secret_output, "getSecretOutput exportTerraform"),
+    kind(2, "a secret output", reads::secret_output, "getSecretOutput getTerraformOutputs exportTerraform"),
     kind(5, "any route that reads", reads::any, ""),
 ];
 

@@ -41,6 +41,8 @@ pub(super) fn secret_output(turn: &mut Turn<'_>) -> Result<(), Error> {
     let prediction = turn.needing(&[Write(side)]);
     let call = Call::to("getSecretOutput").with("stack", &estate.label("shop")).with("name", "password");
     turn.send(&call, prediction)?;
+    let call = Call::to("getTerraformOutputs").with("stack", &estate.label("shop"));
+    turn.send(&call, turn.needing(&[Read(side)]))?;
     // The stack has nothing of Terraform's, so an export that is allowed fails later.
     let prediction = if prediction == Prediction::Success { Prediction::Either } else { prediction };
     turn.send(&Call::to("exportTerraform").with("stack", &estate.label("shop")), prediction).map(drop)

@@ -240,6 +240,23 @@ async fn edit_state(
     Ok(if exit == Exit::Changes { Exit::Done } else { exit })
 }
 
+/// An entry, followed by one for each of its objects. Their labels are the names that other commands take.
+fn with_objects(mut call: StateEntry) -> Vec<StateEntry> {
+    let objects = std::mem::take(&mut call.objects);
+    let mut entries = Vec::new();
+    for object in objects {
+        let mut entry = call.clone();
+        entry.label = format!("{}/{}", call.label, object.address);
+        entry.type_name = object.type_name;
+        entry.id = object.id;
+        // The call's status says nothing about one object, which exists.
+        "created".clone_into(&mut entry.status);
+        entries.push(entry);
+    }
+    entries.insert(0, call);
+    entries
+}
+
 fn format_table(entries: Vec<StateEntry>) -> String {
     let columns = ["stack", "type", "label", "target", "id", "status", "deletion_policy"];
     let row = |mut entry: StateEntry| {
@@ -262,7 +279,7 @@ fn format_table(entries: Vec<StateEntry>) -> String {
         ]
     };
     let usual = [("status", "created"), ("status", "updated"), ("deletion_policy", "delete")];
-    table::uncut(columns, entries.into_iter().map(row), &usual, "no resources")
+    table::uncut(columns, entries.into_iter().flat_map(with_objects).map(row), &usual, "no resources")
 }
 
 /// Formats all details of one resource.

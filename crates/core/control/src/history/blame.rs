@@ -6,6 +6,7 @@
 //! An *entry* is an index record of the history, for one operation and one property or row.
 
 use super::History;
+use super::object_blame::Sought;
 use formwork_access::authorise;
 use formwork_access::operations::{follows, may_see_values};
 use formwork_access::stacks::{PLAN, stack_request};
@@ -24,6 +25,7 @@ use formwork_deploy::secrets::later_secrets::Moment;
 use formwork_deploy::secrets::pasted::SecretSources;
 use formwork_forma_model::is_forma_stack;
 use formwork_identity::Principal;
+use formwork_stacks::forma::objects::{entry_of, find_shown_objects, objects_of};
 use formwork_stacks::forma::state::{StateEntry, entry, find_row};
 use formwork_stacks::formation::Formations;
 use formwork_store_core::{FoundEntry, HistoryKey};
@@ -57,6 +59,8 @@ pub struct Blame {
     pub drift: Option<ResourceDrift>,
     /// Whether the object was read for this request.
     pub is_live: bool,
+    /// The addresses of a group's objects, each with its last change, if the caller may plan the stack.
+    pub objects: Vec<(String, Option<PropertySource>)>,
 }
 
 /// One applied property.
@@ -85,18 +89,24 @@ pub struct PropertySource {
 
 /// A change that took effect.
 #[derive(Clone)]
-struct Cause {
-    number: u64,
-    record: OperationRecord,
-    before: Option<Stored>,
-    reverts: bool,
-    line: Option<Line>,
+pub(super) struct Cause {
+    pub(super) number: u64,
+    pub(super) record: OperationRecord,
+    pub(super) before: Option<Stored>,
+    pub(super) reverts: bool,
+    pub(super) line: Option<Line>,
 }
 
+/// A path, its masked value and the cause of that value.
+type ExplainedValue = (Path, Json, Option<Cause>);
+
+/// The operations that an answer names, by their numbers.
+type NamedOperations = BTreeMap<u64, OperationRecord>;
+
 /// The search in the history of one row.
-struct BlameSearch<'a> {
-    history: &'a History,
-    row: &'a Row,
+pub(super) struct BlameSearch<'a> {
+    pub(super) history: &'a History,
+    pub(super) row: &'a Row,
     sent: &'a Stored,
     /// The steps that succeeded, for operations that did not as a whole.
     outcomes: BTreeMap<OperationId, BTreeSet<StepId>>,
@@ -117,49 +127,44 @@ impl History {
             let project = authorise::project_of(p, query.project_id.as_ref())?;
             let mut rows = self.rows_like(p, &project, None, &query.address).await?;
             rows.retain(|(_, row)| row.is_live());
-            let listed @ (stack, row) = find_row(&query.address, &rows)?;
+            let may_plan = |stack: &str| authorise::may(p, &stack_request(PLAN, &project, stack));
+            let inner = find_shown_objects(&query.address, &rows, &self.catalog, &may_plan)?;
+            let ((stack, row), resource) = if let Some(inner) = inner {
+                (inner.group, entry_of(&inner, may_plan(&inner.group.0), &self.catalog)?)
+            } else {
+                let listed = find_row(&query.address, &rows)?;
+                (listed, entry(listed))
+            };
+            let inner_address = resource.label.strip_prefix(&format!("{}/", row.label));
             // The permission that reading drift needs; `None` if the caller may see no drift.
             let effect = if is_forma_stack(&row.stack) {
-                authorise::may(p, &stack_request(PLAN, &project, stack)).then(|| Effect::Stack(stack.clone()))
+                may_plan(stack).then(|| Effect::Stack(stack.clone()))
             } else {
                 // As in the state, a formation's properties need the permission to plan it.
                 let record = self.formation_records.get(p, &row.stack).await?;
                 authorise::check_allowed(p, &Formations::planning(&record.project, Some(&record.id)))?;
                 Some(Effect::Formation(Some(record.id)))
             };
-            let mut properties: Vec<BlamedProperty> = Vec::new();
-            let mut operations = BTreeMap::new();
             let empty = Stored::empty_object();
             let sent = row.current.as_ref().map_or(&empty, |object| &object.sent);
-            let search = BlameSearch { history: self, row, sent, outcomes: BTreeMap::new() };
-            let mut causes = search.causes(&project).await?;
-            self.conceal_earlier_values(row, &mut causes).await?;
-            // A credential may be stored in the clear, and is masked all the same.
-            let credentials = row
-                .current
-                .as_ref()
-                .map(|object| clear_credentials::paths(object, &self.catalog))
-                .unwrap_or_default();
-            for (path, cause) in causes {
-                let value = if credentials.contains(&path) {
-                    mask()
-                } else {
-                    sent.at(&path).map(|value| value.masked()).unwrap_or_default()
-                };
-                let source = cause.filter(|cause| follows(p, &cause.record)).map(|cause| {
-                    // Reverted drift is a live value, which needs more permission than an applied one.
-                    let is_hidden = cause.reverts && !may_see_values(p, &cause.record);
-                    let before = if is_hidden { None } else { cause.before };
-                    let source = PropertySource {
-                        operation: cause.record.id.clone(),
-                        before: before.map(|value| value.masked()),
-                        reverted_drift: cause.reverts,
-                        line: cause.line.map(|Line(file, line)| (file.to_string(), line)),
-                    };
-                    operations.insert(cause.number, cause.record);
-                    source
-                });
-                properties.push(BlamedProperty { path, value, source });
+            let search = || BlameSearch { history: self, row, sent, outcomes: BTreeMap::new() };
+            let mut operations = NamedOperations::new();
+            let explained = match inner_address.zip(resource.attributes.as_ref()) {
+                Some((address, attributes)) => search().attributes(&project, address, attributes).await?,
+                None => search().properties(&project).await?,
+            };
+            let mut properties = Vec::new();
+            for (path, value, cause) in explained {
+                properties.push(BlamedProperty { path, value, source: source_of(p, cause, &mut operations) });
+            }
+            let mut objects = Vec::new();
+            if inner_address.is_none() && effect.is_some() {
+                let all = objects_of(row, &self.catalog);
+                let sought = all.iter().map(|object| Sought::new(&object.address, None)).collect();
+                let causes = search().inner_causes(&project, sought).await?;
+                for (object, cause) in all.into_iter().zip(causes) {
+                    objects.push((object.address, source_of(p, cause, &mut operations)));
+                }
             }
             let values = properties.iter_mut().map(|property| &mut property.value).collect();
             self.pipeline.observer.conceal_recorded(p, &project, row, values).await?;
@@ -194,7 +199,10 @@ impl History {
                     .conceal_pasted(p, &project, &row.stack, shown, SecretSources::State)
                     .await?;
             }
-            Ok(Blame { resource: entry(listed), properties, operations: named, drift, is_live })
+            if let Some(address) = inner_address {
+                drift = drift.and_then(|whole| whole.of_object(address));
+            }
+            Ok(Blame { resource, properties, operations: named, drift, is_live, objects })
         })
     }
 
@@ -258,7 +266,74 @@ impl History {
     }
 }
 
+/// A cause as the caller may see it. Its operation is added to `operations`.
+fn source_of(
+    p: &Principal,
+    cause: Option<Cause>,
+    operations: &mut NamedOperations,
+) -> Option<PropertySource> {
+    let cause = cause.filter(|cause| follows(p, &cause.record))?;
+    // Reverted drift is a live value, which needs more permission than an applied one.
+    let is_hidden = cause.reverts && !may_see_values(p, &cause.record);
+    let before = if is_hidden { None } else { cause.before };
+    let source = PropertySource {
+        operation: cause.record.id.clone(),
+        before: before.map(|value| value.masked()),
+        reverted_drift: cause.reverts,
+        line: cause.line.map(|Line(file, line)| (file.to_string(), line)),
+    };
+    operations.insert(cause.number, cause.record);
+    Some(source)
+}
+
 impl BlameSearch<'_> {
+    /// The row's applied properties.
+    async fn properties(self, project: &ProjectId) -> Result<Vec<ExplainedValue>, ControlError> {
+        let Self { history, row, sent, .. } = self;
+        let mut causes = self.causes(project).await?;
+        history.conceal_earlier_values(row, &mut causes).await?;
+        // A credential may be stored in the clear, and is masked all the same.
+        let credentials = row
+            .current
+            .as_ref()
+            .map(|object| clear_credentials::paths(object, &history.catalog))
+            .unwrap_or_default();
+        let mut all = Vec::new();
+        for (path, cause) in causes {
+            let value = if credentials.contains(&path) {
+                mask()
+            } else {
+                sent.at(&path).map(|value| value.masked()).unwrap_or_default()
+            };
+            all.push((path, value, cause));
+        }
+        Ok(all)
+    }
+
+    /// The masked attributes of one of a group's objects.
+    async fn attributes(
+        self,
+        project: &ProjectId,
+        address: &str,
+        attributes: &Json,
+    ) -> Result<Vec<ExplainedValue>, ControlError> {
+        let mut values = Vec::new();
+        for mut path in leaves(&Stored::Plain(attributes.clone())) {
+            // A mask is one value, although it is an object.
+            let mut parent = path.clone();
+            parent.pop();
+            if parent.get(attributes) == Some(&mask()) {
+                path = parent;
+            }
+            if let Some(value) = path.get(attributes).filter(|value| !value.is_null()).cloned() {
+                values.push((path, value));
+            }
+        }
+        let sought = values.iter().map(|value| Sought::new(address, Some(value.clone()))).collect();
+        let causes = self.inner_causes(project, sought).await?;
+        Ok(values.into_iter().zip(causes).map(|((path, value), cause)| (path, value, cause)).collect())
+    }
+
     /// Each property with its cause.
     async fn causes(mut self, project: &ProjectId) -> Result<Vec<(Path, Option<Cause>)>, ControlError> {
         // Changes from before the latest creation were to another object, so the search ends there.
@@ -398,7 +473,11 @@ impl BlameSearch<'_> {
     }
 
     /// Whether a step changed the row's object and was not rolled back.
-    async fn took_effect(&mut self, record: &OperationRecord, step: StepId) -> Result<bool, ControlError> {
+    pub(super) async fn took_effect(
+        &mut self,
+        record: &OperationRecord,
+        step: StepId,
+    ) -> Result<bool, ControlError> {
         if record.status == OperationStatus::Succeeded {
             return Ok(true);
         }

@@ -1,21 +1,22 @@
 //! Lists operations by time, stack and resource.
 
 use super::History;
+use super::objects::ObjectTrail;
 use formwork_access::authorise;
-use formwork_access::stacks::{LIST, stack_request};
+use formwork_access::stacks::{LIST, PLAN, stack_request};
 use formwork_control_core::error::ControlError;
 use formwork_control_core::query::Query;
 use formwork_core_model::{OperationId, OperationRecord, ProjectId, Row, StackId, Timestamp};
 use formwork_deploy::history::HistorySubject;
 use formwork_forma_model::stack_id;
 use formwork_identity::Principal;
-use formwork_stacks::forma::state::ListedRow;
-use formwork_stacks::forma::state::address::{Address, find};
+use formwork_stacks::forma::objects::find_shown_objects;
+use formwork_stacks::forma::state::{ListedRow, find_row};
 use formwork_stacks::operations::{CommandList, CommandQuery};
 use formwork_stacks::selection::{SelectedOperations, covers_formation};
 use formwork_store_core::{HistoryKey, StoreError};
 use futures_util::future::BoxFuture;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// The number of operations that one query reads.
 const BATCH: usize = 200;
@@ -29,7 +30,7 @@ pub struct HistoryFilter {
     pub until: Option<Timestamp>,
     /// Only those on the stack or formation of this name.
     pub stack: Option<String>,
-    /// Only those that changed this resource: `LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`.
+    /// Only those that changed this resource: `LABEL`, `STACK/LABEL`, `STACK/TYPE/LABEL` or `CALL/ADDRESS`.
     pub resource: Option<String>,
     /// Only those that are listed after this one, for the next page.
     pub before: Option<OperationId>,
@@ -54,9 +55,9 @@ impl History {
             let query = formwork_stacks::operations::Operations::command_query(p, asked)?;
             let selected = SelectedOperations::load(&*self.reader, p, &project, &query).await?;
             let stack = filter.stack.as_deref();
-            let rows = match &filter.resource {
+            let (rows, mut trail) = match &filter.resource {
                 Some(name) => self.rows_named(p, &project, stack, name).await?,
-                None => Vec::new(),
+                None => (Vec::new(), None),
             };
             // Use the narrowest index: that of the resource's rows, that of the stack, or none.
             let keys: Vec<HistoryKey> = match stack {
@@ -80,6 +81,11 @@ impl History {
                     if filter.since.is_some_and(|since| record.started_at < since) || found.len() > limit {
                         break 'pages;
                     }
+                    if let Some(trail) = &mut trail
+                        && !self.changes_objects(&record.id, &rows, trail).await?
+                    {
+                        continue;
+                    }
                     if !formwork_stacks::operations::passes(p, &query, &record)
                         || !selected.covers(&record).await?
                     {
@@ -98,7 +104,7 @@ impl History {
     }
 
     /// The next operations that have one of the keys, or any without keys. `rows` are those of the keys.
-    async fn batch(
+    pub(super) async fn batch(
         &self,
         project: &ProjectId,
         keys: &[HistoryKey],
@@ -125,23 +131,32 @@ impl History {
         Ok(merged.into_iter().rev().take(BATCH).collect())
     }
 
-    /// The rows that have had the one address that a name matches, deleted ones included.
+    /// The rows that have had the one address that a name matches, deleted ones included. If it names objects of a group,
+    /// they are those of the group, and come with a trail.
     async fn rows_named(
         &self,
         p: &Principal,
         project: &ProjectId,
         stack: Option<&str>,
         name: &str,
-    ) -> Result<Vec<Row>, ControlError> {
+    ) -> Result<(Vec<Row>, Option<ObjectTrail>), ControlError> {
         let mut rows = self.rows_like(p, project, stack, name).await?;
         let address =
             |(stack, row): &ListedRow| (stack.clone(), row.type_name.to_string(), row.label.to_string());
-        let distinct: Vec<_> = rows.iter().map(address).collect::<BTreeSet<_>>().into_iter().collect();
-        let addresses: Vec<_> =
-            distinct.iter().map(|(stack, type_name, label)| Address { stack, type_name, label }).collect();
-        let wanted = &distinct[find(name, &addresses, "in the state")?];
-        rows.retain(|listed| address(listed) == *wanted);
-        Ok(rows.into_iter().map(|(_, row)| row).collect())
+        // One row stands for each address: the live one, if there is any.
+        rows.sort_by_cached_key(|listed| (address(listed), !listed.1.is_live()));
+        let mut distinct = rows.clone();
+        distinct.dedup_by_key(|listed| address(listed));
+        let may_plan = |stack: &str| authorise::may(p, &stack_request(PLAN, project, stack));
+        let (wanted, trail) = match find_shown_objects(name, &distinct, &self.catalog, &may_plan)? {
+            Some(named) => {
+                named.check_visible(may_plan(&named.group.0))?;
+                (address(named.group), Some(ObjectTrail::new(named.address)))
+            }
+            None => (address(find_row(name, &distinct)?), None),
+        };
+        rows.retain(|listed| address(listed) == wanted);
+        Ok((rows.into_iter().map(|(_, row)| row).collect(), trail))
     }
 
     /// The rows of the visible stacks and formations in which a name may be, or of the one that is given.

@@ -4,6 +4,8 @@ mod announce;
 mod blame;
 mod filter;
 mod later_secrets;
+mod object_blame;
+mod objects;
 mod unindexed;
 
 pub(crate) use announce::announce_end;

@@ -12,6 +12,7 @@ use formwork_access::stacks::{PLAN, stack_request};
 use formwork_control_core::error::ControlError;
 use formwork_control_core::query::Query;
 use formwork_control_core::services::Services;
+use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::{ProjectId, Row, StackId, Timestamp, TypeName};
 use formwork_deploy::approval::Requirements;
 use formwork_deploy::describe::drift::{DriftFound, ResourceDrift};
@@ -75,6 +76,7 @@ pub struct Overview {
     stacks: Arc<FormaStacks>,
     operations: Arc<Operations>,
     pipeline: Arc<Pipeline>,
+    catalog: Arc<TypeCatalog>,
 }
 
 impl Overview {
@@ -89,6 +91,7 @@ impl Overview {
             stacks: stacks.clone(),
             operations: operations.clone(),
             pipeline: pipeline.clone(),
+            catalog: services.catalog.clone(),
         }
     }
 

@@ -3,13 +3,15 @@
 use super::Overview;
 use formwork_access::authorise;
 use formwork_control_core::error::ControlError;
-use formwork_core_model::{ProjectId, Row};
+use formwork_core_model::{NativeId, ProjectId};
 use formwork_deploy::describe::drift::ResourceDrift;
 use formwork_deploy::secrets::pasted::SecretSources;
 use formwork_identity::Principal;
+use formwork_stacks::forma::objects::objects_of;
 use formwork_stacks::forma::state::{StateEntry, entry};
 use formwork_store_core::Page;
 use futures_util::future::BoxFuture;
+use std::cell::LazyCell;
 
 /// A resource, with its drift if the caller may plan its stack.
 type ResourceWithDrift = (StateEntry, Option<ResourceDrift>);
@@ -27,12 +29,14 @@ pub struct ResourceFilter {
     pub type_name: Option<String>,
     /// Only those that had drifted at their last sync, in the stacks that the caller may plan.
     pub drifted: bool,
+    /// Whether the objects of a group follow it, in the stacks that the caller may plan.
+    pub objects: bool,
 }
 
 /// Whether a resource's label, type or native id contains a text, ignoring case.
-fn contains(row: &Row, lowercase: &str) -> bool {
-    let id = row.current.as_ref().map_or("", |object| object.native_id.as_str());
-    [row.label.as_str(), row.type_name.as_str(), id]
+fn contains(entry: &StateEntry, lowercase: &str) -> bool {
+    let id = entry.native_id.as_ref().map_or("", NativeId::as_str);
+    [entry.label.as_str(), entry.type_name.as_str(), id]
         .iter()
         .any(|text| text.to_lowercase().contains(lowercase))
 }
@@ -60,26 +64,40 @@ impl Overview {
                 let known = self.known_drift(&stack).await?;
                 let first = page.items.len();
                 for row in self.live_rows(&stack).await? {
-                    if search.as_deref().is_some_and(|text| !contains(&row, text)) {
-                        continue;
+                    let listed = (stack.name.clone(), row);
+                    let whole_drift =
+                        LazyCell::new(|| known.as_ref().and_then(|known| self.drift_of(&listed.1, known)));
+                    let mut entries = vec![(entry(&listed), None)];
+                    if filter.objects && stack.may_plan {
+                        for object in objects_of(&listed.1, &self.catalog) {
+                            entries.push((object.entry_in(entry(&listed)), Some(object.address)));
+                        }
                     }
-                    if filter.type_name.as_deref().is_some_and(|name| row.type_name.as_str() != name) {
-                        continue;
-                    }
-                    let is_on_page = page.total >= offset && page.items.len() < limit;
-                    // Outside the page, drift is computed only if it decides whether the resource counts.
-                    if !is_on_page && !filter.drifted {
+                    for (found, inner_address) in entries {
+                        if search.as_deref().is_some_and(|text| !contains(&found, text)) {
+                            continue;
+                        }
+                        if filter.type_name.as_deref().is_some_and(|name| found.type_name.as_str() != name) {
+                            continue;
+                        }
+                        let is_on_page = page.total >= offset && page.items.len() < limit;
+                        // Outside the page, drift is computed only if it decides whether the resource counts.
+                        if !is_on_page && !filter.drifted {
+                            page.total += 1;
+                            continue;
+                        }
+                        let drift = match (&*whole_drift, inner_address) {
+                            (Some(whole), Some(address)) => whole.of_object(&address),
+                            (whole, _) => whole.clone(),
+                        };
+                        if filter.drifted && drift.is_none() {
+                            continue;
+                        }
+                        if is_on_page {
+                            page.items.push((found, drift));
+                        }
                         page.total += 1;
-                        continue;
                     }
-                    let drift = known.as_ref().and_then(|known| self.drift_of(&row, known));
-                    if filter.drifted && drift.is_none() {
-                        continue;
-                    }
-                    if is_on_page {
-                        page.items.push((entry(&(stack.name.clone(), row)), drift));
-                    }
-                    page.total += 1;
                 }
                 let shown = page.items[first..].iter_mut().filter_map(|(_, drift)| drift.as_mut()).collect();
                 self.pipeline

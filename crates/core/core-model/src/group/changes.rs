@@ -3,9 +3,9 @@
 //! The step's patch has them below [`RESOURCES`], with reserved keys beside each object's attributes, so
 //! the plan's hash covers them. Only this file reads those keys.
 
-use super::{InnerAction, RESOURCES, UNSAVED, inner_path};
+use super::{Declaration, InnerAction, RESOURCES, UNSAVED, inner_path};
 use crate::{Action, Json, Patch, PatchOp, Path, Plan, Planned, Segment, Step, Stored, Tree};
-use formwork_model::module_call::{ACTION, FORCED_BY, MOVED_FROM, ON_DESTROY, PLANNED};
+use formwork_model::module_call::{ACTION, DECLARED_AT, FORCED_BY, MOVED_FROM, ON_DESTROY, PLANNED};
 use formwork_model::module_edit::EXISTING;
 use indexmap::IndexMap;
 use serde::{Deserialize as _, Serialize};
@@ -33,6 +33,8 @@ pub struct ObjectChange<'a> {
     pub existing: Option<&'a Planned>,
     /// The names of the attributes that force its replacement.
     pub forced_by: Vec<&'a str>,
+    /// Where the group's code declares it.
+    pub declaration: Option<Declaration>,
     /// The values that differ.
     pub attributes: Vec<AttributeChange<'a>>,
 }
@@ -155,6 +157,7 @@ impl<'a> ObjectChange<'a> {
             moved_from: None,
             existing: None,
             forced_by: Vec::new(),
+            declaration: None,
             attributes: Vec::new(),
         }
     }
@@ -179,6 +182,9 @@ impl<'a> ObjectChange<'a> {
             Some(Segment::Key(key)) if &**key == FORCED_BY => {
                 let names = plain.and_then(Json::as_array).into_iter().flatten();
                 self.forced_by.extend(names.filter_map(Json::as_str));
+            }
+            Some(Segment::Key(key)) if &**key == DECLARED_AT => {
+                self.declaration = plain.and_then(|value| Declaration::deserialize(value).ok());
             }
             Some(Segment::Key(key)) if key.starts_with('$') => {}
             _ => self.attributes.push(AttributeChange {
@@ -208,4 +214,9 @@ pub fn destroyed_objects<L: Clone>(properties: &Tree<L>) -> Vec<(String, InnerAc
 /// Whether a path in a group's patch is about its objects, and not about one of its own properties.
 pub fn is_inner_change(path: &Path) -> bool {
     inner_path(path).is_some() || [PLANNED, UNSAVED].iter().any(|key| *path == Path::of([*key]))
+}
+
+/// Whether a path in a group's patch only says where an object is declared.
+pub fn is_declaration(path: &Path) -> bool {
+    matches!(inner_path(path), Some((_, [Segment::Key(key)])) if &**key == DECLARED_AT)
 }

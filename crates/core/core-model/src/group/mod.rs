@@ -9,15 +9,16 @@ mod released;
 mod tests;
 
 pub use changes::{
-    ApprovedChange, AttributeChange, GroupChanges, ObjectChange, destroyed_objects, is_inner_change,
+    ApprovedChange, AttributeChange, GroupChanges, ObjectChange, destroyed_objects, is_declaration,
+    is_inner_change,
 };
 pub(crate) use released::pinned_abilities;
 pub use released::{borrowing_type, may_borrow_target, secret_marks_property};
 
 // The part of the contract with plugins that is read outside a step's patch.
 pub use formwork_model::module_call::{
-    APPROVED, DECIDED, Decided, InnerAction, OUTPUTS, READS, RESOURCES, UNSAVED, data_type_in, inner_path,
-    is_action, is_state_only, type_in,
+    APPROVED, DECIDED, Decided, Declaration, InnerAction, OUTPUTS, READS, RESOURCES, UNSAVED, data_type_in,
+    inner_path, is_action, is_state_only, type_in,
 };
 pub use formwork_model::module_edit::{EDIT, Edit, Edited, PARCEL, REQUESTED, Requested};
 

@@ -110,6 +110,7 @@ fn the_reserved_keys_of_a_patch_become_fields() {
         moved_from: Some("a.old"),
         existing: None,
         forced_by: vec!["id"],
+        declaration: None,
         attributes: vec![AttributeChange { path: &id, before: None, after: Some(&unknown) }],
     };
     assert_eq!(changes.objects[0], replaced);

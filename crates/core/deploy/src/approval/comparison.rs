@@ -4,6 +4,7 @@
 //! are, and a merge changes those.
 
 use super::changes_state;
+use formwork_core_model::group::is_declaration;
 use formwork_core_model::{Action, Digest, InstanceKey, Json, Patch, PatchOp, Plan, Step, digest_of};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -86,7 +87,8 @@ fn effect(plan: &Plan, step: &Step) -> Json {
         effect["after"] = json!(step.after);
         effect["patch"] = match &step.patch {
             Patch::Final(changes) => {
-                changes.iter().map(|change| json!(PatchOp { place: None, ..change.clone() })).collect()
+                let effective = changes.iter().filter(|change| !is_declaration(&change.path));
+                effective.map(|change| json!(PatchOp { place: None, ..change.clone() })).collect()
             }
             other => json!(other),
         };

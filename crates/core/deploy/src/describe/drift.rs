@@ -5,7 +5,7 @@
 use super::attributes::shown_inner_attributes;
 use super::read_marks::mixed_parts;
 use crate::stages::Describer;
-use formwork_core_model::group::{RESOURCES, is_group};
+use formwork_core_model::group::{RESOURCES, inner_path, is_group, type_in};
 use formwork_core_model::{
     Action, Amend, Amendment, Catalog as _, DriftedProperty, Json, Lifecycle, NativeId, Observation, Patch,
     PatchOp, Path, Place, Planned, PlannedLeaf, PluginHints, Row, RowId, Segment, Step, Stored, Timestamp,
@@ -37,6 +37,34 @@ pub struct ResourceDrift {
     pub first_seen: Option<Timestamp>,
     /// Where it was declared when it was last applied.
     pub place: Option<Place>,
+}
+
+impl ResourceDrift {
+    /// The part of a group's drift that concerns the object at an address, with paths from its attributes.
+    pub fn of_object(&self, address: &str) -> Option<Self> {
+        let mut drift = Self {
+            logical_id: format!("{}/{address}", self.logical_id),
+            resource_type: type_in(address).into(),
+            ..self.clone()
+        };
+        let DriftFound::Changed(changes) = &self.found else { return Some(drift) };
+        let mut own = Vec::new();
+        for change in changes {
+            let Some((_, within)) = inner_path(&change.path).filter(|(other, _)| *other == address) else {
+                continue;
+            };
+            if within.is_empty() && change.is.is_none() {
+                drift.found = DriftFound::Gone;
+                return Some(drift);
+            }
+            own.push(DriftChange { path: within.iter().cloned().collect(), ..change.clone() });
+        }
+        if own.is_empty() {
+            return None;
+        }
+        drift.found = DriftFound::Changed(own);
+        Some(drift)
+    }
 }
 
 /// The kind of drift.

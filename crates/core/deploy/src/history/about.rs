@@ -3,6 +3,7 @@
 use crate::approval::ReviewRecord;
 use crate::assess::prepared::PreparedPlan;
 use formwork_control_core::error::ControlError;
+use formwork_core_model::group::InnerAction;
 use formwork_core_model::{Action, Condition, EditRole, Json, OperationId, OperationKind, is_target_stack};
 use formwork_identity::{ClientReport, Principal};
 use formwork_store_core::Reader;
@@ -36,6 +37,9 @@ pub struct Provenance {
     pub rotates: Option<String>,
     /// The number of planned changes of resources, by action.
     pub changes: BTreeMap<String, usize>,
+    /// The same for the objects of groups.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub object_changes: BTreeMap<String, usize>,
 }
 
 /// The project and the environment that a command has selected.
@@ -83,6 +87,7 @@ impl Provenance {
             rollback_to: notes.rollback_to.clone(),
             rotates: notes.rotates.clone(),
             changes: Self::count(&prepared.plan),
+            object_changes: count_objects(changes),
         }
     }
 
@@ -125,4 +130,23 @@ pub async fn person_of(reader: &dyn Reader, principal: &Principal) -> Result<Opt
         doc["username"].as_str()
     };
     Ok(name.map(str::to_owned).or_else(|| principal.via.report.as_ref()?.account.clone()))
+}
+
+/// The number of changes inside groups, by action.
+fn count_objects(changes: &[PlanChange]) -> BTreeMap<String, usize> {
+    let mut counts = BTreeMap::new();
+    for object in changes.iter().flat_map(|change| &change.details.inner_changes) {
+        let action = match object.action {
+            InnerAction::Create => "create",
+            InnerAction::Adopt => "adopt",
+            InnerAction::Update => "update",
+            InnerAction::Move => "rename",
+            InnerAction::Replace => "replace",
+            InnerAction::Delete => "delete",
+            InnerAction::Forget => "forget",
+            _ => continue,
+        };
+        *counts.entry(action.to_owned()).or_insert(0) += 1;
+    }
+    counts
 }

@@ -13,7 +13,7 @@ use crate::describe::details::arguments;
 use crate::describe::details::provider::planned;
 use formwork_control_core::services::rule_engine::{FindingKind, RuleChange, RuleSettings};
 use formwork_core_model::group::{
-    GroupChanges, InnerAction, RESOURCES, data_type_in, destroyed_objects, type_in,
+    Declaration, GroupChanges, InnerAction, RESOURCES, data_type_in, destroyed_objects, type_in,
 };
 use formwork_core_model::{
     Action, Condition, EditRole, Hook, Json, Path, Plan, Planned, PluginHints, Segment, Step, Stored,
@@ -32,8 +32,10 @@ pub(super) struct JudgedChange<'a> {
     pub(super) change: RuleChange,
     pub(super) before: Properties,
     pub(super) after: Properties,
-    /// Whether it is an object of a group or of a hook, whose properties have no lines of their own.
+    /// Whether it is an object of a group or of a hook.
     pub(super) is_inner: bool,
+    /// Where its group's code declares it.
+    pub(super) declaration: Option<Declaration>,
     /// The reason why the objects of its group are not known, if they are not.
     unlisted: Option<Unlisted>,
 }
@@ -162,12 +164,34 @@ pub(super) fn subjects<'a>(
         );
         // A state edit concerns only some objects of a group, and not the group itself.
         if group.is_none() || step.edit_role().is_none() {
-            all.push(JudgedChange { step, change: change.clone(), before, after, is_inner: false, unlisted });
+            all.push(JudgedChange {
+                step,
+                change: change.clone(),
+                before,
+                after,
+                is_inner: false,
+                declaration: None,
+                unlisted,
+            });
         }
+        let declarations: HashMap<&str, &Declaration> = group
+            .iter()
+            .flat_map(|group| &group.objects)
+            .filter_map(|object| Some((object.address, object.declaration.as_ref()?)))
+            .collect();
         for (type_name, InnerObject { address, action, before, after }) in inner {
             let label = format!("{}/{address}", step.label);
             let change = RuleChange { action, type_name, label, ..change.clone() };
-            all.push(JudgedChange { step, change, before, after, is_inner: true, unlisted: None });
+            let declaration = declarations.get(address.as_str()).copied().cloned();
+            all.push(JudgedChange {
+                step,
+                change,
+                before,
+                after,
+                is_inner: true,
+                declaration,
+                unlisted: None,
+            });
         }
     }
     for (index, subject) in all.iter_mut().enumerate() {
@@ -385,6 +409,7 @@ mod tests {
             before: Properties::nothing(),
             after: Properties::nothing(),
             is_inner: false,
+            declaration: None,
             unlisted: Some(Unlisted::Unplanned),
         };
         let of = |pattern: &str| RuleSettings { types: vec![pattern.to_owned()], ..RuleSettings::default() };

@@ -167,6 +167,11 @@ pub(super) fn with_level(found: Diagnostic, rejects: bool) -> Diagnostic {
 /// The source location of a declared property, of the nearest one around it, or else of the resource.
 fn place(subject: &JudgedChange<'_>, path: Option<&str>, notes: &Notes) -> Option<Place> {
     let step = subject.step;
+    if let Some(declared) = &subject.declaration {
+        let word = path.and_then(|path| path.split('.').next()).unwrap_or_default();
+        let attribute = declared.attributes.keys().find(|name| names_key(word, name));
+        return Some(declared.place(attribute.map(String::as_str)));
+    }
     if subject.is_inner {
         return step.place.clone();
     }

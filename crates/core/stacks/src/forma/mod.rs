@@ -14,7 +14,7 @@ pub(crate) mod effects;
 mod export;
 mod generators;
 pub mod lookups;
-mod objects;
+pub mod objects;
 pub mod plan;
 mod plan_file;
 pub mod restore;

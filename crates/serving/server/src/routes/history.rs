@@ -113,6 +113,15 @@ async fn blame(State(app): State<App>, Caller(principal): Caller, query: Query) 
         }
         answer.properties.push(view);
     }
+    for (address, source) in found.objects {
+        let mut view = wire::BlamedObject::default();
+        view.address = address;
+        if let Some(source) = source {
+            view.operation_id = Some(source.operation.to_string());
+            (view.file, view.line) = source.line.unzip();
+        }
+        answer.objects.push(view);
+    }
     // The properties refer to these operations by id.
     for (record, about) in found.operations {
         let mut view = wire::BlamedOperation::default();
@@ -196,6 +205,7 @@ pub(super) fn provenance(about: control::Provenance) -> wire::Provenance {
     view.person = about.person;
     view.variables = about.variables;
     view.changes = counts(about.changes);
+    view.object_changes = counts(about.object_changes);
     view.review_id = about.review_id;
     view.approved_by = about.approved_by;
     view.mcp_client = mcp_client;

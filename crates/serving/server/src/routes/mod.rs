@@ -23,6 +23,7 @@ pub(crate) mod prices;
 pub(crate) mod progress;
 pub(crate) mod projects;
 pub(crate) mod purge;
+pub(crate) mod remote_state;
 pub(crate) mod resources;
 pub(crate) mod reviews;
 pub(crate) mod revisions;

@@ -29,6 +29,11 @@ const STACK: Parameter = Parameter {
 
 const TYPE: Parameter = Parameter { name: "type", kind: "string", doc: "Only resources of this type." };
 
+const OBJECTS: Parameter = Parameter {
+    name: "objects",
+    kind: "boolean",
+    doc: "Also list the objects of Terraform roots and module calls, in the stacks that the caller may plan.",
+};
 const DRIFTED: Parameter = Parameter {
     name: "drifted",
     kind: "boolean",
@@ -59,7 +64,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         view("/overview", "getOverview", "Summarise the stacks and formations of a project", get(stacks))
             .answers(200, reference("Overview")),
         view("/overview/resources", "searchResources", "Search the resources in the state", get(resources))
-            .query([SEARCH, STACK, TYPE, DRIFTED])
+            .query([SEARCH, STACK, TYPE, DRIFTED, OBJECTS])
             .query(PAGING)
             .answers(200, page_of("ResourceOverview")),
         view("/stacks/{stack}/graph", "getStackGraph", "Show the references in a stack's state", get(graph))
@@ -108,6 +113,7 @@ async fn resources(State(app): State<App>, Caller(principal): Caller, query: Que
         stack: query.text(STACK.name).map(str::to_owned),
         type_name: query.text(TYPE.name).map(str::to_owned),
         drifted: query.flag(DRIFTED.name, false)?,
+        objects: query.flag(OBJECTS.name, false)?,
     };
     let found = app.control.overview().resources(&principal, &filter, slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, |(entry, found)| {

@@ -128,6 +128,13 @@ pub(super) fn entry(entry: control::StateEntry) -> wire::StateEntry {
     view.deletion_policy = as_text(&serde_json::json!(entry.deletion_policy));
     view.properties = entry.properties;
     view.attributes = entry.attributes;
+    for object in entry.objects {
+        let mut inner = wire::StateObject::default();
+        inner.type_name = object.type_name().to_string();
+        inner.address = object.address;
+        inner.id = object.native_id.map(|id| id.to_string());
+        view.objects.push(inner);
+    }
     view
 }
 

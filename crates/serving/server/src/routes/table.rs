@@ -74,6 +74,7 @@ pub(crate) fn table() -> Vec<Endpoint> {
     all.extend(routes::formae::endpoints());
     all.extend(routes::inventory::endpoints());
     all.extend(routes::state::endpoints());
+    all.extend(routes::remote_state::endpoints());
     all.extend(routes::terraform::endpoints());
     all.extend(routes::lookups::endpoints());
     all.extend(routes::upkeep::endpoints());

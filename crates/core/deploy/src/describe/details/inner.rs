@@ -5,7 +5,7 @@ use super::provider::{is_computed, put};
 use crate::describe::attributes::shown_inner_attributes;
 use formwork_core_model::group::{GroupChanges, InnerAction, ObjectChange, destroyed_objects, is_state_only};
 use formwork_core_model::{
-    Action, Observation, Path, Plan, Planned, PluginHints, Row, Segment, Step, Stored,
+    Action, Observation, Path, Place, Plan, Planned, PluginHints, Row, Segment, Step, Stored,
 };
 use std::sync::Arc;
 
@@ -22,11 +22,20 @@ pub struct InnerChange {
     pub id: Option<String>,
     /// The attributes that differ.
     pub properties: Vec<PropertyChange>,
+    /// Where the group's code declares it.
+    pub place: Option<Place>,
 }
 
 impl InnerChange {
     fn new(address: &str, action: InnerAction) -> Self {
-        Self { address: address.to_owned(), action, moved_from: None, id: None, properties: Vec::new() }
+        Self {
+            address: address.to_owned(),
+            action,
+            moved_from: None,
+            id: None,
+            properties: Vec::new(),
+            place: None,
+        }
     }
 
     /// Converts the planned change of one object, grouping its changed paths by top-level attribute.
@@ -58,7 +67,8 @@ impl InnerChange {
             });
         }
         let moved_from = object.moved_from.map(str::to_owned);
-        Self { moved_from, properties, ..Self::new(object.address, object.action) }
+        let place = object.declaration.as_ref().map(|declared| declared.place(None));
+        Self { moved_from, properties, place, ..Self::new(object.address, object.action) }
     }
 }
 

@@ -4,7 +4,9 @@
 //! ends of a move are committed together.
 
 mod destination;
+mod list;
 mod moves;
+pub(super) mod only;
 mod removal;
 pub(super) mod requests;
 mod show;
@@ -17,13 +19,14 @@ use formwork_control_core::types::catalog::TypeCatalog;
 use formwork_core_model::{Failure, Object, WireCode};
 use formwork_rules::ObjectAddress;
 
-pub(super) use show::entry_of;
+pub use list::{StateObject, find_shown_objects, objects_of};
+pub use show::entry_of;
 
 /// Objects in the state, by their group and an address in it.
 #[derive(Clone)]
-pub(super) struct NamedObjects<'r> {
-    pub(super) group: &'r ListedRow,
-    address: ObjectAddress,
+pub struct NamedObjects<'r> {
+    pub group: &'r ListedRow,
+    pub address: ObjectAddress,
 }
 
 /// Reads a name as `CALL/ADDRESS`. Returns the index of the call among `groups`, and the address; `None` if the name begins

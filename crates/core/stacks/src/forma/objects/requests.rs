@@ -1,5 +1,6 @@
-//! `--replace CALL/ADDRESS` and `--adopt CALL/ADDRESS=ID` in an apply. The group's plugin plans both.
+//! `--replace`, `--adopt` and `--only` with a `CALL/ADDRESS` in an apply. The group's plugin plans them.
 
+use super::only::OnlySelection;
 use super::split;
 use crate::forma::state::address::{Address, is_named};
 use formwork_control_core::error::ControlError;
@@ -11,7 +12,7 @@ use formwork_rules::ObjectAddress;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-fn address(resource: &Resource) -> Address<'_> {
+pub(in crate::forma) fn address(resource: &Resource) -> Address<'_> {
     Address { stack: &resource.stack, type_name: resource.type_name.as_str(), label: resource.label.as_str() }
 }
 
@@ -53,6 +54,9 @@ pub(in crate::forma) fn requested(
         if let Some((id, (at, address))) = id.as_ref().zip(in_call(forma, name, "--adopt")?) {
             all.entry(at).or_default().import.insert(address.to_string(), id.to_string());
         }
+    }
+    for (at, addresses) in OnlySelection::of(forma)?.objects {
+        all.entry(at).or_default().only = addresses;
     }
     Ok(all)
 }
@@ -99,6 +103,12 @@ pub(in crate::forma) fn hand_over(
                 return Err(ControlError::validation(format!(
                     "Cannot replace `{0}/{address}`: the objects of `{0}` cannot be planned yet. Apply the changes of its \
                      target first.",
+                    resource.label
+                )));
+            }
+            if !requested.only.is_empty() && steps.iter().any(|step| step.action == Action::Replace) {
+                return Err(ControlError::validation(format!(
+                    "Cannot apply only some objects of `{0}`, because the whole call is replaced. Pass `--only {0}`.",
                     resource.label
                 )));
             }

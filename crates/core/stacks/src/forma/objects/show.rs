@@ -1,9 +1,9 @@
 //! `state show CALL/ADDRESS`: shows one object of a group.
 
 use super::steps::without_target;
-use super::{NamedObjects, find_objects};
+use super::{NamedObjects, StateObject};
 use crate::forma::State;
-use crate::forma::state::{ListedRow, StateEntry, entry, find_row};
+use crate::forma::state::{ListedRow, StateEntry, entry};
 use formwork_access::authorise;
 use formwork_access::stacks::{PLAN, stack_request};
 use formwork_control_core::error::ControlError;
@@ -21,23 +21,18 @@ use formwork_rules::{ObjectAddress, shell_word};
 const MAX_LISTED: usize = 10;
 
 impl State {
-    /// If the last run of the named group failed, fills its row with the objects in its plugin's state, which the response
-    /// to such a run lacks. `name` may also be that of an object in the group.
+    /// If the last run of a group failed, fills its row with the objects in its plugin's state, which the response to such
+    /// a run lacks.
     ///
     /// # Errors
-    /// `VALIDATION_FAILED` for a name that does not match exactly one resource; `RATE_LIMITED`.
+    /// `RATE_LIMITED`.
     pub(in crate::forma) async fn add_objects_of_failed_run(
         &self,
         p: &Principal,
         project: &ProjectId,
-        name: &str,
-        rows: &mut [ListedRow],
+        listed: &mut ListedRow,
     ) -> Result<(), ControlError> {
-        let listed = match find_objects(name, rows, &self.catalog)? {
-            Some(named) => named.group,
-            None => find_row(name, rows)?,
-        };
-        let (stack, row) = listed;
+        let (stack, row) = &*listed;
         let applies = row.is_unready()
             && self.catalog.is_group(&row.type_name)
             && authorise::may(p, &stack_request(PLAN, project, stack));
@@ -53,13 +48,27 @@ impl State {
         let question = EditQuestion { edit: &unchanged, row: Some(row), parcel: None };
         let answer =
             self.pipeline.importer.edit_group(context, without_target(listed, group), question).await?;
-        let id = row.id.clone();
-        let group = rows.iter_mut().find(|(_, row)| row.id == id).and_then(|(_, row)| row.current.as_mut());
         // While a run or its doubts are open, the stored response is all that is known.
-        if let Some((group, answer)) = group.zip(answer.ok()) {
+        if let Some((group, answer)) = listed.1.current.as_mut().zip(answer.ok()) {
             group.echo = answer.properties;
         }
         Ok(())
+    }
+}
+
+impl NamedObjects<'_> {
+    /// Checks that the caller may see a group's objects.
+    ///
+    /// # Errors
+    /// `FORBIDDEN` unless the caller `may_plan` the stack.
+    pub fn check_visible(&self, may_plan: bool) -> Result<(), ControlError> {
+        if may_plan {
+            return Ok(());
+        }
+        let (stack, row) = self.group;
+        let message =
+            format!("Showing the objects of `{}` needs the permission to plan `{stack}`.", row.label);
+        Err(ControlError::new(WireCode::Forbidden, message))
     }
 }
 
@@ -67,17 +76,13 @@ impl State {
 ///
 /// # Errors
 /// `FORBIDDEN` unless the caller `may_plan` the stack; `VALIDATION_FAILED` unless exactly one object is named.
-pub(in crate::forma) fn entry_of(
+pub fn entry_of(
     named: &NamedObjects<'_>,
     may_plan: bool,
     catalog: &TypeCatalog,
 ) -> Result<StateEntry, ControlError> {
-    let (stack, row) = named.group;
-    if !may_plan {
-        let message =
-            format!("Showing the objects of `{}` needs the permission to plan `{stack}`.", row.label);
-        return Err(ControlError::new(WireCode::Forbidden, message));
-    }
+    named.check_visible(may_plan)?;
+    let (_, row) = named.group;
     // Search the response to the last write, and then the last read.
     let responses = row
         .current
@@ -110,15 +115,9 @@ pub(in crate::forma) fn entry_of(
     if let Some(members) = attributes.as_object_mut() {
         members.extend(names.into_iter().map(|(name, _)| (name.to_string(), mask())));
     }
-    let whole = entry(named.group);
-    Ok(StateEntry {
-        address: format!("{}/{address}", whole.address),
-        type_name: formwork_core_model::group::type_in(address).into(),
-        label: format!("{}/{address}", whole.label),
-        native_id: attributes["id"].as_str().map(NativeId::new),
-        attributes: Some(attributes),
-        ..whole
-    })
+    let object =
+        StateObject { address: address.clone(), native_id: attributes["id"].as_str().map(NativeId::new) };
+    Ok(StateEntry { attributes: Some(attributes), ..object.entry_in(entry(named.group)) })
 }
 
 /// The addresses of the objects in a response that a selector stands for. A deposed one counts only if no current one does.

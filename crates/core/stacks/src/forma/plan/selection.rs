@@ -1,5 +1,6 @@
 //! `--only` and `--replace`: selecting individual resources of a forma.
 
+use crate::forma::objects::only::OnlySelection;
 use crate::forma::objects::requests;
 use crate::forma::state::address::{Address, find};
 use formwork_control_core::error::ControlError;
@@ -9,16 +10,12 @@ use formwork_core_model::{
 };
 use formwork_deploy::assess::decisions::Decisions;
 use formwork_deploy::effects::each_ref;
-use formwork_forma_model::{Forma, Resource, stack_id};
+use formwork_forma_model::{Forma, Resource, Selection, stack_id};
 use std::collections::{BTreeSet, HashMap};
 
 /// The indices of the resources that `names` match.
 fn named(forma: &Forma, names: &[String], flag: &str) -> Result<BTreeSet<usize>, ControlError> {
-    let address = |resource| {
-        let Resource { stack, type_name, label, .. }: &Resource = resource;
-        Address { stack, type_name: type_name.as_str(), label: label.as_str() }
-    };
-    let all: Vec<Address<'_>> = forma.resources.iter().map(address).collect();
+    let all: Vec<Address<'_>> = forma.resources.iter().map(requests::address).collect();
     names.iter().map(|name| find(name, &all, &format!("in the forma (`{flag}`)"))).collect()
 }
 
@@ -82,8 +79,9 @@ pub(in crate::forma) fn narrowed(
     if forma.selection.only.is_empty() {
         return Ok(None);
     }
-    let mut resources = named(forma, &forma.selection.only, "--only")?;
-    resources.extend(replaced(forma)?);
+    let OnlySelection { whole: named_whole, objects } = OnlySelection::of(forma)?;
+    let mut whole = &named_whole | &replaced(forma)?;
+    let mut resources = whole.clone();
     resources.extend(requests::requested(forma, decisions)?.into_keys());
     let index: HashMap<_, usize> = forma
         .resources
@@ -107,7 +105,18 @@ pub(in crate::forma) fn narrowed(
             let target = forma.targets.iter().filter(|target| target.label == resource.target);
             target.for_each(|target| referred(&target.config, &mut found));
         }
+        whole.extend(found.iter().copied());
         open.extend(found.into_iter().filter(|at| resources.insert(*at)));
+    }
+    // A call that another selected resource depends on is applied whole, since any object may feed its outputs.
+    let full_name = |at: usize| requests::address(&forma.resources[at]).full();
+    let mut only: Vec<String> = named_whole.into_iter().map(full_name).collect();
+    for (at, addresses) in objects {
+        if whole.contains(&at) {
+            only.push(full_name(at));
+        } else {
+            only.extend(addresses.iter().map(|address| format!("{}/{address}", full_name(at))));
+        }
     }
     // The result declares no stacks, so each resource must carry the safeguards that it inherits.
     let with_stack_safeguards = |at: usize| {
@@ -119,7 +128,7 @@ pub(in crate::forma) fn narrowed(
         targets: forma.targets.iter().filter(|target| targets.contains(&target.label)).cloned().collect(),
         known_stacks: forma.known_stacks.clone(),
         known_targets: forma.known_targets.clone(),
-        selection: forma.selection.clone(),
+        selection: Selection { only, ..forma.selection.clone() },
         inputs: forma.inputs.clone(),
         lookups: forma.lookups.clone(),
         package_versions: forma.package_versions.clone(),

@@ -10,6 +10,7 @@ pub(super) mod origin;
 pub mod outputs;
 pub mod paused;
 pub mod policies;
+pub mod readable_outputs;
 pub mod settings;
 pub(super) mod stack_alias;
 mod unconfirmed_outputs;

@@ -11,7 +11,7 @@ pub mod state_move;
 pub mod unmanaged;
 
 use super::State;
-use super::objects::{entry_of, find_objects};
+use super::objects::{StateObject, entry_of, find_objects, find_shown_objects, objects_of};
 use super::stacks::NamedStack;
 use super::stacks::origin::Origin;
 use super::stacks::settings::planned_stack;
@@ -61,6 +61,8 @@ pub struct StateEntry {
     pub properties: Option<Json>,
     /// The provider's response to them. Only for a single resource, and a caller who may plan its stack.
     pub attributes: Option<Json>,
+    /// The objects of a group. Only in a list, and for a caller who may plan its stack.
+    pub objects: Vec<StateObject>,
 }
 
 /// Resources to remove from the state.
@@ -116,6 +118,7 @@ pub fn entry(listed @ (stack, row): &ListedRow) -> StateEntry {
         deletion_policy: object.map(|object| object.deletion_policy).unwrap_or_default(),
         properties: None,
         attributes: None,
+        objects: Vec::new(),
     }
 }
 
@@ -235,18 +238,35 @@ impl State {
         Box::pin(async move {
             let project = authorise::project_of(p, project)?;
             let mut rows = self.listed_rows(p, &project).await?;
-            let Some(name) = address else { return Ok(rows.iter().map(entry).collect()) };
-            self.add_objects_of_failed_run(p, &project, name, &mut rows).await?;
-            if let Some(named) = find_objects(name, &rows, &self.catalog)? {
-                let may_plan = authorise::may(p, &stack_request(PLAN, &project, &named.group.0));
-                return Ok(vec![entry_of(&named, may_plan, &self.catalog)?]);
+            let may_plan = |stack: &str| authorise::may(p, &stack_request(PLAN, &project, stack));
+            let Some(name) = address else {
+                let mut entries = Vec::with_capacity(rows.len());
+                for listed in &mut rows {
+                    let mut shown = entry(listed);
+                    if self.catalog.is_group(&shown.type_name) && may_plan(&shown.stack) {
+                        // A list must not fail for one call, whose status then shows that its objects may be out of date.
+                        let _ = self.add_objects_of_failed_run(p, &project, listed).await;
+                        shown.objects = objects_of(&listed.1, &self.catalog);
+                    }
+                    entries.push(shown);
+                }
+                return Ok(entries);
+            };
+            let id = match find_shown_objects(name, &rows, &self.catalog, &may_plan)? {
+                Some(named) => named.group.1.id.clone(),
+                None => find_row(name, &rows)?.1.id.clone(),
+            };
+            if let Some(at) = rows.iter().position(|(_, row)| row.id == id) {
+                self.add_objects_of_failed_run(p, &project, &mut rows[at]).await?;
+            }
+            if let Some(named) = find_shown_objects(name, &rows, &self.catalog, &may_plan)? {
+                return Ok(vec![entry_of(&named, may_plan(&named.group.0), &self.catalog)?]);
             }
             let listed @ (stack, row) = find_row(name, &rows)?;
             let object = row.current.as_ref();
-            let may_plan = authorise::may(p, &stack_request(PLAN, &project, stack));
             let mut shown = StateEntry {
                 properties: object.map(|object| shown_properties(object, &self.catalog)),
-                attributes: if may_plan {
+                attributes: if may_plan(stack) {
                     object.map(|object| shown_attributes(object, &self.catalog))
                 } else {
                     None

@@ -1,0 +1,101 @@
+//! The history of the objects in a group. They have no entries of their own, so the group's plans are read.
+
+use super::History;
+use formwork_control_core::error::ControlError;
+use formwork_core_model::group::{GroupChanges, InnerAction, RESOURCES};
+use formwork_core_model::{Action, OperationId, Path, Plan, Row, RowRef, Step};
+use formwork_deploy::approval::changes_state;
+use formwork_deploy::history::{Creation, HistorySubject, read_entry};
+use formwork_rules::ObjectAddress;
+
+/// Follows some objects back through their group's steps, from the newest to the oldest.
+pub(super) struct ObjectTrail {
+    /// The address that was asked for, and those that its objects had before they moved.
+    selectors: Vec<ObjectAddress>,
+    /// Whether the oldest step so far brought them into the group.
+    has_begun: bool,
+}
+
+impl ObjectTrail {
+    pub(super) fn new(selector: ObjectAddress) -> Self {
+        Self { selectors: vec![selector], has_begun: false }
+    }
+
+    fn selects(&self, address: &str) -> bool {
+        ObjectAddress::parse(address)
+            .is_some_and(|own| self.selectors.iter().any(|selector| selector.selects(&own)))
+    }
+
+    /// Takes the next older step, and returns whether it changes one of the objects.
+    fn follow(&mut self, step: &Step) -> bool {
+        let mut objects = GroupChanges::decode(step).objects;
+        objects.retain(|object| {
+            self.selects(object.address) || object.moved_from.is_some_and(|old| self.selects(old))
+        });
+        if objects.is_empty() {
+            return self.is_affected_with_group(step);
+        }
+        self.has_begun =
+            objects.iter().all(|object| matches!(object.action, InnerAction::Create | InnerAction::Adopt));
+        self.selectors.extend(objects.iter().filter_map(|object| ObjectAddress::parse(object.moved_from?)));
+        true
+    }
+
+    /// Whether a step acts on the whole group while it may have had the objects. Such a step does not list them.
+    fn is_affected_with_group(&self, step: &Step) -> bool {
+        if !matches!(step.action, Action::Delete { .. } | Action::Forget | Action::Replace)
+            && !brings_unlisted(step)
+        {
+            return false;
+        }
+        match step.before.as_ref().and_then(|before| before.at(&Path::of([RESOURCES]))?.members()) {
+            Some(objects) => objects.iter().any(|(address, _)| self.selects(address)),
+            None => !self.has_begun,
+        }
+    }
+}
+
+/// Whether a step imports or creates a whole group without listing its objects.
+pub(super) fn brings_unlisted(step: &Step) -> bool {
+    matches!(step.action, Action::Adopt { .. }) || GroupChanges::decode(step).is_unplanned
+}
+
+impl History {
+    /// The steps of an operation's plan that change a row, the last one first.
+    pub(super) async fn steps_of<'p>(
+        &self,
+        operation: &OperationId,
+        plan: &'p Plan,
+        row: &Row,
+    ) -> Result<Vec<&'p Step>, ControlError> {
+        // A plan does not have the id of a row that it creates, and the row may have been renamed since.
+        let entry = self.reader.history_of(operation, &HistorySubject::Created(&row.id).key()).await?;
+        let creation: Option<Creation> = entry.map(read_entry).transpose()?;
+        let created = creation.and_then(|creation| plan.step(creation.step));
+        let is_own = |step: &Step| match (&step.row, created) {
+            (RowRef::Existing(id), _) => *id == row.id,
+            (new, Some(created)) => *new == created.row,
+            (_, None) => {
+                (&step.stack, &step.type_name, &step.label) == (&row.stack, &row.type_name, &row.label)
+            }
+        };
+        Ok(plan.steps.iter().rev().filter(|step| is_own(step) && changes_state(step)).collect())
+    }
+
+    /// Whether the next older operation on a group's rows changes one of the trail's objects.
+    pub(super) async fn changes_objects(
+        &self,
+        operation: &OperationId,
+        rows: &[Row],
+        trail: &mut ObjectTrail,
+    ) -> Result<bool, ControlError> {
+        let Some(plan) = self.reader.plan(operation).await? else { return Ok(false) };
+        let mut is_changed = false;
+        for row in rows {
+            for step in self.steps_of(operation, &plan, row).await? {
+                is_changed |= trail.follow(step);
+            }
+        }
+        Ok(is_changed)
+    }
+}
