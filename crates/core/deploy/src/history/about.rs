@@ -3,7 +3,7 @@
 use crate::approval::ReviewRecord;
 use crate::assess::prepared::PreparedPlan;
 use formwork_control_core::error::ControlError;
-use formwork_core_model::group::InnerAction;
+use formwork_core_model::group::{GroupChanges, InnerAction, destroyed_objects};
 use formwork_core_model::{Action, Condition, EditRole, Json, OperationId, OperationKind, is_target_stack};
 use formwork_identity::{ClientReport, Principal};
 use formwork_store_core::Reader;
@@ -87,7 +87,7 @@ impl Provenance {
             rollback_to: notes.rollback_to.clone(),
             rotates: notes.rotates.clone(),
             changes: Self::count(&prepared.plan),
-            object_changes: count_objects(changes),
+            object_changes: count_objects(prepared),
         }
     }
 
@@ -133,10 +133,21 @@ pub async fn person_of(reader: &dyn Reader, principal: &Principal) -> Result<Opt
 }
 
 /// The number of changes inside groups, by action.
-fn count_objects(changes: &[PlanChange]) -> BTreeMap<String, usize> {
+fn count_objects(prepared: &PreparedPlan) -> BTreeMap<String, usize> {
+    let mut actions = Vec::new();
+    for step in &prepared.plan.steps {
+        let Some(group) = GroupChanges::of(&prepared.plan, step) else { continue };
+        actions.extend(group.objects.iter().map(|object| object.action));
+        if matches!(step.action, Action::Delete { replacing: false } | Action::Replace)
+            && let Some(row) = prepared.rows.iter().find(|row| Some(&row.id) == step.row.existing())
+            && let Some(whole) = &row.current
+        {
+            actions.extend(destroyed_objects(&whole.echo).into_iter().map(|(_, action)| action));
+        }
+    }
     let mut counts = BTreeMap::new();
-    for object in changes.iter().flat_map(|change| &change.details.inner_changes) {
-        let action = match object.action {
+    for action in actions {
+        let action = match action {
             InnerAction::Create => "create",
             InnerAction::Adopt => "adopt",
             InnerAction::Update => "update",
