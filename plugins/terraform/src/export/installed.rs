@@ -64,7 +64,11 @@ impl Catalog {
                 .providers
                 .push(provider(directory, &objects).map_err(|error| format!("Cannot export: {error}."))?);
         }
-        for resource in stack.resources.iter().filter(|resource| resource.type_name == MODULE_TYPE) {
+        for resource in stack
+            .resources
+            .iter()
+            .filter(|resource| resource.type_name == MODULE_TYPE && super::roots::stored(resource).is_none())
+        {
             let Some(checksum) = text_at(&resource.declaration, "checksum") else { continue };
             if let Entry::Vacant(place) = catalog.modules.entry(checksum) {
                 let found = module(installations, place.key()).or_else(|| sent_module(stack, place.key()));
@@ -158,7 +162,7 @@ fn provider(directory: &std::path::Path, objects: &[&SnapshotObject]) -> Result<
 }
 
 /// Loads the installed module with this checksum; `None` if it is missing or unreadable.
-fn module(installations: &Installations, checksum: &str) -> Option<Module> {
+pub(super) fn module(installations: &Installations, checksum: &str) -> Option<Module> {
     if checksum.len() != 64 || !checksum.bytes().all(|digit| digit.is_ascii_hexdigit()) {
         return None;
     }
@@ -168,7 +172,7 @@ fn module(installations: &Installations, checksum: &str) -> Option<Module> {
 }
 
 /// Unpacks the module with this checksum, if it was sent to the server.
-fn sent_module(stack: &StackSnapshot, checksum: &str) -> Option<Module> {
+pub(super) fn sent_module(stack: &StackSnapshot, checksum: &str) -> Option<Module> {
     let (manifest, package) =
         crate::module::packed::unpack(stack.sent_code.get(checksum)?.expose(), checksum).ok()?;
     Some(Module { manifest, package })

@@ -17,6 +17,7 @@ mod outputs;
 mod paths;
 mod providers;
 mod resources;
+mod roots;
 mod syntax;
 #[cfg(test)]
 mod tests;
@@ -39,5 +40,7 @@ pub struct Installations {
 
 /// Exports a stack. The error is a message for the user.
 pub fn export(stack: &StackSnapshot, installations: &Installations) -> Result<Export, String> {
-    writer::write(stack, &installed::Catalog::load(stack, installations)?)
+    let mut export = writer::write(stack, &installed::Catalog::load(stack, installations)?)?;
+    roots::add(&mut export, stack, installations)?;
+    Ok(export)
 }

@@ -70,6 +70,9 @@ pub(super) fn write(stack: &StackSnapshot, catalog: &Catalog) -> Result<Export, 
         notes: stack.failures.clone(),
     };
     let names = writer.name_resources()?;
+    if names.is_empty() && stack.resources.iter().any(|resource| super::roots::stored(resource).is_some()) {
+        return Ok(Export { notes: writer.notes, ..Export::default() });
+    }
     if names.is_empty() {
         return Err(format!(
             "The stack '{}' has no resource of a Terraform provider and no module call, so there is nothing to export.",
@@ -99,6 +102,9 @@ impl Writer<'_> {
     fn name_resources(&mut self) -> Result<BTreeMap<usize, String>, String> {
         let mut wanted = Vec::new();
         for (position, resource) in self.stack.resources.iter().enumerate() {
+            if super::roots::stored(resource).is_some() {
+                continue;
+            }
             let SnapshotResource { label, type_name, .. } = resource;
             let namespace = type_name.split("::").next().unwrap_or_default();
             let is_of_provider = self.catalog.position_of_namespace(namespace).is_some();

@@ -12,6 +12,8 @@ use serde_json::Map;
 
 /// The properties that hold the values of variables.
 pub(super) const INPUTS: [&str; 2] = ["inputs", "secretInputs"];
+/// Those that only a root has. All but the first are secret.
+pub(super) const ROOT_INPUTS: [&str; 3] = ["environmentInputs", "secretEnvironmentInputs", "variableFiles"];
 /// The arguments of a `module` block that are not variables.
 const RESERVED: [&str; 8] =
     ["source", "version", "providers", "count", "for_each", "depends_on", "lifecycle", "locals"];
@@ -44,6 +46,11 @@ impl Call {
         found.ok_or_else(|| problem(Path::of(["checksum"]), "must be 64 hexadecimal digits"))
     }
 
+    /// The workspace, which every root has and no other call.
+    pub(super) fn workspace(&self) -> Option<&str> {
+        self.properties["workspace"].as_str()
+    }
+
     /// Whether the value at a path is unknown, wholly or in part.
     pub(super) fn is_unknown_at(&self, path: &Path) -> bool {
         self.unknown.iter().any(|unknown| unknown.contains(path) || path.contains(unknown))
@@ -51,14 +58,14 @@ impl Call {
 
     /// Whether the value at a path is secret, wholly or in part. All of `secretInputs` is.
     pub(super) fn is_secret_at(&self, path: &Path) -> bool {
-        Path::of([INPUTS[1]]).contains(path)
+        secret_groups().iter().any(|group| group.contains(path))
             || self.secret.iter().any(|secret| secret.contains(path) || path.contains(secret))
     }
 
     /// Adds the call's secret values to those that are redacted.
     pub(super) fn add_secrets(&self, secrets: &mut Secrets) {
         secrets.add_declared(&self.properties, &self.secret);
-        secrets.add_declared(&self.properties, &[Path::of([INPUTS[1]])]);
+        secrets.add_declared(&self.properties, &secret_groups());
     }
 
     /// The arguments that set the module's variables.
@@ -141,8 +148,13 @@ pub(super) fn is_identifier(name: &str) -> bool {
         && name.chars().all(|letter| letter.is_alphanumeric() || letter == '_' || letter == '-')
 }
 
-fn problem(path: Path, message: &str) -> Failure {
+pub(super) fn problem(path: Path, message: &str) -> Failure {
     Failure::Rejected(vec![PropertyProblem { path, message: message.to_owned() }])
+}
+
+/// The properties that are secret as a whole.
+fn secret_groups() -> [Path; 3] {
+    [INPUTS[1], ROOT_INPUTS[1], ROOT_INPUTS[2]].map(|group| Path::of([group]))
 }
 
 #[cfg(test)]

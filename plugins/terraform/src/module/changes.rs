@@ -1,7 +1,7 @@
 //! Converts the plan that the program makes for a module call into changes of the call's properties, and checks a later
 //! plan against the approved changes. Nothing here does I/O.
 
-use super::call::{Call, INPUTS};
+use super::call::{Call, INPUTS, ROOT_INPUTS};
 use super::inner_address;
 use super::parts::{MarkedValue, Part};
 use super::root::VALUE;
@@ -363,8 +363,9 @@ fn partly_known(path: Path, values: Values<'_>, found: &mut Vec<Change>) {
 
 /// The changes of the declaration itself.
 pub(super) fn of_declaration(old: &Call, new: &Call) -> Vec<Change> {
-    let mut paths = Vec::from(["source", "version", "checksum", "nullInputs"].map(|name| Path::of([name])));
-    for group in INPUTS {
+    let mut paths =
+        Vec::from(["source", "version", "checksum", "nullInputs", "workspace"].map(|name| Path::of([name])));
+    for group in INPUTS.into_iter().chain(ROOT_INPUTS) {
         let names = keys([&old.properties[group], &new.properties[group]]);
         paths.extend(names.into_iter().map(|name| Path::of([group, name])));
     }
@@ -389,6 +390,15 @@ pub(super) fn created(changes: &[Change]) -> BTreeSet<String> {
     let creates =
         |change: &&Change| is_action(&change.path) && (change.after == "create" || change.after == "replace");
     changes.iter().filter(creates).filter_map(|change| Some(inner_path(&change.path)?.0.to_owned())).collect()
+}
+
+/// The addresses from which these changes move or forget an object.
+pub(super) fn readdressed(changes: &[Change]) -> impl Iterator<Item = String> {
+    changes.iter().filter_map(|change| match inner_path(&change.path)? {
+        (_, [Segment::Key(key)]) if &**key == MOVED_FROM => change.after.as_str().map(str::to_owned),
+        (address, _) if is_action(&change.path) && change.after == "forget" => Some(address.to_owned()),
+        _ => None,
+    })
 }
 
 /// Adds the secret strings that these changes send.

@@ -4,6 +4,7 @@
 //! A *parcel* holds the objects that are moved, between the edit that takes them and the one that puts them. A *place*
 //! is the account or cluster that a provider configuration leads to.
 
+use super::as_is::moves;
 use super::call::Call;
 use super::changes::Change;
 use super::instances::{self, Instance, InstanceMove, parsed};
@@ -157,6 +158,7 @@ impl Runner {
             directory: stored.directory.clone(),
             places: stored.places.clone(),
             is_from_sent_code: request.is_strict(),
+            is_from_root: stored.root_call().is_some(),
             ..Parcel::default()
         };
         parcel.kept = self.kept_among(&stored, &parcel.instances);
@@ -242,8 +244,13 @@ impl Runner {
             return Err(leaves_sandbox());
         }
         stored.has_attempted_sent_code |= parcel.is_from_sent_code;
-        // A parcel has origins only if it comes from another target.
-        if parcel.origins.is_some() {
+        if stored.root_call().is_some() {
+            let state = stored.document();
+            for instance in &mut parcel.instances {
+                moves::enter(instance, &state, to);
+            }
+        } else if parcel.origins.is_some() {
+            // A parcel has origins only if it comes from another target.
             let resolved = self.resolve_call(stored, request.config, Sharing::Alone).await?;
             self.choose_providers(&mut parcel, &resolved.targets).await?;
             stored = resolved.stored;
@@ -312,6 +319,8 @@ impl Runner {
                 candidates.sort_by_key(|target| (target.alias != config.alias, target.alias.is_some()));
                 let alias = if self.0.providers.by_address(&config.source)?.is_bare() {
                     None
+                } else if parcel.is_from_root {
+                    moves::leave(instance, &candidates, &self.0.directory).await?.alias.clone()
                 } else {
                     self.leading_to(origins.get(&name), &candidates, &provider).await?.alias.clone()
                 };

@@ -1,6 +1,7 @@
 //! Reads the parts of a module call's stored state that an export needs. It is the reverse of `adoption.rs`.
 
 use super::CALL;
+use super::as_is::{addresses, state_file};
 use super::root::VALUE;
 use super::stored::CallState;
 use super::workspace::MODULES;
@@ -85,4 +86,26 @@ fn readdress(inner: &mut Json, address: &str) {
 /// The directory in which `path.module` starts while Formwork runs the module with this checksum.
 pub(crate) fn place_of(checksum: &str) -> String {
     format!("{MODULES}/{checksum:.12}")
+}
+
+/// A root as it was last stored. All of it is secret.
+pub(crate) struct StoredRoot {
+    /// Its state, with its own addresses; null if no run has saved one.
+    pub(crate) state: Json,
+    /// The path at which the program looks for that without a backend.
+    pub(crate) file: String,
+    pub(crate) has_doubts: bool,
+    pub(crate) is_edited: bool,
+}
+
+impl StoredRoot {
+    /// Reads private bytes; `None` unless they are a root's.
+    pub(crate) fn read(private: &Private) -> Option<Self> {
+        let stored = CallState::parse(private).ok()?;
+        let file = state_file(stored.root_call()?.workspace()?);
+        let mut state = stored.document();
+        addresses::unwrap_state(&mut state);
+        let has_doubts = !(stored.unsaved.is_empty() && stored.pending.is_empty());
+        Some(Self { state, file, has_doubts, is_edited: !stored.edited.is_empty() })
+    }
 }

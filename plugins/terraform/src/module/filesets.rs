@@ -3,6 +3,7 @@
 //! `fileset` takes such a directory for an empty one, and the plan would delete objects. Its path is known only to the
 //! program, so each call gets a check. A `try` could swallow an error, so a failed check also empties a pipe.
 
+use super::as_is::layout;
 use super::root::Module;
 use super::sent::SentCode;
 use super::sent_text::{SentEdits, quoted};
@@ -51,7 +52,7 @@ impl Alarm {
 }
 
 /// The expression for [`SentEdits::checked_path`]. `usual` is the working directory that an installed module would have.
-pub(super) fn checked_path(sent: &SentCode, usual: &Path) -> io::Result<String> {
+pub(super) fn checked_path(sent: &SentCode, usual: &Path, module: &Module) -> io::Result<String> {
     let with_slash = |path: &Path| quoted(&path.join("").to_string_lossy());
     let mut readable = vec![r#""${abspath(".")}/""#.to_owned()];
     let directories = sent.sandbox.readable_directories()?;
@@ -79,6 +80,8 @@ pub(super) fn checked_path(sent: &SentCode, usual: &Path) -> io::Result<String> 
     let follows_link = format!(
         r#"anytrue([for link in [{links}] : startswith("${{start}}/", link) || (startswith(link, "${{start}}/") && ({reaches_link}))])"#
     );
+    let is_left_behind =
+        if module.manifest.is_root { is_not_packaged(sent, module)? } else { is_left_behind };
     // Both branches of a condition are evaluated, so the condition chooses the file.
     let path = format!(
         r#""${{given[0]}}${{file(hidden ? "{ALARM}" : "/dev/null")}}${{file(hidden ? start : "/dev/null")}}""#
@@ -119,6 +122,18 @@ fn leaving_links(granted: &[PathBuf], readable: &BTreeSet<PathBuf>) -> Vec<PathB
         aliases.extend(leaving.iter().filter_map(|path| Some(link.join(path.strip_prefix(target).ok()?))));
     }
     [leaving, aliases].concat()
+}
+
+/// The condition that a root's copy may lack files below `start`: that is outside its modules, and missing or above it.
+fn is_not_packaged(sent: &SentCode, module: &Module) -> io::Result<String> {
+    let own = sent.copy.canonicalize()?.join(&module.manifest.directory);
+    let spelled = |path: &Path| quoted(&layout::cleaned(&own.join(path)).join("").to_string_lossy());
+    let modules: Vec<String> =
+        layout::module_paths(&module.manifest).values().map(|path| spelled(path)).collect();
+    let modules = modules.join(", ");
+    let own = spelled(Path::new(""));
+    let is_inside = format!(r#"anytrue([for root in [{modules}] : startswith("${{start}}/", root)])"#);
+    Ok(format!(r#"!{is_inside} && (try(!fileexists(start), false) || startswith({own}, "${{start}}/"))"#))
 }
 
 /// Fails if a template calls `fileset`. Providers read the same file, so it cannot be given the check.

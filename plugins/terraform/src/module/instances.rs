@@ -36,7 +36,7 @@ pub(super) fn parsed(address: &str) -> Result<ObjectAddress, Failure> {
 }
 
 /// The address of a managed resource in a state, without a key.
-fn resource_address(resource: &Json) -> Option<ObjectAddress> {
+pub(super) fn resource_address(resource: &Json) -> Option<ObjectAddress> {
     if resource["mode"] != "managed" {
         return None;
     }
@@ -45,7 +45,7 @@ fn resource_address(resource: &Json) -> Option<ObjectAddress> {
 }
 
 /// The address of one element of a resource's `instances`, with its key and any deposed key.
-fn instance_address(resource: &ObjectAddress, instance: &Json) -> ObjectAddress {
+pub(super) fn instance_address(resource: &ObjectAddress, instance: &Json) -> ObjectAddress {
     let mut address = resource.clone();
     if let Some(part) = &mut address.resource {
         part.key = match &instance["index_key"] {

@@ -243,7 +243,10 @@ impl Runner {
         secret: &[Path],
     ) -> Result<Job, Failure> {
         let call = Call::new(properties, &[], secret);
-        let planned = self.plan(&resolved, &call, true).await?;
+        let module = self.module(&resolved, &call)?;
+        // A read runs a root's earlier code, which may have written its own archive since the plan.
+        let reuses = !(module.manifest.is_root && module.mentions(&["archive_file"]));
+        let planned = self.plan(&resolved, &call, reuses).await?;
         self.discard_plan(&planned);
         let approved =
             Option::<Vec<Approved>>::deserialize(&properties[APPROVED]).unwrap_or_else(|_| Some(Vec::new()));
@@ -260,7 +263,7 @@ impl Runner {
                 "the module would now {change}, which the plan did not show. None of its objects was touched. Plan again"
             )));
         }
-        let mut root = self.root(&resolved, Some((self.module(&resolved, &call)?, &call))).await?;
+        let mut root = self.root(&resolved, Some((module, &call))).await?;
         changes::add_secrets(&planned.objects, &mut root.secrets);
         if let Some(reads) = &planned.reads {
             root.plan_time.clone_from(&reads.time);
@@ -282,6 +285,7 @@ impl Runner {
         let mut sent = stored.sent_secrets();
         call.add_secrets(&mut sent);
         stored.attempted_secrets = sent.texts().map(str::to_owned).collect();
+        stored.note_root(&root, &call);
         if request.operation == Operation::Create {
             stored.call = Some(call.clone());
         }
@@ -309,6 +313,11 @@ impl Runner {
         let called = called.filter(|(module, _)| {
             module.mentions(&["provisioner", "prevent_destroy"]) || on_destroy.needs_code()
         });
+        // Only a root's code configures its providers.
+        let called = match resolved.stored.root_call() {
+            Some(call) => Some((self.module(&resolved, call)?, call)),
+            None => called,
+        };
         let root = self.root(&resolved, called).await?;
         let (state, set_aside) = on_destroy.set_aside(&resolved.stored.state);
         let workspace = Workspace::new(self.journal()?.directory(), &root, &state, &[])?;

@@ -12,6 +12,7 @@
 //! - A *call* is one use of a module, which Formwork manages as one resource.
 
 mod adoption;
+mod as_is;
 mod call;
 mod changes;
 mod copies;

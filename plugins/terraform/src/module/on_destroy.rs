@@ -223,7 +223,14 @@ resource "a_b" "gone" {
             vec![Call { key: "in".to_owned(), directory: "main/inner".to_owned(), ..Call::default() }];
         let manifest = Manifest { directory: "main".to_owned(), calls, ..Manifest::default() };
         let sources = Source::read_all(&files, &manifest).expect("they are read");
-        let found = OnDestroy::of(&Module { checksum: String::new(), files, manifest, sources, sent: None });
+        let found = OnDestroy::of(&Module {
+            checksum: String::new(),
+            files,
+            manifest,
+            sources,
+            sent: None,
+            unpacked: None,
+        });
 
         let objects = ["a_b.kept[0]", "a_b.open", "a_b.gone", "module.in[\"x\"].a_b.gone"].map(str::to_owned);
         let expected = json!({

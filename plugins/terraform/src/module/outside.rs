@@ -123,7 +123,14 @@ mod tests {
         let calls = vec![Call { directory: "main/inner".to_owned(), ..Call::default() }];
         let manifest = Manifest { directory: "main".to_owned(), calls, ..Manifest::default() };
         let sources = Source::read_all(&files, &manifest).expect("they are read");
-        is_self_contained(&Module { checksum: String::new(), files, manifest, sources, sent: None })
+        is_self_contained(&Module {
+            checksum: String::new(),
+            files,
+            manifest,
+            sources,
+            sent: None,
+            unpacked: None,
+        })
     }
 
     #[test]

@@ -29,6 +29,8 @@ pub(super) struct Parcel {
     pub(super) secrets: Vec<String>,
     /// Whether code that was sent may have written them.
     pub(super) is_from_sent_code: bool,
+    /// Whether they come from a root, whose target does not say where they are.
+    pub(super) is_from_root: bool,
     /// The addresses of those that a destroy leaves.
     pub(super) kept: BTreeSet<String>,
     /// The directory at which their relative paths start.

@@ -16,6 +16,7 @@ use super::{LONGEST_RUN, TYPE, edited_files, identity, workspace};
 use crate::directory::Directory;
 use crate::failure::Failure;
 use crate::local_files::UNWRITTEN;
+use crate::naming::WORKING_DIRECTORY_KEY;
 use crate::provider::orphans;
 use async_trait::async_trait;
 use formwork_model::module_call::{NAMESPACE, PLANNED, READS, SECRET_MARKS, UNSAVED};
@@ -77,6 +78,7 @@ impl Runner {
             )
             .await?;
         resolved.has_pending_dependencies = request.pending_dependencies;
+        let call = self.with_applied_code(&resolved, call);
         self.check_outside_files(&resolved, &call, before.as_ref())?;
         let planned = self.plan(&resolved, &call, context.operation.is_some()).await?;
         // A new call gets a marker, and an existing one the changes of its declaration.
@@ -142,7 +144,8 @@ impl Runner {
             arguments.any(|text| !text.trim_start().trim_start_matches("\"${").starts_with("path.module"))
         };
         let usual = working_directory(&self.0.directory, &resolved.targets, None);
-        if before == Some(&Directory::of(&usual))
+        if !module.manifest.is_root
+            && before == Some(&Directory::of(&usual))
             && ["file(", "fileexists(", "fileset("].into_iter().any(looks_outside)
         {
             sent.require_directory(&usual)?;
@@ -232,6 +235,8 @@ impl ResourcePlugin for Runner {
         match targets.first() {
             Some(only) if only.is_borrowed => Ok(only.scope_once(&self.0.directory).await?),
             Some(first) => Ok(first.scope(&self.0.directory).await?),
+            // Only the program knows where a root's providers lead.
+            None if request.target_config.expose()[WORKING_DIRECTORY_KEY].is_string() => Ok(Scope::default()),
             None => Ok(Scope::only_place("terraform")),
         }
     }

@@ -1,5 +1,6 @@
 //! Finds and runs `tofu` or `terraform`.
 
+use super::as_is::addresses;
 use super::providers::HOSTS;
 use super::proxy::Proxy;
 use super::root::Root;
@@ -168,6 +169,9 @@ impl Program {
         let on_line = |line: &[u8]| {
             let Ok(mut document) = serde_json::from_slice::<Json>(line) else { return };
             if document["type"] != "diagnostic" {
+                if workspace.is_as_is {
+                    addresses::wrap_document(&mut document);
+                }
                 return on_document(document);
             }
             let diagnostic = document["diagnostic"].take();
@@ -207,7 +211,12 @@ impl Program {
         // Code that was sent has another `PATH`.
         let file = if workspace.sandbox.is_some() { located(&self.path) } else { PathBuf::from(&self.path) };
         let mut command = Command::new(&file);
-        command.arg(directory).args(invocation.arguments).current_dir(&workspace.working_directory);
+        command.arg(directory).current_dir(&workspace.working_directory);
+        if workspace.is_as_is {
+            command.args(invocation.arguments.iter().copied().map(addresses::unwrap_argument));
+        } else {
+            command.args(invocation.arguments);
+        }
         command.env_clear().envs(workspace.environment.iter().cloned()).process_group(watchdog.group);
         let mut sandbox = workspace.sandbox.clone();
         if let Some(proxy) = invocation.proxy {
@@ -293,12 +302,16 @@ fn relayed(output: ChildStdout, tally: &Path) -> io::Result<ChildStdout> {
 /// One of the program's errors or warnings as a line, with the place in the module that it is about.
 fn described(diagnostic: &Json, root: &Root) -> String {
     let part = |value: &Json| printable(&root.secrets.redact(value.as_str().unwrap_or_default()));
-    let address =
-        diagnostic["address"].as_str().map(|address| format!("`{}`", printable(inner_address(address))));
+    let address = diagnostic["address"].as_str().map(|address| {
+        format!("`{}`", printable(if root.as_is.is_some() { address } else { inner_address(address) }))
+    });
     let mut parts: Vec<String> = address.into_iter().collect();
     parts.extend([part(&diagnostic["summary"]), part(&diagnostic["detail"])]);
     parts.retain(|part| !part.is_empty());
-    let mut text = parts.join(": ").replace(&format!("{CALL}."), "");
+    let mut text = parts.join(": ");
+    if root.as_is.is_none() {
+        text = text.replace(&format!("{CALL}."), "");
+    }
     // Drop the program's advice for an unknown `count`, which does not apply to Formwork. Its own is added below.
     if let Some(at) =
         text.find(" To work around this, use the").or_else(|| text.find(" Alternatively, you could use the"))
@@ -324,7 +337,12 @@ fn described(diagnostic: &Json, root: &Root) -> String {
         .and_then(|module| module.location(range["filename"].as_str()?, range["start"]["line"].as_u64()?));
     let text = confinement::explained(text, root.sent.is_some());
     let text = text.trim_end_matches('.');
-    location.map_or_else(|| text.to_owned(), |location| format!("{text} ({})", printable(&location)))
+    let text =
+        location.map_or_else(|| text.to_owned(), |location| format!("{text} ({})", printable(&location)));
+    match &root.as_is {
+        Some(as_is) => printable(&as_is.variables.with_own_names(text)),
+        None => text,
+    }
 }
 
 #[cfg(test)]

@@ -114,14 +114,8 @@ impl Requests {
         Ok(())
     }
 
-    /// Marks the imports among the changes of a plan's objects, and adds the attributes that they have.
-    pub(super) fn mark_imports(
-        &self,
-        plan: &Json,
-        changes: &mut Vec<Change>,
-        secrets: &Secrets,
-        providers: &Providers,
-    ) -> Result<(), Failure> {
+    /// Rejects a plan that lacks a requested import, or would replace its object.
+    pub(super) fn check_imports(&self, plan: &Json) -> Result<(), Failure> {
         for text in self.import.keys() {
             let wanted = parsed(text)?;
             let found = planned_objects(plan).find(|(address, _)| *address == wanted);
@@ -140,17 +134,36 @@ impl Requests {
                     "the module would replace the imported `{text}`{cause}. Set inputs that match the object"
                 )));
             }
-            let path = Path::of([RESOURCES, inner_address(planned["address"].as_str().unwrap_or_default())]);
+        }
+        Ok(())
+    }
+}
+
+/// Marks the imports among the changes of a plan's objects, and adds the attributes that they have. The `unsaved` ones were
+/// shown as creates. One that a root's `import` block replaces stays a replacement.
+pub(super) fn mark_imports(
+    plan: &Json,
+    unsaved: &BTreeMap<String, String>,
+    changes: &mut Vec<Change>,
+    secrets: &Secrets,
+    providers: &Providers,
+) {
+    for (_, planned) in planned_objects(plan) {
+        let address = inner_address(planned["address"].as_str().unwrap_or_default());
+        if planned["change"]["importing"].is_null() || unsaved.contains_key(address) {
+            continue;
+        }
+        let path = Path::of([RESOURCES, address]);
+        if !has_action(planned, "create") {
             let action = path.key(ACTION);
             changes.retain(|change| change.shown().path != action);
             changes.push(Change::new(action, Json::Null, json!(InnerAction::Adopt)));
-            changes.push(Change::new(
-                path.key(EXISTING),
-                Json::Null,
-                public_attributes(planned, secrets, providers),
-            ));
         }
-        Ok(())
+        changes.push(Change::new(
+            path.key(EXISTING),
+            Json::Null,
+            public_attributes(planned, secrets, providers),
+        ));
     }
 }
 
@@ -227,9 +240,9 @@ mod tests {
                 "before": { "id": "7", "pin": 4711 }, "after_sensitive": { "pin": true } });
             let mut changes = Vec::new();
             let providers = Providers::new(Vec::new());
-            requests
-                .mark_imports(&plan("a_b.c", &change), &mut changes, &Secrets::default(), &providers)
-                .ok()?;
+            let plan = plan("a_b.c", &change);
+            mark_imports(&plan, &BTreeMap::new(), &mut changes, &Secrets::default(), &providers);
+            requests.check_imports(&plan).ok()?;
             Some(changes.iter().filter_map(|change| change.shown().after).collect::<Json>())
         };
         assert_eq!(marked(&["no-op"]), Some(json!(["adopt", { "id": "7" }])));

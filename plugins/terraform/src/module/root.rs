@@ -1,5 +1,6 @@
 //! Builds the root module that the program runs: the providers' configurations, and the call of the installed module.
 
+use super::as_is::{AsIs, layout};
 use super::call::{Call, is_identifier, text};
 use super::manifest::{FILES, FORMAT, InTerraform, MANIFEST_FILE, Manifest, UNACCEPTED_FILE};
 use super::outside::is_in_name;
@@ -38,6 +39,8 @@ pub(super) struct Module {
     pub(super) sources: Vec<Source>,
     /// Set if it came with code that was sent, whose files it keeps.
     pub(super) sent: Option<Arc<SentCode>>,
+    /// Keeps the files of a root that came with its state.
+    pub(super) unpacked: Option<workspace::RunDirectory>,
 }
 
 /// A configuration file of a module, or of one that it calls.
@@ -90,11 +93,16 @@ impl Module {
                 call.properties["source"].as_str().unwrap_or_default()
             ))
         })?;
+        if manifest.is_root != call.workspace().is_some() {
+            return Err(Failure::rejected(
+                "only a root module has a `workspace`, and it needs one. Use the module's generated class",
+            ));
+        }
         let files = directory.join(FILES);
         let sources = Source::read_all(&files, &manifest).map_err(|error| {
             Failure::Unavailable(format!("cannot read the module's files in `{}`: {error}", files.display()))
         })?;
-        Ok(Self { checksum, files, manifest, sources, sent: sent.cloned() })
+        Ok(Self { checksum, files, manifest, sources, sent: sent.cloned(), unpacked: None })
     }
 
     /// Makes an edit that the operator applies count as installed, so that others can plan its stack.
@@ -110,7 +118,9 @@ impl Module {
         }
         match self.manifest.terraform.take() {
             None => {}
-            Some(InTerraform::Usable(manifest)) => self.manifest = *manifest,
+            Some(InTerraform::Usable(manifest)) => {
+                self.manifest = Manifest { is_root: self.manifest.is_root, ..*manifest }
+            }
             Some(InTerraform::Unusable(reason)) => {
                 return Err(Failure::rejected(format!(
                     "Terraform ignores the module's `.tofu` files, and cannot run the rest: {}. Set `FORMWORK_TERRAFORM` to \
@@ -140,7 +150,11 @@ impl Module {
     /// A line of a file that the program names, as the module's user would find it.
     pub(super) fn location(&self, file: &str, line: u64) -> Option<String> {
         // A template's path is absolute.
-        let within = Path::new(file.split_once(&format!("{}/", self.place()))?.1);
+        let within = &if self.manifest.is_root {
+            layout::in_package(&self.manifest, file)?
+        } else {
+            PathBuf::from(file.split_once(&format!("{}/", self.place()))?.1)
+        };
         let path = self.files.join(within);
         let source = self.sources.iter().find(|source| source.directory.join(&source.name) == path);
         let line = source.and_then(Source::rewritten).map_or(line, |rewritten| rewritten.original_line(line));
@@ -208,6 +222,8 @@ impl NeededProvider {
 /// Everything that is written for one run.
 pub(super) struct Root {
     pub(super) module: Option<Module>,
+    /// Set if that module is the root itself.
+    pub(super) as_is: Option<AsIs>,
     pub(super) providers: Vec<NeededProvider>,
     /// The directory at which relative paths start.
     pub(super) directory: PathBuf,
@@ -216,6 +232,8 @@ pub(super) struct Root {
     pub(super) configuration: Json,
     /// The most calls that the program makes to providers at once; `None` is its default.
     pub(super) parallelism: Option<u64>,
+    /// Unset while a root's applied code reads its objects, since the edit may upgrade the providers.
+    pub(super) checks_versions: bool,
     /// The result of `plantimestamp()`.
     pub(super) plan_time: String,
     /// Set for a plan whose reads may have to be repeated.
@@ -234,8 +252,9 @@ pub(super) struct RootInputs<'a> {
     pub(super) targets: &'a [ConfiguredProvider],
     /// The program's default registry.
     pub(super) host: &'a str,
-    /// The directory in which Formwork was started.
+    /// The directory in which Formwork was started, or the checkout that the target names.
     pub(super) directory: &'a Path,
+    pub(super) is_checkout: bool,
     pub(super) stored: &'a CallState,
     pub(super) sent: Option<&'a Arc<SentCode>>,
 }
@@ -263,11 +282,13 @@ impl Root {
     pub(super) fn new(parts: &RootInputs<'_>, called: Option<(Module, &Call)>) -> Result<Self, Failure> {
         let mut root = Self {
             module: None,
+            as_is: None,
             providers: Vec::new(),
             directory: working_directory(parts.directory, parts.targets, parts.sent),
             secrets: parts.stored.secrets(parts.providers),
             configuration: json!({}),
             parallelism: None,
+            checks_versions: true,
             plan_time: reads::now(),
             recorder: None,
             checked_path: None,
@@ -285,7 +306,11 @@ impl Root {
         if let Some((module, call)) = called {
             let module = module.read_by(parts.host)?;
             call.add_secrets(&mut root.secrets);
-            root.add_call(parts, &module, call)?;
+            if module.manifest.is_root {
+                root.add_own_root(parts, &module, call)?;
+            } else {
+                root.add_call(parts, &module, call)?;
+            }
             root.module = Some(module);
         }
         // The state's objects need their providers too, even if the module does not use those any more.
@@ -294,6 +319,9 @@ impl Root {
             let same = root.providers.iter().find(|needed| needed.provider.short() == wanted);
             let address = same.map_or(wanted, |needed| needed.address.clone());
             root.add_provider(parts, &address, config.alias.as_deref())?;
+        }
+        if root.as_is.is_some() {
+            return Ok(root);
         }
         for needed in &root.providers {
             let required = &mut root.configuration["terraform"]["required_providers"];
@@ -306,6 +334,35 @@ impl Root {
     /// The sandbox of the program and its providers.
     pub(super) fn sandbox(&self) -> Option<Sandbox> {
         self.sent.as_ref().map(|sent| sent.sandbox.clone()).or_else(crate::confinement::sandbox)
+    }
+
+    /// Makes a user's module the root, with the providers that it configures itself.
+    fn add_own_root(&mut self, parts: &RootInputs<'_>, module: &Module, call: &Call) -> Result<(), Failure> {
+        if !parts.targets.is_empty() {
+            return Err(Failure::rejected(
+                "a root configures its own providers, and would ignore those of its target. Give it a target whose \
+                 `terraform.Providers` has only a `workingDirectory`",
+            ));
+        }
+        let as_is = AsIs::new(parts, module, call)?;
+        if let Some(directory) = as_is.copied_directory(module) {
+            self.directory = directory;
+        }
+        for secret in as_is.variables.secrets.texts() {
+            self.secrets.add(secret);
+        }
+        self.as_is = Some(as_is);
+        for required in &module.manifest.providers {
+            for source in std::iter::once(&required.source).chain(&required.other_sources) {
+                self.add_provider(parts, source, None)?;
+            }
+        }
+        for needed in &self.providers {
+            for secret in Secrets::of_environment(&needed.provider.environment).texts() {
+                self.secrets.add(secret);
+            }
+        }
+        Ok(())
     }
 
     /// Adds the `module` block, its providers, and two root outputs for each of the module's.
@@ -373,7 +430,7 @@ impl Root {
             Arc::ptr_eq(&configured.provider, &provider) && configured.alias.as_deref() == alias
         };
         let target = parts.targets.iter().find(is_its_configuration).map(|configured| &configured.target);
-        if target.is_none() && !provider.is_bare() {
+        if target.is_none() && !provider.is_bare() && self.as_is.is_none() {
             // Without a configuration it would use whatever credentials the machine has.
             let wanted = alias.map_or_else(|| name.clone(), |alias| format!("{name}.{alias}"));
             return Err(Failure::rejected(format!(

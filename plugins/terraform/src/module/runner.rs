@@ -15,7 +15,7 @@ use super::providers::{ConfiguredProvider, OfferedProvider, Providers, key, shor
 use super::proxy::{Lifetime, Proxies, REQUEST, Sharing};
 use super::read_arguments::{self, Exchange};
 use super::reads::{Reads, Recorder};
-use super::requests::Requests;
+use super::requests::{Requests, mark_imports};
 use super::root::{Module, PENDING, Root, RootInputs, working_directory};
 use super::sent::{CODE, SentCode};
 use super::stored::{CallState, Output};
@@ -24,6 +24,7 @@ use super::workspace::{PLAN, Workspace};
 use crate::bridge::private_files;
 use crate::directory::Directory;
 use crate::failure::Failure;
+use crate::naming::WORKING_DIRECTORY_KEY;
 use crate::options::{ModuleLimits, duration};
 use crate::provider::pool::lock;
 use crate::state_file::ProviderConfig;
@@ -53,6 +54,8 @@ const PARALLELISM: &str = "$parallelism";
 /// How many plans are kept for their applies, and for how long.
 const KEPT_PLANS: usize = 32;
 const KEPT_FOR: Duration = Duration::from_secs(600);
+/// The flag of every plan of a root. An edit can change its providers' settings, so an earlier read does not count.
+pub(super) const REFRESH: &str = "-refresh=true";
 /// The arguments of every plan and apply. Formwork has its own locks.
 pub(super) const QUIET: [&str; 3] = ["-json", "-input=false", "-lock=false"];
 
@@ -124,14 +127,40 @@ pub(super) struct ResolvedCall {
     pub(super) stored: CallState,
     pub(super) targets: Vec<ConfiguredProvider>,
     pub(super) sent: Option<Arc<SentCode>>,
+    /// The directory that a target without providers names, if this machine has it and the code may use it.
+    pub(super) checkout: Option<PathBuf>,
     config: Secret<Json>,
     sharing: Sharing,
     /// The ids of the unsaved objects to import, by address.
     pub(super) adopted: BTreeMap<String, String>,
     /// Whether a resource in the call's `dependsOn` has changes to make first.
     pub(super) has_pending_dependencies: bool,
+    /// Whether its plans only read the objects of a root.
+    pub(super) is_reading: bool,
     /// The reads of the plan that was shown, if this one repeats it.
     shown_reads: Option<Reads>,
+}
+
+impl ResolvedCall {
+    /// The digest of all that a plan of a declaration is made from.
+    fn plan_key(&self, call: &Call) -> String {
+        let document = self.stored.document();
+        let made_from = json!([
+            call,
+            self.config.expose(),
+            document["lineage"],
+            document["resources"],
+            self.stored.outputs,
+            self.adopted
+        ]);
+        sha256_hex(&canonical_bytes(&made_from))
+    }
+
+    /// The key under which only this request finds a plan; `None` in an operation.
+    fn key_in_request(&self, key: &str) -> Option<String> {
+        let Sharing::Request { project, request } = &self.sharing else { return None };
+        Some(format!("{key} {request} {}", project.as_str()))
+    }
 }
 
 /// Rejects a plan of an unknown format, and one with an object that names a private file of the host.
@@ -206,12 +235,14 @@ impl Runner {
     /// The default registry of the program that runs a call.
     pub(super) async fn host(&self, resolved: &ResolvedCall) -> Result<&'static str, Failure> {
         let sent = resolved.sent.as_ref();
-        Ok(self.program(&working_directory(&self.0.directory, &resolved.targets, sent), sent).await?.host)
+        let started = resolved.checkout.as_ref().unwrap_or(&self.0.directory);
+        Ok(self.program(&working_directory(started, &resolved.targets, sent), sent).await?.host)
     }
 
     /// The module that a call names.
     pub(super) fn module(&self, resolved: &ResolvedCall, call: &Call) -> Result<Module, Failure> {
         Module::open(&self.0.modules, resolved.sent.as_ref(), call)
+            .or_else(|failure| self.kept_root(&resolved.stored, call).ok_or(failure))
     }
 
     /// Takes the code that comes with a call's target, and notes the traits of the stored call while its files are there.
@@ -273,7 +304,7 @@ impl Runner {
             return Some(Arc::clone(known));
         }
         let module = Module::open(&self.0.modules, sent, call).ok()?;
-        let is_self_contained = outside::is_self_contained(&module);
+        let is_self_contained = !module.manifest.is_root && outside::is_self_contained(&module);
         let found = Arc::new(ModuleTraits { is_self_contained, on_destroy: OnDestroy::of(&module) });
         lock(&self.0.traits).insert(checksum.to_owned(), Arc::clone(&found));
         Some(found)
@@ -324,8 +355,14 @@ impl Runner {
                 Box::pin(target.check_place_of(sent, &self.0.directory)).await?;
             }
         }
-        let directory = Directory::of(&working_directory(&self.0.directory, &targets, sent.as_ref()));
-        if let Some(before) = stored.directory.as_ref().filter(|before| **before != directory) {
+        let declared =
+            config.expose()[WORKING_DIRECTORY_KEY].as_str().filter(|_| targets.is_empty() && sent.is_none());
+        let checkout = declared.map(|path| self.0.directory.join(path)).filter(|path| path.is_dir());
+        let started = checkout.as_ref().unwrap_or(&self.0.directory);
+        let directory = Directory::of(&working_directory(started, &targets, sent.as_ref()));
+        // The copy of a root that was sent is another checkout of it.
+        let is_copy = sent.is_some() && stored.root_call().is_some();
+        if let Some(before) = stored.directory.as_ref().filter(|before| **before != directory && !is_copy) {
             directory.check_since(before, &stored.attributes()).map_err(|failure| match sent {
                 Some(_) => Failure::rejected(format!(
                     "{failure}. Code that was sent works there only if the operator grants its target `write` on that \
@@ -351,9 +388,11 @@ impl Runner {
             stored,
             targets,
             sent,
+            checkout,
             config: Secret::new(config),
             sharing,
             has_pending_dependencies: false,
+            is_reading: false,
             shown_reads,
             adopted: BTreeMap::new(),
         })
@@ -370,11 +409,13 @@ impl Runner {
             host: self.host(resolved).await?,
             providers: &providers,
             targets: &resolved.targets,
-            directory: &self.0.directory,
+            directory: resolved.checkout.as_ref().unwrap_or(&self.0.directory),
+            is_checkout: resolved.checkout.is_some(),
             stored: &resolved.stored,
             sent: resolved.sent.as_ref(),
         };
         let mut root = Root::new(&parts, called)?;
+        root.checks_versions = !resolved.is_reading;
         root.parallelism = resolved.config.expose()[PARALLELISM].as_u64();
         for needed in &root.providers {
             needed.provider.check().await?;
@@ -422,11 +463,14 @@ impl Runner {
         report.into_result(root)
     }
 
-    /// Reads the objects again. That takes only their providers, so none of the module's code runs, and the version that
+    /// Reads the objects again. Except for a root, that takes only their providers, so none of the module's code runs, and the version that
     /// created them need not be installed.
     pub(super) async fn refresh(&self, resolved: &mut ResolvedCall) -> Result<(), Failure> {
         if !resolved.stored.has_objects() {
             return Ok(());
+        }
+        if let Some(call) = resolved.stored.root_call().cloned() {
+            return Box::pin(self.read_root(resolved, &call)).await;
         }
         let root = self.root(resolved, None).await?;
         // A root module without the call would remove the outputs, and Terraform refuses a refresh that does only that.
@@ -462,16 +506,8 @@ impl Runner {
         call: &Call,
         reuses: bool,
     ) -> Result<Arc<ModulePlan>, Failure> {
-        let document = resolved.stored.document();
-        let made_from = json!([
-            call,
-            resolved.config.expose(),
-            document["lineage"],
-            document["resources"],
-            resolved.stored.outputs,
-            resolved.adopted
-        ]);
-        let key = sha256_hex(&canonical_bytes(&made_from));
+        let key = resolved.plan_key(call);
+        let read_key = resolved.key_in_request(&key);
         let kept = {
             let mut plans = lock(&self.0.plans);
             plans.retain(|(own, at, _)| at.elapsed() < KEPT_FOR && (reuses || *own != key));
@@ -479,19 +515,33 @@ impl Runner {
                 let both = resolved.shown_reads.as_ref().zip(planned.reads.as_ref());
                 both.is_none_or(|(shown, own)| shown.id == own.id)
             };
-            let found = plans.iter().find(|(own, _, planned)| *own == key && has_shown_reads(planned));
-            found.map(|(.., planned)| Arc::clone(planned))
+            let is_wanted = |own: &String| *own == key || Some(own) == read_key.as_ref();
+            plans.iter().find(|(own, _, planned)| is_wanted(own) && has_shown_reads(planned)).cloned()
         };
-        if let Some(kept) = kept {
-            return Ok(kept);
-        }
-        let planned = Arc::new(self.make_plan(resolved, call, "-refresh=false").await?);
+        let mode = if call.workspace().is_some() { REFRESH } else { "-refresh=false" };
+        let planned = match kept {
+            Some((own, _, planned)) if own == key => return Ok(planned),
+            Some((.., planned)) => planned,
+            None => Arc::new(self.make_plan(resolved, call, mode).await?),
+        };
         if call.unknown.is_empty() && !planned.is_deferred {
-            let mut plans = lock(&self.0.plans);
-            plans.truncate(KEPT_PLANS - 1);
-            plans.insert(0, (key, Instant::now(), Arc::clone(&planned)));
+            self.keep_plan(key, Arc::clone(&planned));
         }
         Ok(planned)
+    }
+
+    fn keep_plan(&self, key: String, planned: Arc<ModulePlan>) {
+        let mut plans = lock(&self.0.plans);
+        plans.retain(|(own, ..)| *own != key);
+        plans.truncate(KEPT_PLANS - 1);
+        plans.insert(0, (key, Instant::now(), planned));
+    }
+
+    /// Keeps the plan that a read has made, for the questions of the same request.
+    pub(super) fn keep_for_question(&self, resolved: &ResolvedCall, call: &Call, planned: ModulePlan) {
+        if let Some(key) = resolved.key_in_request(&resolved.plan_key(call)) {
+            self.keep_plan(key, Arc::new(planned));
+        }
     }
 
     /// Drops a plan that is applied.
@@ -507,13 +557,13 @@ impl Runner {
             return Ok(None);
         }
         let usual = working_directory(&self.0.directory, &resolved.targets, None);
-        filesets::checked_path(sent, &usual)
+        filesets::checked_path(sent, &usual, module)
             .map(Some)
             .map_err(|error| Failure::Unavailable(format!("cannot confine the module: {error}")))
     }
 
     /// Runs `plan` with the flag `mode`, and converts its result into changes.
-    async fn make_plan(
+    pub(super) async fn make_plan(
         &self,
         resolved: &ResolvedCall,
         call: &Call,
@@ -527,7 +577,7 @@ impl Runner {
         let checked_path = self.fileset_check(resolved, &module)?;
         let mut root = self.root(resolved, Some((module, call))).await?;
         root.checked_path = checked_path;
-        let is_deferred = has_data_sources && resolved.has_pending_dependencies;
+        let is_deferred = has_data_sources && resolved.has_pending_dependencies && !manifest.is_root;
         if is_deferred {
             root.defer_reads();
         }
@@ -583,9 +633,14 @@ impl Runner {
         objects.extend(changes::of_actions(&plan, &root.secrets));
         requests.check_replacements(&plan)?;
         requests.check_targets(&plan)?;
-        requests.mark_imports(&plan, &mut objects, &root.secrets, &providers)?;
+        requests.check_imports(&plan)?;
+        mark_imports(&plan, &resolved.adopted, &mut objects, &root.secrets, &providers);
         let mut sent = stored.sent_secrets();
         call.add_secrets(&mut sent);
+        root.as_is
+            .iter()
+            .flat_map(|as_is| as_is.variables.secrets.texts())
+            .for_each(|secret| sent.add(secret));
         let value = |name: &str| plan["output_changes"][name]["after"].clone();
         let mut outputs = stored.outputs_from(&manifest, &self.0.providers, sent, value);
         let skipped_outputs = requests.is_partial().then(|| SkippedOutputs::of(&plan, &outputs));
@@ -634,6 +689,10 @@ impl Runner {
         })?;
 
         let mut resolved = self.resolve_call(CallState::new(), config, sharing).await?;
+        if call.workspace().is_some() {
+            let call = Call::new(&call.properties, &call.unknown, &call.secret);
+            return Box::pin(self.adopt_root(resolved, instance, &call)).await;
+        }
         let module = self.module(&resolved, &call)?.read_by(self.host(&resolved).await?)?;
         resolved.stored.files = super::edited_files::digests(&module);
         resolved.stored.has_attempted_sent_code = resolved.sent.is_some();

@@ -84,6 +84,11 @@ impl SentCode {
         self.unpacked.as_ref().map(RunDirectory::path)
     }
 
+    /// The target's copy of another module, which it can only read.
+    pub(super) fn copy_of(&self, checksum: &str) -> PathBuf {
+        self.copy.with_file_name(sha256_hex(checksum.as_bytes()))
+    }
+
     /// The directory that its target has to itself.
     pub(super) fn own_directory(&self) -> &Path {
         &self.directory

@@ -82,6 +82,12 @@ pub(super) struct CallState {
     /// Set if the last run was limited to some objects, so that the others may not follow `call` yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) partial_run: Option<SkippedOutputs>,
+    /// The values of a root's sensitive variables in the files of its last run.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) variable_secrets: Vec<String>,
+    /// An archive with that run's configuration.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) code: Option<String>,
     /// Makes the marks of secret outputs unguessable.
     salt: String,
 }
@@ -115,6 +121,8 @@ impl CallState {
             files: BTreeMap::new(),
             read_arguments: BTreeMap::new(),
             has_attempted_sent_code: false,
+            variable_secrets: Vec::new(),
+            code: None,
             partial_run: None,
             salt: hex(&random_bytes::<32>()),
         }
@@ -206,7 +214,7 @@ impl CallState {
     /// The secrets among the inputs that were sent.
     pub(super) fn sent_secrets(&self) -> Secrets {
         let mut secrets = Secrets::default();
-        for secret in &self.attempted_secrets {
+        for secret in self.attempted_secrets.iter().chain(&self.variable_secrets) {
             secrets.add(secret);
         }
         if let Some(call) = &self.call {

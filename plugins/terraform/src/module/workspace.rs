@@ -5,6 +5,7 @@
 //! On Linux the files with secrets (the configuration, the state and the plan) are links to files in this process's memory.
 //! They are on no disk, and end with the process however that ends.
 
+use super::as_is::{AsIs, addresses, layout};
 use super::filesets::Alarm;
 use super::rewrite::{HERE, LADDER, PLAN_TIME};
 use super::root::{Module, NeededProvider, Root};
@@ -12,6 +13,7 @@ use super::sent::SentCode;
 use super::sent_text::SentEdits;
 use crate::failure::Failure;
 use formwork_files::{Flush, Mode};
+use formwork_model::Json;
 use formwork_rules::shell_word;
 use formwork_sandbox::Sandbox;
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,6 +38,8 @@ const LOCK: &str = ".terraform-in-use";
 const PREFIX: &str = "run-";
 /// The files from which `tfenv` and its kin take the program's version. They look upwards from the argument of `-chdir`.
 const VERSION_FILES: [&str; 2] = [".terraform-version", ".opentofu-version"];
+/// The starts of the variables of Terraform's kind that a provider or `terraform_remote_state` logs in with.
+const CREDENTIALS: [&str; 3] = ["TF_AWS_", "TF_HTTP_", "TF_TOKEN_"];
 /// The most entries of the working directory that a template's functions can read.
 const MAX_LINKS: usize = 10_000;
 
@@ -61,7 +65,12 @@ impl RunDirectory {
 
 /// The directory of a root module.
 pub(super) struct Workspace {
-    directory: RunDirectory,
+    _directory: RunDirectory,
+    /// The root module's place in that directory, and the path of its state from there.
+    path: PathBuf,
+    state_file: String,
+    /// Whether the root module is a user's, whose addresses are not those of a call.
+    pub(super) is_as_is: bool,
     /// The directory at which relative paths start.
     pub(super) working_directory: PathBuf,
     pub(super) environment: Vec<(OsString, OsString)>,
@@ -78,6 +87,14 @@ pub(super) struct Workspace {
 impl Workspace {
     /// Writes a root module and its state, which may be empty, to a new directory in `parent`.
     pub(super) fn new(parent: &Path, root: &Root, state: &str, plan: &[u8]) -> Result<Self, Failure> {
+        if let (Some(as_is), Some(module)) = (&root.as_is, &root.module) {
+            as_is.provide_files(root, module, !plan.is_empty()).map_err(|error| {
+                Failure::Unavailable(format!(
+                    "cannot write the root's files to `{}`: {error}",
+                    root.directory.display()
+                ))
+            })?;
+        }
         if let Some(missing) = root
             .providers
             .iter()
@@ -101,7 +118,8 @@ impl Workspace {
     /// Creates and locks the directory, and writes everything that `init` would have.
     fn write(parent: &Path, root: &Root, state: &str, plan: &[u8]) -> io::Result<Self> {
         let directory = RunDirectory::create(root.sent.as_deref().map_or(parent, SentCode::parent))?;
-        let path = directory.path().to_owned();
+        let mut path = directory.path().to_owned();
+        path.extend(root.module.iter().filter(|module| module.manifest.is_root).map(layout::nesting));
         let mut environment = environment(&root.providers, root.sent.as_deref(), &path.join(SETTINGS));
         if let Some(calls) = root.parallelism {
             for name in ["TF_CLI_ARGS_plan", "TF_CLI_ARGS_apply"] {
@@ -109,9 +127,12 @@ impl Workspace {
             }
         }
         let files = root.module.as_ref().map_or(&path, |module| &module.files);
-        let sandbox = root.sandbox().map(|sandbox| sandbox.reading(&path).reading(files));
+        let sandbox = root.sandbox().map(|sandbox| sandbox.reading(directory.path()).reading(files));
         let mut workspace = Self {
-            directory,
+            _directory: directory,
+            path: path.clone(),
+            state_file: root.as_is.as_ref().map_or_else(|| STATE.to_owned(), AsIs::state_file),
+            is_as_is: root.as_is.is_some(),
             working_directory: root.directory.clone(),
             environment,
             open: Vec::new(),
@@ -129,13 +150,19 @@ impl Workspace {
                 symlink(file, path.join(name))?;
             }
         }
-        workspace.write_secret_file("main.tf.json", root.configuration.to_string().as_bytes())?;
-        workspace.write_secret_file(STATE, root.readdressed(state).as_bytes())?;
+        if root.as_is.is_none() {
+            workspace.write_secret_file("main.tf.json", root.configuration.to_string().as_bytes())?;
+        }
+        workspace.write_state(root.readdressed(state))?;
         workspace.write_secret_file(PLAN, plan)?;
         install_providers(root, &path)?;
         if let Some(module) = &root.module {
-            install_module(root, module, &path)?;
-            link_entries(&root.directory, &path);
+            if let Some(as_is) = &root.as_is {
+                as_is.install(root, module, &mut workspace)?;
+            } else {
+                install_module(root, module, &path)?;
+                link_entries(&root.directory, &path);
+            }
             if module.mentions(&["fileset"]) {
                 link_ancestors(&root.directory, &path)?;
                 if root.sent.is_some() {
@@ -147,12 +174,28 @@ impl Workspace {
     }
 
     pub(super) fn path(&self) -> &Path {
-        self.directory.path()
+        &self.path
+    }
+
+    fn write_state(&mut self, mut state: String) -> io::Result<()> {
+        if self.is_as_is && !state.is_empty() {
+            let mut document: Json = serde_json::from_str(&state)?;
+            addresses::unwrap_state(&mut document);
+            state = document.to_string();
+        }
+        let name = self.state_file.clone();
+        fs::create_dir_all(self.path.join(&name).with_file_name(""))?;
+        self.write_secret_file(&name, state.as_bytes())
     }
 
     /// The state; `None` while the program is rewriting it, or if it has written none.
     pub(super) fn state(&self) -> Option<String> {
-        let text = fs::read_to_string(self.path().join(STATE)).ok()?;
+        let text = fs::read_to_string(self.path().join(&self.state_file)).ok()?;
+        if self.is_as_is {
+            let mut document: Json = serde_json::from_str(&text).ok()?;
+            addresses::wrap_state(&mut document);
+            return Some(document.to_string());
+        }
         serde_json::from_str::<serde::de::IgnoredAny>(&text).is_ok().then_some(text)
     }
 
@@ -163,7 +206,7 @@ impl Workspace {
     }
 
     /// Creates a file for secrets.
-    fn write_secret_file(&mut self, name: &str, content: &[u8]) -> io::Result<()> {
+    pub(super) fn write_secret_file(&mut self, name: &str, content: &[u8]) -> io::Result<()> {
         let path = self.path().join(name);
         if let Some((mut file, link)) = in_memory() {
             file.write_all(content)?;
@@ -225,7 +268,8 @@ pub(super) fn environment(
     };
     let is_passed = |(name, _): &(OsString, OsString)| {
         let name = name.as_encoded_bytes();
-        let is_the_programs = name.starts_with(b"TF_") && !name.starts_with(b"TF_AWS_");
+        let is_the_programs =
+            name.starts_with(b"TF_") && !CREDENTIALS.iter().any(|start| name.starts_with(start.as_bytes()));
         !(is_the_programs || name.starts_with(b"PLUGIN_") || name == b"PWD")
     };
     let set = [
@@ -387,10 +431,12 @@ fn link_ancestors(directory: &Path, workspace: &Path) -> io::Result<()> {
 
 /// Links the entries of the working directory, so that a `file("a/b")` that is not [rewritten](super::rewrite), as in a
 /// template, reads the same file as a provider would. Those that the program would take for its own are left out.
-fn link_entries(from: &Path, to: &Path) {
+pub(super) fn link_entries(from: &Path, to: &Path) {
     for entry in fs::read_dir(from).into_iter().flatten().flatten().take(MAX_LINKS) {
         let name = entry.file_name().to_string_lossy().into_owned();
-        let is_special = [".terraform", ".tfstate", ".tfvars"].iter().any(|part| name.contains(part));
+        let is_special = [".terraform", "terraform.tfstate", "errored.tfstate", ".tfvars"]
+            .iter()
+            .any(|part| name.contains(part));
         if !(is_special || is_configuration(&name)) {
             // One of the workspace's own entries may have the name.
             let _ = symlink(entry.path(), to.join(entry.file_name()));

@@ -39,9 +39,24 @@ pub(super) async fn run(session: &Session, command: &Export) -> Result<Exit, Com
             "To go back to the code that you imported, use `original-addresses.tfstate` as its state."
         ));
     }
-    let out = text::shell_word(&out);
+    let check = match &export.files[..] {
+        // A root module has only its state, and its own code.
+        [state] => {
+            let path = std::path::absolute(arguments.out.join(&state.path)).unwrap_or_default();
+            let path = clean(&path.to_string_lossy());
+            format!(
+                "# In the root's directory and workspace:\n  tofu init && tofu state push {} && tofu plan",
+                text::shell_word(&path)
+            )
+        }
+        files if files.iter().all(|file| file.secret) => {
+            "# In each root's directory and workspace:\n  tofu init && tofu state push STATE && tofu plan"
+                .to_owned()
+        }
+        _ => format!("cd {} && tofu init && tofu plan", text::shell_word(&out)),
+    };
     say(format_args!(
-        "\nCheck that the plan is empty, with `tofu` or `terraform`:\n\n  cd {out} && tofu init && tofu plan\n\n\
+        "\nCheck that the plan is empty, with `tofu` or `terraform`:\n\n  {check}\n\n\
          Formwork still manages these objects. Before you apply with Terraform, forget them: see `{} state rm --help`.",
         hint::program()
     ));

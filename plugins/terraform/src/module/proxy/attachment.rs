@@ -45,6 +45,8 @@ pub(super) struct Route {
     pub(super) family: Key,
     /// The provider's block in the root module, if it has only one.
     pub(super) sole_configuration: Option<String>,
+    /// Whether the run may configure the provider in several ways.
+    pub(super) may_have_several: bool,
     pub(super) schemas: Schemas,
     pub(super) is_shared: bool,
     pub(super) has_failed: Arc<AtomicBool>,
@@ -143,7 +145,7 @@ impl Attachment {
         let configured = self.find_configured(&request).await;
         let (running, response) = configured.inspect_err(|_| self.route.note_failure())?;
         self.configured.set(running.process).map_err(|_| Status::internal("it is configured already"))?;
-        if self.route.sole_configuration.is_none() {
+        if self.route.may_have_several {
             self.configuration.get_or_init(|| request);
         }
         Ok(response)

@@ -95,7 +95,7 @@ impl Proxies {
             return None;
         }
         // The program skips this check for a provider that it does not start, so it is left to report a mismatch.
-        if !versions::are_met(root) {
+        if root.checks_versions && !versions::are_met(root) {
             tracing::info!(
                 "a module's run starts its own providers: their versions may not meet its constraints"
             );
@@ -150,7 +150,13 @@ impl Proxies {
             let route = Route {
                 processes: Arc::clone(&processes),
                 family: family(sharing, root, needed, &launch),
-                sole_configuration: needed.sole_configuration(),
+                // The first of a root's configurations gets the process that has validated them.
+                sole_configuration: if root.as_is.is_some() {
+                    Some("root".to_owned())
+                } else {
+                    needed.sole_configuration()
+                },
+                may_have_several: root.as_is.is_some() || needed.sole_configuration().is_none(),
                 capabilities: installed.index.capabilities,
                 has_failed: Arc::clone(&has_failed),
                 recorder: root.recorder.clone(),

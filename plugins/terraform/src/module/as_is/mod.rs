@@ -1,0 +1,67 @@
+//! Runs a user's root module as it is, in place of the one that Formwork writes around a call.
+//!
+//! **Architecture invariant:** the program never sees the root's backend, and only the program sees its own addresses.
+//! Everywhere else its states, plans and events have the form of a call's.
+
+pub(super) mod addresses;
+mod backend;
+mod files;
+mod kept_code;
+pub(super) mod layout;
+pub(super) mod moves;
+mod reading;
+mod variables;
+
+use super::call::Call;
+use super::root::{Module, RootInputs};
+use crate::failure::Failure;
+use files::PackageCopy;
+use std::path::PathBuf;
+use variables::Variables;
+
+/// The workspace that always exists.
+const DEFAULT_WORKSPACE: &str = "default";
+
+/// The parts of a run that only a user's root has.
+pub(super) struct AsIs {
+    workspace: String,
+    pub(super) variables: Variables,
+    /// Set unless it works in its checkout.
+    copy: Option<PackageCopy>,
+}
+
+impl AsIs {
+    pub(super) fn new(parts: &RootInputs<'_>, module: &Module, call: &Call) -> Result<Self, Failure> {
+        let workspace = call.workspace().unwrap_or(DEFAULT_WORKSPACE);
+        if matches!(workspace, "" | "." | "..")
+            || workspace.contains(|letter: char| letter == '/' || letter.is_whitespace())
+        {
+            return Err(Failure::rejected(
+                "its `workspace` is not a valid name. Use letters, digits, `-` and `_`",
+            ));
+        }
+        Ok(Self {
+            workspace: workspace.to_owned(),
+            variables: Variables::of(call, &variables::sensitive_names(module)?)?,
+            copy: (!parts.is_checkout).then(|| PackageCopy::new(parts, module)),
+        })
+    }
+
+    /// The root's directory in its copy, if it works in one.
+    pub(super) fn copied_directory(&self, module: &Module) -> Option<PathBuf> {
+        self.copy.as_ref().map(|copy| copy.path.join(&module.manifest.directory))
+    }
+
+    pub(super) fn state_file(&self) -> String {
+        state_file(&self.workspace)
+    }
+}
+
+/// The path of a workspace's state in a root without a backend.
+pub(super) fn state_file(workspace: &str) -> String {
+    if workspace == DEFAULT_WORKSPACE {
+        "terraform.tfstate".to_owned()
+    } else {
+        format!("terraform.tfstate.d/{workspace}/terraform.tfstate")
+    }
+}
