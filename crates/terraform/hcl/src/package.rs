@@ -61,6 +61,18 @@ impl Package {
     /// # Errors
     /// A file cannot be read, a link leads too far, or the package is too large.
     pub fn read(directory: &Path, links: Links) -> Result<Self, HclError> {
+        Self::read_noting_links(directory, links, |_, _| {})
+    }
+
+    /// Like [`read`](Self::read), and passes the name and the real target of each link that it follows to `note`.
+    ///
+    /// # Errors
+    /// Those of [`read`](Self::read).
+    pub fn read_noting_links(
+        directory: &Path,
+        links: Links,
+        mut note: impl FnMut(&str, &Path),
+    ) -> Result<Self, HclError> {
         let top = directory.canonicalize().map_err(|error| failed(directory, &error))?;
         let mut this = Self::default();
         let mut entries = 0;
@@ -86,6 +98,11 @@ impl Package {
                     return Err(failed(Path::new(&name), "it is a link that leads out of the package"));
                 }
                 let found = fs::metadata(&path).map_err(|error| failed(&path, &error))?;
+                // A link back to an enclosing directory would loop.
+                let is_entered = found.is_dir() && !chain.iter().any(|above| above.starts_with(&path));
+                if is_link && (is_entered || found.is_file()) {
+                    note(&name, &path);
+                }
                 entries += 1;
                 bytes = bytes.saturating_add(if found.is_file() { found.len() } else { 0 });
                 if entries > MAX_ENTRIES || bytes > MAX_BYTES {
@@ -94,13 +111,17 @@ impl Package {
                     let content = fs::read(&path).map_err(|error| failed(&path, &error))?;
                     this.files
                         .insert(name, File { content, is_program: found.permissions().mode() & 0o100 != 0 });
-                } else if found.is_dir() && !chain.iter().any(|above| above.starts_with(&path)) {
-                    // The condition above skips a link back to an enclosing directory, which would loop.
+                } else if is_entered {
                     open.push((name + "/", chain.iter().cloned().chain([path]).collect()));
                 }
             }
         }
         Ok(this)
+    }
+
+    /// Whether a package leaves out the file at a relative path, as it does those in `.git`.
+    pub fn leaves_out(path: &Path) -> bool {
+        path.iter().any(|name| is_leftover(&name.to_string_lossy()))
     }
 
     /// Checks that a package from elsewhere could have been [read](Self::read) from a directory.

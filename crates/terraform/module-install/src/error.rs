@@ -29,6 +29,11 @@ pub enum ModuleError {
     Denied(InstallError),
     #[error("it calls `{address}`, which is not locked or not installed. Run `formwork module update`")]
     NotAtHand { address: String },
+    #[error(
+        "{0}, which is not among the project's files. Remove the link, or run `formwork module update` to make that \
+         content a part of the module"
+    )]
+    OutsideLink(crate::Link),
     #[error("cannot run `git`")]
     NoGit(#[source] io::Error),
     #[error("cannot fetch `{url}` with git: {output}")]

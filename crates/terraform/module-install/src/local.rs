@@ -1,6 +1,7 @@
 //! Reads a module from this machine's files, with the directories that it calls.
 
 use crate::ModuleError;
+use crate::links::{Link, leading_outside};
 use crate::source::is_relative;
 use formwork_hcl::{Configuration, Dialect, Inputs, Links, Package};
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,6 +17,8 @@ pub struct LocalFiles {
     pub directories: Vec<String>,
     /// Their [checksum](Package::checksum_of).
     pub checksum: String,
+    /// The links to files that are not the project's.
+    pub outside_links: Vec<Link>,
 }
 
 /// The source of a local directory, as seen from the project.
@@ -53,11 +56,27 @@ pub(crate) fn read(
     // A call such as `../../modules/other` needs the directory through which it passes, but none of its files.
     let is_above_all = |above: &&Path| reached.iter().chain(&passed).all(|inner| inner.starts_with(above));
     let base = top.ancestors().find(is_above_all).unwrap_or(&top);
-    let parts = directories.iter().map(|directory| Package::read(directory, Links::Anywhere));
-    let parts = parts.collect::<Result<Vec<_>, _>>().map_err(ModuleError::invalid(path))?;
+    let mut parts = Vec::new();
+    let mut links = Vec::new();
+    let mut named_directories = Vec::new();
+    for &directory in &directories {
+        // The directory itself may be behind a link.
+        let named = if *directory == top { lexical(&project.join(path)) } else { directory.clone() };
+        let shown = relative(&project, &named);
+        links.push(Link { name: shown.clone(), target: real(directory)? });
+        named_directories.push(named);
+        let note = |name: &str, target: &Path| {
+            links.push(Link { name: format!("{shown}/{name}"), target: target.to_owned() });
+        };
+        parts.push(
+            Package::read_noting_links(directory, Links::Anywhere, note)
+                .map_err(ModuleError::invalid(path))?,
+        );
+    }
     let files = LocalFiles {
         directories: directories.iter().map(|directory| relative(&project, directory)).collect(),
         checksum: Package::checksum_of(&parts),
+        outside_links: leading_outside(links, &project, &named_directories),
     };
     let within = |inner: &Path| inner.strip_prefix(base).unwrap_or(inner).to_string_lossy().into_owned();
     let mut package = Package::default();

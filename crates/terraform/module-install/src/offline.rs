@@ -74,13 +74,20 @@ impl Fetcher {
     /// Bundles a local module as its files are now. Its remote packages come from `donor`.
     ///
     /// # Errors
-    /// The module cannot be read, or it calls a package that is not locked or not in `donor`.
+    /// The module cannot be read, or it calls a package that is not locked or not in `donor`; or it differs from the
+    /// locked one, and has a link out of the project.
     pub fn bundle_offline(self, project: &Path, source: &str, donor: Bundle) -> Result<Bundle, ModuleError> {
         if !matches!(source.parse::<crate::Source>()?.origin, crate::Origin::Local(_)) {
             return Err(ModuleError::unusable(source, "it is not a local module"));
         }
         let fetcher = Self { offline: Some(donor), ..self };
-        fetcher.bundle(project, source, None).now_or_never().expect(NEVER_WAITS)
+        let bundle = fetcher.bundle(project, source, None).now_or_never().expect(NEVER_WAITS)?;
+        if let Some(link) = bundle.local.as_ref().and_then(|files| files.outside_links.first())
+            && fetcher.locked != Some(bundle.checksum())
+        {
+            return Err(ModuleError::OutsideLink(link.clone()));
+        }
+        Ok(bundle)
     }
 
     /// The donor's package for a call: the one with the checksum under `key` if the module is locked, and otherwise

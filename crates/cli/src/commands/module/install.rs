@@ -173,6 +173,9 @@ pub(super) async fn restore(
             let source = Box::new(Cause::NotAtHand { address: address.clone() });
             return Err(SchemaError::ModuleUnusable { name: name.to_owned(), source }.into());
         }
+        if let Some(link) = bundle.local.as_ref().and_then(|files| files.outside_links.first()) {
+            return Err(ModuleError::from(Cause::OutsideLink(link.clone())).into());
+        }
         return install_bundle(name.to_owned(), edited, bundle);
     }
     let bundle = match store()?.intact(&entry.checksum) {
@@ -195,6 +198,12 @@ fn verify(bundle: &Bundle, entry: &LockedModule) -> Result<(), ModuleError> {
 /// Stores a fetched module among this machine's installed ones.
 fn install_bundle(name: String, entry: LockedModule, bundle: Bundle) -> Result<AddedModule, CommandError> {
     DataDir::locate(&Environment::from_process())?.prepare()?;
+    for link in bundle.local.iter().flat_map(|files| &files.outside_links) {
+        let link = clean(&link.to_string());
+        say(format_args!(
+            "warning: {link}, which is not among the project's files. The module has a copy of it, which a plan may send to a server"
+        ));
+    }
     let is_new = store()?.install(&bundle).map_err(ModuleError::from)?;
     Ok(AddedModule {
         name,

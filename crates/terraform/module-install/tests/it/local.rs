@@ -1,7 +1,7 @@
 //! Local modules, and the store.
 
 use crate::{call, calls, directory, of_project, variables, write};
-use formwork_module_install::Store;
+use formwork_module_install::{Bundle, Fetcher, Store};
 use std::fs;
 use std::os::unix::fs::symlink;
 
@@ -168,4 +168,37 @@ async fn a_call_may_go_further_up_than_it_needs_to() {
         directory(&[("modules/app/main.tf", &main), ("modules/other/main.tf", ""), ("notes.txt", "")]);
     let bundle = of_project(project.path(), "./modules/app").await.expect("read");
     assert_eq!((calls(&bundle), bundle.files.files.len()), (vec![("other", "main/modules/other")], 2));
+}
+
+#[tokio::test]
+async fn a_link_out_of_the_repository_is_followed_only_as_it_is_locked() {
+    for (name, target, is_inside) in [
+        ("app/link", "repo/shared/main.tf", true),
+        ("app/link", "repo/shared", true),
+        ("called", "repo/shared", true),
+        ("app/link", "other/main.tf", false),
+        ("app/link", "other", false),
+        ("app/link", "repo/.git/config", false),
+        ("called", "other", false),
+        ("app", "other", false),
+    ] {
+        let machine =
+            directory(&[("repo/.git/config", ""), ("repo/shared/main.tf", ""), ("other/main.tf", "")]);
+        let project = machine.path().join("repo/project");
+        match name {
+            "app" => write(&project, &[("PklProject", "")]),
+            "called" => write(&project, &[("app/main.tf", &call("a", "../called"))]),
+            _ => write(&project, &[("app/main.tf", "")]),
+        }
+        symlink(machine.path().join(target), project.join(name)).expect("linked");
+        let read = |locked: String| {
+            let fetcher = Fetcher { locked: Some(locked), ..Fetcher::default() };
+            fetcher.bundle_offline(&project, "./app", Bundle::default())
+        };
+        match read("an earlier checksum".to_owned()) {
+            Ok(_) => assert!(is_inside, "{name} to {target}"),
+            Err(error) => assert!(!is_inside && error.to_string().contains(target), "{error}"),
+        }
+        read(of_project(&project, "./app").await.expect("added").checksum()).expect("locked");
+    }
 }
