@@ -160,8 +160,8 @@ fn a_local_module_is_used_as_it_is_and_only_an_update_locks_it() {
     for name in ["PklProject", "PklProject.deps.json", "formwork.json", "formwork.lock", "main.pkl"] {
         clone.0.write(name, machine.read(name));
     }
-    clone.fails("eval main.pkl", "run `formwork module install`");
     assert!(clone.run("init --upgrade").ok().stdout.contains("modules/site (not installed"));
+    clone.run("eval main.pkl").ok();
     clone.run("module install").ok();
     assert_eq!(clone.lock(), machine.lock());
 

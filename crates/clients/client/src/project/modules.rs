@@ -133,7 +133,8 @@ pub(super) fn entries<'de, D: Deserializer<'de>>(
 }
 
 /// Gives the edited local modules in `lock` the checksums of their present files, so that no command runs an outdated
-/// copy. The lock's file stays as it is. Fails if another module is not installed.
+/// copy. The lock's file stays as it is. An unedited local module is installed if that needs no download. Fails if
+/// another module is not installed.
 pub(super) fn follow_edits(context: &Context, root: &Path, lock: &mut Lock) -> Result<(), SchemaError> {
     // A module can run any program in a plan, so a person must accept the edits of an assistant.
     let install = context.install_edited.filter(|_| context.confinement.is_none());
@@ -142,7 +143,14 @@ pub(super) fn follow_edits(context: &Context, root: &Path, lock: &mut Lock) -> R
         let address = module.source.clone();
         match (module.state(root, &store()?), install) {
             (State::Ready, _) => {}
-            (State::NotInstalled, _) => return Err(SchemaError::ModuleNotInstalled { name, address }),
+            (State::NotInstalled, _) => {
+                let install = install.filter(|_| module.local.is_some());
+                // `module install` downloads the missing packages, or reports any other cause.
+                let installed = install.and_then(|install| install(root, &name).ok());
+                if installed.as_ref() != Some(&module.checksum) {
+                    return Err(SchemaError::ModuleNotInstalled { name, address });
+                }
+            }
             (State::Edited, None) => return Err(SchemaError::ModuleEdited { name, address }),
             (State::Edited, Some(install)) => {
                 module.checksum =
