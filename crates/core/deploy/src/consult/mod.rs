@@ -27,6 +27,8 @@ pub struct Consultation {
     /// The private bytes that came with observations, imports and data sources.
     pub fresh: Arc<FreshPrivate>,
     pub deferred: DeferredReads,
+    /// Whether it plans the request of an approved review again.
+    pub is_approved: bool,
     target_reads: Vec<TargetRead>,
 }
 
@@ -68,7 +70,9 @@ impl Consultant {
             self.host
                 .check_host_for_questions(clearance, &request.desired.project, &questions, request.rows)
                 .await?;
-            self.sent_code.check_questions(clearance, request.desired, &questions).await?;
+            // The sender of a review's code is its submitter, who was checked then.
+            let sender = if consultation.is_approved { None } else { Some(&**clearance) };
+            self.sent_code.check_questions(sender, request.desired, &questions).await?;
             let asked = AskRequest {
                 project: &request.desired.project,
                 actor: &clearance.actor,

@@ -81,7 +81,7 @@ impl SentCode {
             if package.is_none() {
                 return Err(ControlError::validation(format!(
                     "The server does not have the module with the checksum {checksum:.64}. To send it, run `formwork plan` in a \
-                     checkout that has this version."
+                     checkout that has this version. If another server has it installed, run `formwork module install` on this one too."
                 )));
             }
         }

@@ -50,7 +50,7 @@ impl SentCode {
     /// Checks the calls that the planner is about to ask a plugin about.
     pub(crate) async fn check_questions(
         &self,
-        caller: &Principal,
+        sender: Option<&Principal>,
         desired: &Desired,
         questions: &[Question],
     ) -> Result<(), ControlError> {
@@ -67,7 +67,7 @@ impl SentCode {
                     .map(|declared| Config::planned(&declared.planned)),
             });
         }
-        self.check(Some(caller), &desired.project, &uses).await
+        self.check(sender, &desired.project, &uses).await
     }
 
     /// Checks the calls that are about to be imported. An import runs the code, to compute the outputs.

@@ -148,6 +148,7 @@ impl Formae {
         let mut input =
             FormaPlanInput::new(Desired { project: project.clone(), stacks, source_map: Arc::default() });
         input.consultation = self.pipeline.consultant.consultation(p, request.options.plan_hash);
+        input.consultation.is_approved = request.options.review_id.is_some();
         input.exclusion.unread = excluded;
         input.scope.stacks.insert(stack.id.clone());
         input.sources.add_whole_stack(&stack.id, &now);
