@@ -72,6 +72,11 @@ impl Directory {
         }
     }
 
+    /// Whether a server made it for a target's sent code. No setting or grant can choose such a directory.
+    pub(crate) fn is_of_sent_code(&self) -> bool {
+        Path::new(&self.path).parent().is_some_and(|parent| parent.ends_with("sent-code"))
+    }
+
     /// Whether a file is missing only because it was written in another checkout, that of the `before` directory.
     pub(crate) fn never_had(&self, file: &str, before: &Self) -> bool {
         let found = Path::new(&self.path).join(file).symlink_metadata();
@@ -119,6 +124,13 @@ impl Directory {
                 let old_file = fs::canonicalize(old.join(path)).ok();
                 let new_file = fs::canonicalize(new.join(path)).ok();
                 if old_file.is_some() && old_file != new_file {
+                    if before.is_of_sent_code() {
+                        return Err(Failure::rejected(format!(
+                            "the relative path of `{address}` now starts in another directory. On the server, move `{}` to `{}`",
+                            old.join(path).display(),
+                            new.join(path).display()
+                        )));
+                    }
                     return Err(Failure::rejected(format!(
                         "the relative path of `{address}` starts in `{}`, but would now start in `{}`. Run `formwork` in the \
                          first directory, or set the target's `workingDirectory` to it. To change directories, move the \

@@ -26,7 +26,7 @@ pub(crate) fn path_of<'a>(provider_type: &str, attributes: &'a Json) -> Option<&
 
 /// A file as it was before a delete.
 pub(crate) struct SeenFile {
-    path: PathBuf,
+    pub(crate) path: PathBuf,
     version: (u64, i64, i64),
 }
 
@@ -48,14 +48,21 @@ fn version_of(path: &Path) -> Option<(u64, i64, i64)> {
 }
 
 /// The message for files that a delete has left.
-pub(crate) fn not_deleted(files: &str) -> String {
-    let cause = if crate::confinement::policy().is_some() {
-        " The server confines providers and modules: they cannot delete a file directly in a directory above a protected one."
-    } else {
-        ""
+pub(crate) fn not_deleted(files: &[&SeenFile], is_strict: bool) -> String {
+    let obstacle =
+        files.iter().find_map(|file| crate::confinement::policy()?.obstacle_in(file.path.parent()?));
+    let cause = match obstacle {
+        Some(protected) => format!(
+            " The server confines providers and modules: they cannot delete a file there, because `{}` is protected.",
+            protected.display()
+        ),
+        None if is_strict => " Code that was sent needs a `write` grant of the directory.".to_owned(),
+        None => String::new(),
     };
+    let named: Vec<String> = files.iter().map(|file| format!("the file `{}`", file.path.display())).collect();
     format!(
-        "the provider reported no error, but did not delete {files}.{cause} Delete it yourself, and try again"
+        "the provider reported no error, but did not delete {}.{cause} Delete it yourself, and try again",
+        named.join(", ")
     )
 }
 

@@ -271,7 +271,8 @@ impl Bridge {
                 (Code::InvalidRequest, Failure::Rejected(errors).to_string())
             }
             Ok(_) if file.as_ref().is_some_and(SeenFile::is_untouched) => {
-                return Ok(failed(Operation::Delete, Code::InvalidRequest, not_deleted("the file")));
+                let message = not_deleted(file.as_ref().as_slice(), false);
+                return Ok(failed(Operation::Delete, Code::InvalidRequest, message));
             }
             Ok(Applied { object, .. }) if object.state.is_null() => return Ok(deleted),
             Ok(_) => (Code::InvalidRequest, "the provider reported no error, but kept the object".to_owned()),

@@ -34,6 +34,26 @@ pub(super) fn keep(copy: &Path) {
     let _ = File::open(copy.with_extension(LIST)).and_then(|list| list.set_modified(SystemTime::now()));
 }
 
+/// Deletes a managed file from one of a target's `copies`, which the code of a later version cannot change. A file
+/// that came with the module is left for pruning, since a run may need it. Returns whether the file was in a copy.
+pub(super) fn delete_managed(copies: &Path, file: &Path, sandbox: &Sandbox) -> io::Result<bool> {
+    let (Some(directory), Some(name)) = (file.parent(), file.file_name()) else { return Ok(false) };
+    let file = directory.canonicalize()?.join(name);
+    let copies = copies.canonicalize()?;
+    let Some(copy) = file.ancestors().skip(1).find(|above| above.parent() == Some(copies.as_path())) else {
+        return Ok(false);
+    };
+    let _lists = lock(&LISTS);
+    let copied = match fs::read_to_string(copy.with_extension(LIST)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
+        read => read?,
+    };
+    if !copied.split('\0').any(|name| copy.join(name) == file) {
+        sandbox.clone().writing(copy).run(|| fs::remove_file(&file))?;
+    }
+    Ok(true)
+}
+
 /// Deletes the unused copies of all targets in `parent`. Their code may have left links, so a `sandbox` limits each.
 pub(super) fn prune(parent: &Path, sandbox: &Sandbox) {
     let _lists = lock(&LISTS);

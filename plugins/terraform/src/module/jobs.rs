@@ -455,8 +455,10 @@ impl Runner {
         for secret in record.stored.secrets(&self.0.providers).texts() {
             root.secrets.add(secret);
         }
+        // A run that fails has dropped its deleted files from the state too.
+        let deleted = left_files.finish(root.sent.as_deref());
         report.into_result(root)?;
-        left_files.check()?;
+        deleted?;
         // A destroy must leave only the objects that were set aside, and an apply must have written a state.
         let is_whole = match record.operation {
             Operation::Delete => record.stored.attributes().len() == set_aside.count(),

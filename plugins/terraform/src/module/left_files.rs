@@ -2,6 +2,7 @@
 
 use super::inner_address;
 use super::root::Root;
+use super::sent::SentCode;
 use super::stored::CallState;
 use crate::failure::Failure;
 use crate::local_files::{SeenFile, not_deleted};
@@ -41,16 +42,17 @@ impl LeftFiles {
         }
     }
 
-    /// Fails if a deleted file is still there.
-    pub(super) fn check(&self) -> Result<(), Failure> {
-        let left: Vec<String> = lock(&self.deleted)
-            .iter()
-            .filter(|address| self.before.get(*address).is_some_and(SeenFile::is_untouched))
-            .map(|address| format!("`{address}`"))
-            .collect();
+    /// Completes the deletes in the copies of `sent` code. Fails if another deleted file is still there.
+    pub(super) fn finish(&self, sent: Option<&SentCode>) -> Result<(), Failure> {
+        let mut left = Vec::new();
+        for file in lock(&self.deleted).iter().filter_map(|address| self.before.get(address)) {
+            if file.is_untouched() && !sent.is_some_and(|sent| sent.delete_from_copy(&file.path)) {
+                left.push(file);
+            }
+        }
         if left.is_empty() {
             return Ok(());
         }
-        Err(Failure::rejected(not_deleted(&format!("the file of {}", left.join(", ")))))
+        Err(Failure::rejected(not_deleted(&left, sent.is_some())))
     }
 }

@@ -332,8 +332,8 @@ impl Providers {
         let wanted = short(address);
         self.find(|settings| short(&settings.address) == wanted)?.ok_or_else(|| {
             Failure::rejected(format!(
-                "the module needs the provider `{wanted}`, which is not installed. Run `formwork provider add {wanted}`, \
-                 and restart the agent if one is running"
+                "the module needs the provider `{wanted}`, which is not installed. Run `formwork provider add {wanted}`. \
+                 With a server, its operator must run that there, and restart it"
             ))
         })
     }

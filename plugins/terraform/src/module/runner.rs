@@ -364,11 +364,11 @@ impl Runner {
         let is_copy = sent.is_some() && stored.root_call().is_some();
         if let Some(before) = stored.directory.as_ref().filter(|before| **before != directory && !is_copy) {
             directory.check_since(before, &stored.attributes()).map_err(|failure| match sent {
-                Some(_) => Failure::rejected(format!(
+                Some(_) if !before.is_of_sent_code() => Failure::rejected(format!(
                     "{failure}. Code that was sent works there only if the operator grants its target `write` on that \
                      directory"
                 )),
-                None => failure,
+                _ => failure,
             })?;
         }
         stored.directory = Some(directory);

@@ -22,6 +22,11 @@ pub(super) const CODE: &str = "$code";
 
 const SYSTEM_PATH: &str = "/usr/local/bin:/usr/bin:/bin";
 
+/// The system's settings for git, which may have credentials, and the variables that make git skip them. It fails if
+/// it cannot read its settings.
+const GIT_SETTINGS: [(&str, &str); 2] =
+    [("/etc/gitconfig", "GIT_CONFIG_NOSYSTEM"), ("/etc/gitattributes", "GIT_ATTR_NOSYSTEM")];
+
 /// The host's description of sent code.
 #[derive(Deserialize)]
 struct Delivery {
@@ -68,6 +73,11 @@ impl SentCode {
         }
         let Delivery { directory, mut environment, grant, .. } = delivery;
         environment.entry("PATH".to_owned()).or_insert_with(|| SYSTEM_PATH.to_owned());
+        for (file, variable) in GIT_SETTINGS {
+            if !grant.read.iter().chain(&grant.write).any(|granted| Path::new(file).starts_with(granted)) {
+                environment.entry(variable.to_owned()).or_insert_with(|| "1".to_owned());
+            }
+        }
         Ok(Some(Arc::new(Self {
             unpacked,
             writable: grant.write.clone(),
@@ -87,6 +97,13 @@ impl SentCode {
     /// The target's copy of another module, which it can only read.
     pub(super) fn copy_of(&self, checksum: &str) -> PathBuf {
         self.copy.with_file_name(sha256_hex(checksum.as_bytes()))
+    }
+
+    /// [Deletes](copies::delete_managed) a file that an earlier version wrote below `path.module`. Returns whether it did.
+    pub(super) fn delete_from_copy(&self, file: &Path) -> bool {
+        copies::delete_managed(&self.directory.with_extension(COPIES), file, &self.sandbox)
+            .inspect_err(|error| tracing::warn!("cannot delete `{}`: {error}", file.display()))
+            .unwrap_or(false)
     }
 
     /// The directory that its target has to itself.
