@@ -15,7 +15,9 @@ pub(super) fn note(command: &Command) {
         Static::Plugin(Plugin::Install(_) | Plugin::Uninstall(_)) | Static::Provider(_) => {
             "to change its plugins, run the command there and restart it"
         }
-        Static::Module(_) => "it runs a module only after `formwork module install` there",
+        Static::Module(_) => {
+            "it runs a module only after `formwork module install` there, unless it accepts code that is sent"
+        }
         Static::Agent(Agent::Status(_) | Agent::Stop) => "its `/ready` route shows whether it is running",
         _ => return,
     };

@@ -29,6 +29,11 @@ pub(crate) enum ModuleError {
     /// No module has this name.
     #[error("there is no module `{name}`")]
     Unknown { name: String, known: Vec<String> },
+    /// The server refuses a package for its size.
+    #[error(
+        "the module `{module}` is too large to send: a server takes about 48 MiB. Its largest file is `{largest}`"
+    )]
+    TooLarge { module: String, largest: String },
     /// The command needs a lock file.
     #[error("this directory is not in a project, so there is no `formwork.lock`")]
     NoProject,
@@ -46,6 +51,9 @@ impl ModuleError {
             }
             Self::Taken { .. } => {
                 "choose another name with `--as NAME`, or run `formwork module remove` first"
+            }
+            Self::TooLarge { .. } => {
+                "move large files out of it, or run `formwork module install` on the server"
             }
             Self::PackageTaken => "give that dependency another name",
             Self::NoProject => "to install a module without a project, run `formwork module add SOURCE`",

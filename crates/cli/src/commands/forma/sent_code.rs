@@ -1,12 +1,12 @@
 //! Sends a server the code of the modules that a forma calls, unless it has that code.
 
-use crate::error::CommandError;
+use crate::error::{CommandError, ModuleError};
 use crate::session::Session;
 use formwork_api::{ClientError, HttpMethod};
 use formwork_client::project::modules;
 use formwork_forma::Forma;
 use formwork_model::module_call::is_module;
-use formwork_module_install::Store;
+use formwork_module_install::{Bundle, Store};
 use formwork_plugin_terraform::module::packed;
 use std::collections::BTreeSet;
 
@@ -34,9 +34,11 @@ pub(crate) async fn send(
         if answer.body.unwrap_or_default()["needed"] == true
             && let Some(bundle) = Store::new(modules::store()?, modules::CLASS_FILE).intact(&checksum)
         {
-            client
-                .request(HttpMethod::Put, &path, &query, Some(&packed::pack(&bundle.manifest, &bundle.files)))
-                .await?;
+            let package = packed::pack(&bundle.manifest, &bundle.files);
+            match client.request(HttpMethod::Put, &path, &query, Some(&package)).await {
+                Err(ClientError::Api(error)) if error.status == 413 => return Err(too_large(&bundle).into()),
+                answer => answer?,
+            };
         }
     }
     Ok(())
@@ -53,4 +55,11 @@ fn called_modules(forma: &Forma) -> BTreeSet<(String, &str)> {
         }
     }
     called
+}
+
+fn too_large(bundle: &Bundle) -> ModuleError {
+    let largest = bundle.files.files.iter().max_by_key(|(_, file)| file.content.len());
+    // A path starts with the name of its package.
+    let largest = largest.and_then(|(path, _)| path.split_once('/')).map_or("", |(_, name)| name);
+    ModuleError::TooLarge { module: bundle.manifest.source.clone(), largest: largest.to_owned() }
 }

@@ -17,7 +17,7 @@ use crate::context::{BoxFuture, Context, Notice};
 use crate::error::SessionError;
 use formwork_api::Client;
 use formwork_config::{Database, Environment, Settings};
-use formwork_control::{Control, ControlOptions, CustomTypes, OutsideTypes, Surroundings};
+use formwork_control::{Control, ControlOptions, CustomTypes, InstalledModules, OutsideTypes, Surroundings};
 use formwork_core_model::{Catalog as _, InstanceKey, OperationId, OwnerId, Secret, WireCode};
 use formwork_engine::{EngineOptions, SystemClock};
 use formwork_platform::Platform;
@@ -204,6 +204,9 @@ impl Host {
         if let Some(sandbox) = sandbox.filter(|_| role == Role::Server) {
             plugins.supply_code(Arc::new(StoredCode::new(&control, settings, &sandbox)?));
             sandbox.publish_status(settings).await?;
+        } else {
+            let installed = InstalledModules((context.built_in)(&settings.data_dir).modules);
+            plugins.supply_code(Arc::new(StoredCode::without_server(&control, installed)));
         }
         let token = super::admin_token::register(context, &control, settings).await?;
         let socket = settings.data_dir.agent_socket();

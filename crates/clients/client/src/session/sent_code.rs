@@ -44,6 +44,15 @@ impl StoredCode {
             create_private(&directory.join(IN_TRANSIT))?;
         }
         let runner = plugins::settings(&settings.data_dir)?.plugins.remove(MODULE_RUNNER);
+        let grants = runner.unwrap_or_default().grants;
+        for (target, grant) in &grants {
+            for path in grant.read.iter().chain(&grant.write).filter(|path| !path.exists()) {
+                tracing::warn!(
+                    "the target `{target}` is granted `{}`, which does not exist. Create it",
+                    path.display()
+                );
+            }
+        }
         Ok(Self {
             packages: Arc::downgrade(control.sent_code()),
             installed: sandbox.modules.clone(),
@@ -52,9 +61,24 @@ impl StoredCode {
                 Some(access) => access.obstacle.clone(),
                 None => Some("`FORMWORK_SENT_CODE` is off".to_owned()),
             },
-            grants: runner.unwrap_or_default().grants,
+            grants,
             default_project: control.projects().default_id().clone(),
         })
+    }
+
+    /// For a command or a console, which refuses sent code. It could otherwise run a checkout's copy of that code
+    /// unconfined, or destroy a call without its provisioners.
+    pub(super) fn without_server(control: &Control, installed: InstalledModules) -> Self {
+        Self {
+            packages: Arc::downgrade(control.sent_code()),
+            installed,
+            directory: PathBuf::new(),
+            obstacle: Some(
+                "no server is running to confine it (`formwork server start` starts one)".to_owned(),
+            ),
+            grants: BTreeMap::new(),
+            default_project: control.projects().default_id().clone(),
+        }
     }
 
     /// The grant to a target: `TENANT_ID/LABEL`, or in the default tenant its label alone.
@@ -77,7 +101,9 @@ impl StoredCode {
 
     /// Writes a package to a file, since it can be larger than a message to a plugin.
     fn write(&self, package: &Secret<Vec<u8>>) -> io::Result<NamedTempFile> {
-        let mut file = NamedTempFile::new_in(self.directory.join(IN_TRANSIT))?;
+        let directory = self.directory.join(IN_TRANSIT);
+        create_private(&directory).map_err(io::Error::other)?;
+        let mut file = NamedTempFile::new_in(directory)?;
         file.write_all(package.expose())?;
         Ok(file)
     }
@@ -97,7 +123,7 @@ impl CodeSupply for StoredCode {
             match (&package, &self.obstacle) {
                 (Some(_), Some(obstacle)) => {
                     return Err(format!(
-                        "the module {checksum:.12} was sent by a caller, and cannot run because {obstacle}. Run `formwork \
+                        "the module {checksum:.12} was sent by a caller, and cannot run because {obstacle}. If you trust it, run `formwork \
                          module install` on the server, in a checkout that has this version"
                     ));
                 }

@@ -393,3 +393,70 @@ fn the_operator_accepts_an_edit_by_applying_it_and_not_by_planning_it() {
         team.run(server, &developer, "plan").ok();
     }
 }
+
+#[test]
+fn an_edit_deletes_the_file_that_the_earlier_version_managed_in_its_copy() {
+    let Some(team) = Team::new(Program::OpenTofu) else { return };
+    let developer = team.user("dev", &["stacks:*", SEND]);
+    let file = "resource \"local_file\" \"a\" {\n content = \"a\"\n filename = \"${path.module}/a\"\n}\n";
+    team.edit("main.tf", &(running("realpath ${local_file.a.filename} > $OUT/path") + file));
+    let [first, second] = ["first", "second"].map(|version| {
+        team.edit("notes.txt", version);
+        team.run(0, &developer, "apply --yes").ok();
+        Path::new(team.written("path").trim()).to_owned()
+    });
+    assert!(!first.exists() && first.with_file_name("notes.txt").exists() && second.exists());
+    team.run(0, &developer, "destroy --yes").ok();
+    assert!(!second.exists());
+}
+
+#[test]
+fn an_approved_rollback_needs_no_permission_to_send() {
+    let Some(team) = Team::new(Program::OpenTofu) else { return };
+    let developer = team.user("dev", &["stacks:*", SEND, "targets:SendCodeToGuardedTarget"]);
+    let approver = team.user("lead", &["stacks:*"]);
+    team.edit("main.tf", &running("echo first > $OUT/ran"));
+    team.run(0, &developer, "apply --yes").ok();
+    let history = team.run(0, &developer, "history --json").ok().stdout;
+    let first = history.split('"').find(|word| word.starts_with("op_")).expect("an operation");
+    team.edit("main.tf", &running("echo second > $OUT/ran"));
+    team.run(0, &developer, "apply --yes").ok();
+    team.machines[0].run(0, "review require --stack s");
+
+    let submit = format!("rollback --stack s --to {first} --submit --output-consumer machine");
+    team.run(0, &approver, &submit).exits(5);
+    let review = team.run(0, &developer, &submit).ok().json();
+    for verb in ["approve", "apply"] {
+        team.run(1, &approver, &format!("review {verb} {}", text(&review, "id"))).ok();
+    }
+    assert_eq!(team.written("ran"), "first\n");
+}
+
+#[test]
+fn a_command_without_a_server_runs_sent_code_only_once_it_is_installed() {
+    let Some(mut team) = Team::new(Program::OpenTofu) else { return };
+    let developer = team.user("dev", &["stacks:*", SEND]);
+    team.edit("main.tf", &running("true").replace("$OUT", &team.out.path().to_string_lossy()));
+    team.run(0, &developer, "apply --yes").ok();
+    team.servers.clear();
+    let operator = |line: &str| {
+        let mut command = piped(team.machines[0].0.command(line));
+        finish(command.current_dir(team.checkout.0.directory()).spawn().expect("it starts"))
+    };
+    let said = operator("destroy --stack s --yes").exits(1).shown();
+    assert!(said.contains("formwork server start"), "{said}");
+    assert_eq!(team.written("ran"), "");
+    operator("module install").ok();
+    operator("destroy --stack s --yes").ok();
+    assert_eq!(team.written("ran"), "destroyed\n");
+}
+
+#[test]
+fn git_runs_without_the_systems_settings() {
+    let Some(team) = Team::new(Program::OpenTofu) else { return };
+    let developer = team.user("dev", &["stacks:*", SEND]);
+    team.edit("main.tf", &running("git init -q new && git -C new config --list --show-scope > $OUT/ran"));
+    team.run(0, &developer, "apply --yes").ok();
+    let settings = team.written("ran");
+    assert!(settings.contains("local\t") && !settings.contains("system\t"), "{settings}");
+}
