@@ -2,6 +2,7 @@
 //!
 //! The plugin has two types: the released one, which declares nothing, and one that declares that it groups objects.
 
+mod objects;
 mod sent_code;
 
 use crate::Paused;

@@ -5,6 +5,8 @@ mod calls;
 mod confinement;
 mod export;
 mod losses;
+mod objects;
+mod remote_state;
 mod rotations;
 mod sent_code;
 mod unsaved;

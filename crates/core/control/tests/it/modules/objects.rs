@@ -1,0 +1,38 @@
+//! Who sees the objects of a call, and how they are named.
+
+use super::{BUCKET, Server};
+use formwork_control::{BlameQuery, CommandQuery, HistoryFilter, ResourceFilter};
+use formwork_core_model::WireCode;
+use formwork_model::module_call::MODULE_TYPE;
+use serde_json::json;
+
+#[tokio::test(start_paused = true)]
+async fn objects_are_shown_only_to_those_who_may_plan_their_stack() {
+    let server = Server::allowing(MODULE_TYPE, &["*"]).await;
+    let control = &server.control;
+    let reader = server.developer_with(&[json!({ "effect": "Deny", "action": ["stacks:PlanStack"] })]);
+    let search =
+        ResourceFilter { objects: true, search: Some(BUCKET.to_owned()), ..ResourceFilter::default() };
+    let call = BlameQuery { address: "a".to_owned(), ..BlameQuery::default() };
+    let object = BlameQuery { address: format!("a/{BUCKET}"), ..BlameQuery::default() };
+    let filter = HistoryFilter { resource: Some(object.address.clone()), ..HistoryFilter::default() };
+    for (p, count, refusal) in [(&server.admin, 1, None), (&reader, 0, Some(WireCode::Forbidden))] {
+        assert_eq!(control.state().entries(p, None, None).await.unwrap()[0].objects.len(), count);
+        assert_eq!(control.overview().resources(p, &search, 10, 0).await.unwrap().total, count);
+        assert_eq!(control.history().blame(p, &call).await.unwrap().objects.len(), count);
+        assert_eq!(control.history().blame(p, &object).await.err().map(|error| error.code), refusal);
+        let history = control.history().commands(p, &CommandQuery::default(), &filter, 10).await;
+        assert_eq!(history.err().map(|error| error.code), refusal);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_address_needs_its_call_only_if_several_have_it() {
+    let server = Server::allowing(MODULE_TYPE, &["*"]).await;
+    let state = server.control.state();
+    let found = state.entries(&server.admin, None, Some(BUCKET)).await.unwrap();
+    assert_eq!(found[0].label, format!("a/{BUCKET}"));
+    server.apply(&server.admin, ("b", "other"), &[]).await.unwrap();
+    let error = state.entries(&server.admin, None, Some(BUCKET)).await.unwrap_err();
+    assert!(error.message.contains("`a/a/cloud_bucket.this`, `b/b/cloud_bucket.this`"), "{error}");
+}
