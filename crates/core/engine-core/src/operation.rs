@@ -9,10 +9,11 @@ use crate::rollback::Rollback;
 use crate::schedule::{Consequence, Layout, Schedule, StepState};
 use crate::withholding::Withholding;
 use crate::{Act, Batch, Input, Limits, Opening, OperationSpec, ReplayError, Timer, TimerKey, TypeLimits};
+use formwork_core_model::group::keep_unselected;
 use formwork_core_model::{
-    ActorId, Entry, EventStatus, Failure, InstanceKey, IntentKind, JOURNAL_VERSION, JournalEntry, NativeId,
-    OpenIntent, OperationId, OperationStatus, Outcome, PinnedType, Plan, Row, RowId, RowRef, StackId, Step,
-    StepId, Stored, Timestamp, TypeName,
+    ActorId, Certainty, Entry, EventStatus, Failure, InstanceKey, IntentKind, JOURNAL_VERSION, JournalEntry,
+    NativeId, OpenIntent, OperationId, OperationStatus, Outcome, PinnedType, Plan, Row, RowId, RowRef,
+    StackId, Step, StepId, Stored, Timestamp, TypeName,
 };
 use indexmap::IndexMap;
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -443,6 +444,12 @@ impl Operation {
         {
             recorded.apply_to(object);
             self.note_unset(step, object, false);
+        }
+        if let Outcome::Present { object, .. } | Outcome::Recorded { object: Some(object) } = &mut outcome
+            && let Some(earlier) = self.row_for(&step.row).and_then(|row| row.current.as_ref())
+            && earlier.certainty == Certainty::Certain
+        {
+            keep_unselected(step, &earlier.echo, &mut object.echo);
         }
         self.follow_marking(step, &mut outcome);
         self.follow_omissions(step, &mut outcome);

@@ -3,6 +3,7 @@
 //! The step's patch has them below [`RESOURCES`], with reserved keys beside each object's attributes, so
 //! the plan's hash covers them. Only this file reads those keys.
 
+use super::partial::PARTIAL;
 use super::{Declaration, InnerAction, RESOURCES, UNSAVED, inner_path};
 use crate::{Action, Json, Patch, PatchOp, Path, Plan, Planned, Segment, Step, Stored, Tree};
 use formwork_model::module_call::{ACTION, DECLARED_AT, FORCED_BY, MOVED_FROM, ON_DESTROY, PLANNED};
@@ -213,7 +214,7 @@ pub fn destroyed_objects<L: Clone>(properties: &Tree<L>) -> Vec<(String, InnerAc
 
 /// Whether a path in a group's patch is about its objects, and not about one of its own properties.
 pub fn is_inner_change(path: &Path) -> bool {
-    inner_path(path).is_some() || [PLANNED, UNSAVED].iter().any(|key| *path == Path::of([*key]))
+    inner_path(path).is_some() || [PARTIAL, PLANNED, UNSAVED].iter().any(|key| *path == Path::of([*key]))
 }
 
 /// Whether a path in a group's patch only says where an object is declared.

@@ -4,6 +4,7 @@
 //! [`RESOURCES`], by address. Its plugin plans and changes them, and [`GroupChanges`] has what a step does to each.
 
 mod changes;
+mod partial;
 mod released;
 #[cfg(test)]
 mod tests;
@@ -12,6 +13,7 @@ pub use changes::{
     ApprovedChange, AttributeChange, GroupChanges, ObjectChange, destroyed_objects, is_declaration,
     is_inner_change,
 };
+pub use partial::{keep_unselected, mark_partial};
 pub(crate) use released::pinned_abilities;
 pub use released::{borrowing_type, may_borrow_target, secret_marks_property};
 

@@ -4,7 +4,7 @@ use super::only::OnlySelection;
 use super::split;
 use crate::forma::state::address::{Address, is_named};
 use formwork_control_core::error::ControlError;
-use formwork_core_model::group::{GroupChanges, InnerAction, Requested, is_group};
+use formwork_core_model::group::{GroupChanges, InnerAction, Requested, is_group, mark_partial};
 use formwork_core_model::{Action, Desired, Handover, Plan, Step, TypeAbilities};
 use formwork_deploy::assess::decisions::Decisions;
 use formwork_forma_model::{Forma, Resource};
@@ -86,16 +86,21 @@ pub(in crate::forma) fn apply(
 /// `VALIDATION_FAILED` for a replacement that the plan lacks.
 pub(in crate::forma) fn hand_over(
     desired: &Desired,
-    plan: &Plan,
+    plan: &mut Plan,
     handover: &mut Handover,
 ) -> Result<(), ControlError> {
     for stack in &desired.stacks {
         for resource in &stack.resources {
             let Some(requested) = &resource.handling.requested else { continue };
+            let is_own = |step: &Step| {
+                (&step.stack, &step.type_name, &step.label)
+                    == (&stack.id, &resource.type_name, &resource.label)
+            };
+            if !requested.only.is_empty() {
+                plan.steps.iter_mut().filter(|step| is_own(step)).for_each(mark_partial);
+            }
             let runs = |step: &&Step| {
-                matches!(step.action, Action::Create | Action::Update | Action::Replace)
-                    && (&step.stack, &step.type_name, &step.label)
-                        == (&stack.id, &resource.type_name, &resource.label)
+                matches!(step.action, Action::Create | Action::Update | Action::Replace) && is_own(step)
             };
             let steps: Vec<&Step> = plan.steps.iter().filter(runs).collect();
             let is_planned = |address: &&String| steps.iter().any(|step| replaces(step, address));
