@@ -27,7 +27,7 @@ pub struct Consultation {
     /// The private bytes that came with observations, imports and data sources.
     pub fresh: Arc<FreshPrivate>,
     pub deferred: DeferredReads,
-    /// Whether it plans the request of an approved review again.
+    /// Whether it plans the request of an approved review again, or a restore, which its apply covers.
     pub is_approved: bool,
     target_reads: Vec<TargetRead>,
 }

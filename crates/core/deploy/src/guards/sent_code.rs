@@ -4,6 +4,7 @@ use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, Intent};
 use crate::sent_code::CodeUse;
 use formwork_control_core::error::ControlError;
+use formwork_core_model::restore::RestoreRole;
 
 /// Checks the plan's calls. Planning has not seen those of a saved plan, or those whose target is not known yet.
 pub(super) async fn check(
@@ -13,8 +14,10 @@ pub(super) async fn check(
     let GuardContext { plan, clearance, assessor, intent, .. } = *context;
     let sent_code = &assessor.sent_code;
     let uses = CodeUse::in_plan(plan);
+    // A restore returns to the code that the stack had just before.
+    let is_restore = matches!(plan.restore, Some(RestoreRole::Restore { .. }));
     // The sender of a review's code is its submitter, who was checked then.
-    let sender = if assessment.facts.review.is_some() { None } else { Some(&**clearance) };
+    let sender = if is_restore || assessment.facts.review.is_some() { None } else { Some(&**clearance) };
     sent_code.check(sender, &plan.project, &uses).await?;
     if sent_code.access.is_none()
         || intent == Intent::Preview

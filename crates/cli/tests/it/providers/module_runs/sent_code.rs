@@ -460,3 +460,26 @@ fn git_runs_without_the_systems_settings() {
     let settings = team.written("ran");
     assert!(settings.contains("local\t") && !settings.contains("system\t"), "{settings}");
 }
+
+#[test]
+fn the_restore_of_an_approved_edit_needs_no_permission_to_send() {
+    let Some(team) = Team::new(Program::OpenTofu) else { return };
+    let developer = team.user("dev", &["stacks:*", SEND, "targets:SendCodeToGuardedTarget"]);
+    let approver = team.user("lead", &["stacks:*"]);
+    let holding = |word: &str| format!("resource \"terraform_data\" \"a\" {{ input = \"{word}\" }}\n");
+    team.edit("main.tf", &holding("first"));
+    team.run(0, &developer, "apply --yes").ok();
+    team.machines[0].run(0, "review require --stack s");
+
+    // The first call takes the edit, and then a second one fails.
+    let failing = "variable \"fails\" { default = false }\n".to_owned() + &running("! ${var.fails}");
+    team.edit("main.tf", &(holding("second") + &failing));
+    let both = format!("{PLAIN_CALL}\nnew site.Module {{ label = \"other\"; fails = true }}");
+    team.checkout.edit(PLAIN_CALL, &both);
+    let review =
+        team.run(0, &developer, "plan --submit --on-failure restore --output-consumer machine").ok().json();
+    let id = text(&review, "id");
+    team.run(0, &approver, &format!("review approve {id}")).ok();
+    let said = team.run(0, &approver, &format!("review apply {id}")).exits(1).shown();
+    assert!(said.contains("restore:") && !said.contains(SEND), "{said}");
+}

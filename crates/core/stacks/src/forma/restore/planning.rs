@@ -235,6 +235,7 @@ impl Restorer {
     ) -> Result<(PreparedPlan, CommandChecks<'a>), ControlError> {
         let mut input = FormaPlanInput::new(desired(survey, declarations));
         input.consultation = self.pipeline.consultant.consultation(p, None);
+        input.consultation.is_approved = true;
         input.consultation.opinions.ignores_dry_runs = true;
         input.relocations.may_connect = p.may_connect();
         // The planner gets adjusted rows, so that it plans nothing but the restore.
