@@ -25,7 +25,8 @@ static CONTEXT: LazyLock<Mutex<Context>> = LazyLock::new(|| {
     #[cfg(feature = "terraform")]
     {
         context.check_package = Some(formwork_module_install::check_packed);
-        context.install_edited = Some(crate::modules::install_edited);
+        context.describe_root = Some(crate::commands::root::describe);
+context.install_edited = Some(crate::modules::install_edited);
     }
     Mutex::new(context)
 });

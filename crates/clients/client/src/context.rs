@@ -58,6 +58,10 @@ pub struct Context {
     pub check_package: Option<formwork_control::CheckPackage>,
     /// Installs an edited local module. Without it, such a module is an error.
     pub install_edited: Option<InstallEdited>,
+    /// Packages a Terraform root module. Without it, a forma with one is an error.
+    pub describe_root: Option<crate::roots::DescribeRoot>,
+    /// The variables of the forma that is being evaluated, for its root modules.
+    pub(crate) given: crate::roots::GivenVariables,
     pub(crate) observer: Arc<dyn Observer>,
     /// The complete schemas that were downloaded, by plugin and requested version. One is often needed twice, and a
     /// provider's is large.
@@ -84,6 +88,8 @@ impl Context {
             exporter: None,
             check_package: None,
             install_edited: None,
+describe_root: None,
+given: crate::roots::GivenVariables::default(),
             observer,
             downloaded: Arc::default(),
             job_logins: crate::job_logins::JobLogins::default(),

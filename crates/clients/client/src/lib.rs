@@ -37,6 +37,7 @@ pub mod pkl;
 pub mod plan_rules;
 pub mod project;
 mod project_file;
+pub mod roots;
 pub mod session;
 pub mod settings;
 pub mod source_report;

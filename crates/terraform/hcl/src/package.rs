@@ -218,7 +218,7 @@ impl Package {
 }
 
 /// Whether a tool left a file of this name. A state file may hold secrets, and so may its backups, which can have a number.
-fn is_leftover(name: &str) -> bool {
+pub fn is_leftover(name: &str) -> bool {
     LEFTOVERS.contains(&name)
         || LEFTOVER_ENDINGS.iter().any(|ending| name.ends_with(ending))
         || name.strip_suffix("backup").is_some_and(|start| start.contains(".tfstate."))

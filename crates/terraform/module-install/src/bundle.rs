@@ -172,7 +172,8 @@ impl Bundle {
         };
         // Formwork fills the root module's empty `provider` blocks. Any other provider block that no call overrides
         // would use the machine's credentials instead of the target's.
-        if required.is_configured || !is_root && !required.placeholders.iter().all(is_passed) {
+        let is_own = required.is_configured || !is_root && !required.placeholders.iter().all(is_passed);
+if is_own && !self.manifest.is_root {
             return Err(ModuleError::OwnProvider {
                 module: visit.shown.clone(),
                 provider: required.name.clone(),
@@ -253,6 +254,7 @@ impl Fetcher {
         let mut bundle = Bundle::default();
         let is_on_this_machine = fetched.is_on_this_machine;
         bundle.manifest.format = manifest::FORMAT;
+bundle.manifest.is_root = self.root.is_some();
         source.clone_into(&mut bundle.manifest.source);
         bundle.manifest.version = fetched.version.clone().or_else(|| version.map(str::to_owned));
         let directory = bundle.add(MAIN, pin_key(source, version), fetched);
@@ -264,7 +266,7 @@ impl Fetcher {
             directory,
             is_on_this_machine,
             passed: Vec::new(),
-            inputs: Inputs::new(),
+            inputs: self.root.as_ref().map(|root| root.inputs.clone()).unwrap_or_default(),
             dialect: Dialect::OpenTofu,
         };
         let mut remote = RemoteModules::new();
@@ -443,7 +445,9 @@ impl Fetcher {
         key: &str,
         top: &str,
     ) -> Result<Fetched, ModuleError> {
-        let source: Source = call.source.parse().map_err(|error: ModuleError| {
+        let names = [&visit.key[..], std::slice::from_ref(&call.name)].concat().join(".");
+if let (Some(root), None) = (&self.root, &self.offline) && let Some(installed) = root.installed(call, &names)? { return Ok(installed); }
+let source: Source = call.source.parse().map_err(|error: ModuleError| {
             ModuleError::unusable(&visit.shown, format!("in its call `{}`, {error}", call.name))
         })?;
         // An absolute path is never allowed, and a repository on this machine only for a caller from this machine.
@@ -453,12 +457,12 @@ impl Fetcher {
             return Err(invalid_call(visit, call, "is an absolute path on this machine"));
         }
         let constraint = module_constraint(call.version.as_deref().unwrap_or_default())?;
-        match &self.offline {
-            Some(donor) => {
-                let names = [&visit.key[..], std::slice::from_ref(&call.name)].concat().join(".");
+        match (&self.offline, &self.root) { (Some(donor), _) => {
+                
                 self.reuse(donor, &call.source, &names, key, top)
             }
-            None => self.fetch(&call.source, &source, &constraint, key).await,
+            (None, Some(root)) => self.download_for(root, call, &source, key).await,
+(None, None) => self.fetch(&call.source, &source, &constraint, key).await,
         }
     }
 }

@@ -32,6 +32,8 @@ pub struct Fetcher {
     pub locked: Option<String>,
     /// If set, nothing is downloaded: remote packages come from this bundle.
     pub offline: Option<crate::Bundle>,
+    /// Set if the module is a root, which configures its own providers.
+    pub root: Option<crate::RootOptions>,
 }
 
 /// A package that was fetched.

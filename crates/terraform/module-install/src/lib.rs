@@ -18,6 +18,8 @@ mod git;
 mod links;
 mod local;
 mod offline;
+mod root;
+mod root_files;
 mod source;
 mod store;
 
@@ -27,5 +29,6 @@ pub use fetch::{Fetcher, Pins};
 pub use links::Link;
 pub use local::{LocalFiles, relative_source};
 pub use offline::check_packed;
+pub use root::RootOptions;
 pub use source::{Origin, Source, split_version};
 pub use store::Store;

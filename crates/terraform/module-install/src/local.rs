@@ -38,11 +38,11 @@ pub(crate) fn read(
     let project = real(project)?;
     let top = real(&project.join(path))?;
     let start = lexical(&top.join(subdirectory));
-    let NeededDirectories { mut reached, mut passed } =
-        needed_directories(&project, &start, Dialect::OpenTofu)?;
+    let NeededDirectories { reached, mut passed } = needed_directories(&project, &start, &Inputs::new(), Dialect::OpenTofu)?;
+let mut reached: BTreeSet<PathBuf> = reached.into_keys().collect();
     // A module that Terraform cannot read can still be run by OpenTofu.
-    if let Ok(other) = needed_directories(&project, &start, Dialect::Terraform) {
-        reached.extend(other.reached);
+    if let Ok(other) = needed_directories(&project, &start, &Inputs::new(), Dialect::Terraform) {
+        reached.extend(other.reached.into_keys());
         passed.extend(other.passed);
     }
     reached.insert(top.clone());
@@ -91,24 +91,24 @@ pub(crate) fn read(
 }
 
 /// The directories that a module needs.
-struct NeededDirectories {
+pub(crate) struct NeededDirectories {
     /// Its own, and those that it calls by relative paths at any depth.
-    reached: BTreeSet<PathBuf>,
+    pub(crate) reached: BTreeMap<PathBuf, Configuration>,
     /// Those that these paths lead through.
-    passed: BTreeSet<PathBuf>,
+    pub(crate) passed: BTreeSet<PathBuf>,
 }
 
 /// Follows the calls with relative sources from a module's directory.
-fn needed_directories(
+pub(crate) fn needed_directories(
     project: &Path,
-    start: &Path,
+    start: &Path, inputs: &Inputs,
     dialect: Dialect,
 ) -> Result<NeededDirectories, ModuleError> {
     let mut passed = BTreeSet::new();
     let mut configurations = BTreeMap::new();
     // The inputs can decide which modules are called.
     let mut seen = BTreeSet::new();
-    let mut open = vec![(start.to_owned(), Inputs::new())];
+    let mut open = vec![(start.to_owned(), inputs.clone())];
     while let Some((directory, inputs)) = open.pop() {
         // A directory that is missing is reported with the call that names it.
         if !directory.is_dir() || !seen.insert((directory.clone(), serde_json::json!(inputs).to_string())) {
@@ -130,16 +130,16 @@ fn needed_directories(
             }
         }
     }
-    Ok(NeededDirectories { reached: configurations.into_keys().collect(), passed })
+    Ok(NeededDirectories { reached: configurations, passed })
 }
 
 /// The canonical form of a path, with links resolved.
-fn real(path: &Path) -> Result<PathBuf, ModuleError> {
+pub(crate) fn real(path: &Path) -> Result<PathBuf, ModuleError> {
     path.canonicalize().map_err(ModuleError::io("read", path))
 }
 
 /// An absolute path without `.` and `..`.
-fn lexical(path: &Path) -> PathBuf {
+pub(crate) fn lexical(path: &Path) -> PathBuf {
     let mut plain = PathBuf::new();
     for part in path.components() {
         if part == Component::ParentDir {

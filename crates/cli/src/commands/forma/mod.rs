@@ -196,6 +196,8 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
     forma.selection = selection;
     check_no_stack_left_behind(session, &forma, arguments.project_id.as_deref()).await?;
     #[cfg(feature = "terraform")]
+    super::root::check_backends(session, arguments, file, &forma).await?;
+    #[cfg(feature = "terraform")]
     sent_code::send(session, &forma, arguments.project_id.as_deref()).await?;
     let request = FormaCommand {
         forma: Some(wire::write(&forma)),

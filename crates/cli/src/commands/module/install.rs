@@ -96,13 +96,13 @@ impl ModuleRequest {
         let LockedModule { resolved: pins, packages: checksums, .. } =
             self.locked.clone().unwrap_or_default();
         let locked = self.locked.as_ref().map(|entry| entry.checksum.clone());
-        let fetcher = Fetcher { web, registry, pins, checksums, locked, offline: None };
+        let fetcher = Fetcher { web, registry, pins, checksums, locked, ..Fetcher::default() };
         Ok(fetcher.bundle(&self.project, text, self.version.as_deref()).await.map_err(ModuleError::from)?)
     }
 }
 
 /// The logins in the user's `.netrc`, for downloading archives. An unreadable file gives a warning and none.
-fn netrc(environment: &Environment) -> Netrc {
+pub(crate) fn netrc(environment: &Environment) -> Netrc {
     let path = environment.path(name::NETRC).or_else(|| Some(environment.path(name::HOME)?.join(".netrc")));
     let Some(path) = path.filter(|path| path.is_file()) else { return Netrc::default() };
     Netrc::read(&path).unwrap_or_else(|error| {

@@ -3,7 +3,7 @@
 mod install;
 mod report;
 
-pub(crate) use install::{AddedModule, ModuleRequest, ensure};
+pub(crate) use install::{AddedModule, ModuleRequest, ensure, netrc};
 
 use super::project;
 use super::provider::{self, CurrentProject};

@@ -1,5 +1,6 @@
 //! Loads a forma from its file, with the values of its properties.
 
+use crate::roots::GivenVariables;
 use super::host::FormaHost;
 use super::json_file;
 use super::properties::{described, parameters, require_known, require_values};
@@ -63,7 +64,9 @@ pub fn load(context: &Context, input: &FormaInput<'_>) -> Result<Evaluated, Load
 /// [`LoadError`].
 pub fn evaluate(context: &Context, input: &FormaInput<'_>) -> Result<(FormaHost, Evaluated), LoadError> {
     let FormaInput { file, var_files, properties, command, mode } = *input;
-    let var_files = &context.var_files(var_files);
+    let given = GivenVariables { files: var_files.to_vec(), flags: properties.to_vec() };
+let context = &Context { given, ..context.clone() };
+let var_files = &context.var_files(var_files);
     let has_collection = properties
         .iter()
         .filter_map(|property| property.value.as_ref())
@@ -72,11 +75,12 @@ pub fn evaluate(context: &Context, input: &FormaInput<'_>) -> Result<(FormaHost,
     let needs_types = !var_files.is_empty() || has_collection || Variables::are_in_environment();
     let declared = if needs_types { parameters(context, file) } else { Vec::new() };
     let names = declared.iter().map(|parameter| parameter.flag.clone()).collect();
-    let variables = Variables::from_environment(context, names)?.with_files(context, var_files)?;
+    let mut variables = Variables::from_environment(context, names)?.with_files(context, var_files)?;
     let all = variables.assignments(&declared, properties)?;
     let host = FormaHost::new(context, file, &all, command, mode)?;
     require_values(context, file, properties)?;
     let result = evaluate_with(&host, properties);
+variables.declare(host.root_variables());
     // Fail if a confinement hid an environment variable that would have set one of the properties.
     variables.check_none_withheld(properties, |name| host.asked_for(name))?;
     // A misspelt name may be why the evaluation failed.

@@ -230,6 +230,9 @@ impl<'a> Variables<'a> {
         self.iter().filter_map(|(name, given)| Some((name, given.scalar(false)?)))
     }
 
+    /// Counts more names as declared.
+    pub(super) fn declare(&mut self, names: impl Iterator<Item = String>) { self.declared.extend(names); }
+
     /// Whether the forma or the template declares this name.
     pub fn is_declared(&self, name: &str) -> bool {
         self.declared.iter().any(|declared| declared == name)

@@ -98,6 +98,25 @@ pub(super) fn read(context: &Context, path: &Path, draft: Option<&SourceFile>) -
     Ok(file)
 }
 
+/// The values of a file as plain JSON; `None` for a `.tfvars` file, which Terraform reads itself.
+pub(crate) fn values_for_root(context: &Context, path: &Path) -> Result<Option<Map<String, Value>>, LoadError> {
+    fn drop_spellings(value: &mut Value) {
+        match value {
+            Value::Object(members) if members.contains_key(NUMBER) => *value = members[NUMBER].clone(),
+            Value::Object(members) => members.values_mut().for_each(drop_spellings),
+            Value::Array(items) => items.iter_mut().for_each(drop_spellings),
+            _ => {}
+        }
+    }
+    if files::extension(path).is_some_and(|extension| extension == "tfvars") {
+        return Ok(None);
+    }
+    // A Pkl file that reads a root would read itself again.
+    let mut members = read(&Context { describe_root: None, ..context.clone() }, path, None)?.members;
+    members.values_mut().for_each(drop_spellings);
+    Ok(Some(members))
+}
+
 /// Appends a hint about pasted text, such as a code fence, to a parse error that does not already name that mistake.
 fn with_hint(problem: String, text: &str, extension: &str) -> String {
     let is_named = extension == "json" && files::json_error_names_pasted_text(text, REQUEST_DEPTH);

@@ -4,8 +4,8 @@ use crate::error::EvalError;
 use pkl_core::reader::Allowed;
 
 /// The URI prefixes of the resources that are allowed by default. `libext:` calls built-in functions, `tfvars:` reads
-/// files of the project, and `lookup:` asks the server.
-const RESOURCES: [&str; 10] = [
+/// files of the project, `tfroot:` a Terraform root module, and `lookup:` asks the server.
+const RESOURCES: [&str; 11] = [
     "prop:",
     "env:",
     "file:",
@@ -15,6 +15,7 @@ const RESOURCES: [&str; 10] = [
     "https:",
     "libext:",
     "tfvars:",
+    "tfroot:",
     "lookup:",
 ];
 

@@ -1,5 +1,6 @@
 //! Builds Pkl's evaluator from the caller's options, the project's settings and the user's settings.
 
+use crate::roots::RootReader;
 use super::loose::WithFormae;
 use super::properties::{RecordingReader, RequestedProperties};
 use super::trees::TreeCache;
@@ -46,6 +47,8 @@ pub struct Host {
     pub(crate) drawn: RandomValues,
     /// The lookups that modules made.
     pub(crate) lookups: LookupReader,
+    /// The Terraform root modules that they read.
+    pub(crate) roots: RootReader,
     /// The protection of a forma's secret variables.
     pub(crate) secrecy: Secrecy,
     /// The external properties that modules requested.
@@ -253,6 +256,9 @@ impl Host {
         // A project can claim any directory as its own, so a confinement keeps `tfvars:` within its root.
         let root = confined.map_or(root.clone(), |(_, allowed)| confined::within(root, allowed));
         let lookups = LookupReader::new(&context.lookups);
+let roots = RootReader::new(context, root.clone());
+// Only a forma's evaluation keeps a root's variable files secret.
+if options.forma_limits.is_some() { builder = builder.resource_reader(roots.clone()); }
         builder = builder.resource_reader(TfvarsReader::new(root)).resource_reader(lookups.clone());
         if let Some((confinement, _)) = confined {
             builder = confinement.guard(builder);
@@ -274,6 +280,7 @@ impl Host {
             drawn,
             secrecy,
             lookups,
+roots,
             requested,
             drafts,
             user_settings,
@@ -317,7 +324,7 @@ impl Host {
 
     /// Whether an evaluation has read this external property.
     pub(crate) fn asked_for(&self, name: &str) -> bool {
-        self.requested.has(name)
+        self.requested.has(name) || self.roots.variables().contains(name)
     }
 
     /// The external properties and environment variables that evaluations have read, by `prop:NAME` and `env:NAME`.

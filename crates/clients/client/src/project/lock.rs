@@ -5,7 +5,7 @@ use super::modules::{self, LockedModule};
 use crate::error::SchemaError;
 use formwork_plugin_host::InstalledSchema;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeSet, BTreeMap};
 use std::io;
 use std::path::Path;
 
@@ -20,6 +20,8 @@ pub struct Lock {
     modules: BTreeMap<String, LockedModule>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     charts: BTreeMap<String, LockedChart>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    roots: BTreeSet<String>,
 }
 
 /// A plugin in the lock file.
@@ -61,7 +63,7 @@ impl Lock {
     /// The same modules and charts, with no plugin locked.
     #[must_use]
     pub fn without_plugins(&self) -> Self {
-        Self { plugins: BTreeMap::new(), modules: self.modules.clone(), charts: self.charts.clone() }
+        Self { plugins: BTreeMap::new(), ..self.clone() }
     }
 
     /// The Helm charts, each by its address and the version that a forma asks for.
@@ -73,6 +75,12 @@ impl Lock {
     pub fn charts_mut(&mut self) -> &mut BTreeMap<String, LockedChart> {
         &mut self.charts
     }
+
+    /// The directories of the Terraform root modules, relative to the project. Their lock files choose its providers.
+    pub fn roots(&self) -> &BTreeSet<String> { &self.roots }
+
+    /// The directories of the root modules, for changing them.
+    pub fn roots_mut(&mut self) -> &mut BTreeSet<String> { &mut self.roots }
 
     /// The modules, by their names.
     pub fn modules(&self) -> &BTreeMap<String, LockedModule> {

@@ -1,0 +1,125 @@
+//! The place where Terraform kept a root's state. Formwork never writes it, and does not create its objects a second time.
+
+use super::Root;
+use crate::args::FormaApply;
+use crate::commands::answer::send_request;
+use crate::error::CommandError;
+use crate::session::Session;
+use crate::ui::{hint, notice};
+use formwork_api::view::decode;
+use formwork_api::{HttpMethod, StateEntry};
+use formwork_client::project::definition::nearest_project;
+use formwork_diagnostics::text;
+use formwork_forma::{Forma, Resource};
+use formwork_hcl::TopLevelBlock;
+use formwork_model::MODULE_TYPE;
+use formwork_plugin_terraform::state_file::StateFile;
+use std::fmt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+/// The place of a root's state outside Formwork.
+pub(crate) enum Backend {
+    /// A `backend` or `cloud` block in a file.
+    Block { keyword: &'static str, file: String },
+    /// A state with objects, in the root's directory.
+    File(PathBuf),
+}
+
+impl Backend {
+    /// The backend of a root's workspace, if it has one.
+    pub(crate) fn of(root: &Root, workspace: &str) -> Option<Self> {
+        let in_block = |settings: &TopLevelBlock| {
+            let has = |keyword: &&str| settings.block.body.has_blocks(keyword) || settings.attribute(keyword).is_some();
+            Some(Self::Block { keyword: ["backend", "cloud"].into_iter().find(has)?, file: settings.file.clone() })
+        };
+        root.configuration.of_kind("terraform").find_map(in_block).or_else(|| {
+            let directory = if workspace == "default" { PathBuf::new() } else { Path::new("terraform.tfstate.d").join(workspace) };
+            let file = directory.join("terraform.tfstate");
+            let text = text::read(root.directory.join(&file)).ok()?;
+            let is_empty = text.trim().is_empty() || StateFile::parse(&text).is_ok_and(|state| state.instances.is_empty());
+            (!is_empty).then_some(Self::File(file))
+        })
+    }
+
+    /// The advice on retiring it.
+    pub(crate) fn retirement(&self) -> String {
+        let steps = match self {
+            Self::Block { .. } => "make its state read-only, point any `terraform_remote_state` at Formwork, and delete the block",
+            Self::File(_) => "move the file to your backups",
+        };
+        format!(
+            "Formwork never writes {self}. To retire that backend, stop every job that applies this root with Terraform, \
+             then {steps}. Do not run `terraform destroy`."
+        )
+    }
+}
+
+impl fmt::Display for Backend {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Block { keyword, file } => write!(f, "the state of the `{keyword}` block in `{file}`"),
+            Self::File(path) => write!(f, "the state in `{}`", path.display()),
+        }
+    }
+}
+
+/// Refuses to create a root that has a backend, and warns of the settings for Terraform that a root does not follow.
+pub(crate) async fn check_backends(
+    session: &Session,
+    arguments: &FormaApply,
+    file: &Path,
+    forma: &Forma,
+) -> Result<(), CommandError> {
+    for call in forma.resources.iter().filter(|resource| resource.type_name.as_str() == MODULE_TYPE) {
+        let (Some(workspace), Some(source)) = (property(call, "workspace"), property(call, "source")) else { continue };
+        let project = std::path::absolute(file).ok().and_then(|file| nearest_project(file.parent()?));
+        let Some(project) = project.filter(|project| project.join(&source).is_dir()) else { continue };
+        if std::env::var("TF_WORKSPACE").is_ok_and(|named| !named.is_empty() && named != workspace) {
+            notice::warn(&format!("`TF_WORKSPACE` is ignored: the workspace is `{workspace}`. Choose another with `--environment`"));
+        }
+        let root = Root::read(&project, &project.join(&source))?;
+        let Some(backend) = Backend::of(&root, &workspace) else { continue };
+        let stack = &call.stack;
+        if is_managed(session, forma, call, arguments.project_id.as_deref()).await? {
+            if matches!(backend, Backend::Block { .. }) {
+                notice::warn(&format!("{backend} is not read or written. Delete the block once that backend is retired"));
+            }
+            continue;
+        }
+        let [source, out] = [&root.directory, &project].map(|path| {
+            let relative = formwork_module_install::relative_source(Path::new("."), path);
+            shell_word(&relative.unwrap_or_else(|_| path.display().to_string()))
+        });
+        let message = format!(
+            "the stack `{stack}` does not have this root module, so an apply would create again all that {backend} has. Import \
+             it with `{} import terraform STATE --as-is --source {source} --stack {} --out {out}`. If the root is new, pass \
+             `--new` in place of STATE",
+            hint::program(),
+            shell_word(stack),
+        );
+        if !arguments.simulate || arguments.submit || arguments.plan_out.is_some() {
+            return Err(CommandError::Unavailable(message));
+        }
+        notice::warn(&message);
+    }
+    Ok(())
+}
+
+/// A property of a call that is a plain string.
+pub(crate) fn property(call: &Resource, name: &str) -> Option<String> {
+    let value = call.properties.at(&formwork_core_model::Path::of([name]))?;
+    Some(value.as_plain()?.as_str()?.to_owned())
+}
+
+/// Whether the state has a root, also under an alias.
+async fn is_managed(session: &Session, forma: &Forma, call: &Resource, project_id: Option<&str>) -> Result<bool, CommandError> {
+    let query = Vec::from_iter(project_id.map(|id| ("project_id", id)));
+    let entries: Vec<StateEntry> = decode(&send_request(session, HttpMethod::Get, "/state", &query, None, &Arc::default()).await?)?;
+    let former = forma.stacks.iter().find(|stack| stack.label == call.stack).and_then(|stack| stack.alias.as_deref());
+    let is_alias = |name: &str| call.alias.as_ref().is_some_and(|alias| alias.as_str() == name);
+    Ok(entries.iter().filter(|entry| entry.type_name == MODULE_TYPE).any(|StateEntry { stack, label, .. }| {
+        let is_in_stack = **stack == *call.stack || Some(stack.as_str()) == former;
+        is_in_stack && (label == call.label.as_str() || is_alias(label)) || is_alias(&format!("{stack}/{label}"))
+    }))
+}

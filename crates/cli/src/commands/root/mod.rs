@@ -1,0 +1,148 @@
+//! Terraform root modules that run as they are. Each evaluation packages their files again, so an edit needs no command.
+
+mod backend;
+mod providers;
+mod variables;
+
+pub(super) use backend::{Backend, check_backends, property};
+pub(super) use providers::{missing_providers, prepare};
+
+use super::{module, provider};
+use crate::error::{CommandError, ModuleError};
+use crate::ui::notice;
+use formwork_client::project::lock::{self, Lock};
+use formwork_client::project::modules;
+use formwork_client::roots::{RootDescription, RootRequest};
+use formwork_config::{DataDir, Environment};
+use formwork_hcl::Configuration;
+use formwork_http::parse_url;
+use formwork_model::sha256_hex;
+use formwork_module_install::{Bundle, Fetcher, RootOptions, Store, relative_source};
+use formwork_provider_install::{DEFAULT_HOST, Source};
+use std::path::{Path, PathBuf};
+use variables::Variables;
+
+/// The directory, in the data directory, with the remote modules of roots.
+const DOWNLOADS: &str = "root-modules";
+
+/// A root module of a project.
+pub(crate) struct Root {
+    project: PathBuf,
+    /// Its real path.
+    pub(super) directory: PathBuf,
+    /// Its path from the project.
+    pub(super) source: String,
+    configuration: Configuration,
+}
+
+impl Root {
+    /// Reads the root in a directory.
+    pub(super) fn read(project: &Path, directory: &Path) -> Result<Self, CommandError> {
+        let unreadable = |source| CommandError::Read { path: directory.to_owned(), source };
+        let directory = directory.canonicalize().map_err(unreadable)?;
+        let source = relative_source(project, &directory).map_err(ModuleError::from)?;
+        let configuration = Configuration::read(&directory).map_err(|error| invalid(&source, &error))?;
+        Ok(Self { project: project.to_owned(), directory, source, configuration })
+    }
+
+    /// Bundles it, with the values in these variable files, and downloads the modules that it lacks.
+    pub(super) async fn fetch(&self, files: &[PathBuf], registry: Option<&str>) -> Result<Bundle, CommandError> {
+        let options = self.options(&Variables::of_files(self, files)?, true)?;
+        Ok(self.bundle(options, registry).await?.0)
+    }
+
+    fn options(&self, variables: &Variables, may_download: bool) -> Result<RootOptions, CommandError> {
+        let data_dir = DataDir::locate(&Environment::from_process())?;
+        if may_download {
+            data_dir.prepare()?;
+        }
+        let name = sha256_hex(self.directory.as_os_str().as_encoded_bytes());
+        Ok(RootOptions {
+            directory: self.directory.clone(),
+            inputs: variables.public_values(&self.configuration),
+            excluded: variables.paths.iter().cloned().chain(data_dir.root().canonicalize()).collect(),
+            downloads: data_dir.root().join(DOWNLOADS).join(name),
+            may_download,
+        })
+    }
+
+    async fn bundle(&self, options: RootOptions, registry: Option<&str>) -> Result<(Bundle, Vec<PathBuf>), ModuleError> {
+        let environment = Environment::from_process();
+        let registry = registry.and_then(parse_url);
+        let first = registry.clone().or_else(|| parse_url(&format!("https://{DEFAULT_HOST}")));
+        let mut web = provider::web(first.map(Source::Registry).as_slice(), &environment);
+        web.netrc = module::netrc(&environment);
+        let fetcher = Fetcher { web, registry, ..Fetcher::default() };
+        Ok(fetcher.bundle_root(&self.project, &self.source, options).await?)
+    }
+
+    /// Like [`Self::bundle`], for an evaluation, which may already block a runtime's thread.
+    fn bundle_blocking(&self, options: RootOptions) -> Result<(Bundle, Vec<PathBuf>), CommandError> {
+        let run = || {
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+            runtime.map(|runtime| runtime.block_on(self.bundle(options, None)))
+        };
+        let bundled = std::thread::scope(|scope| {
+            // The parser recurses.
+            let thread = std::thread::Builder::new().stack_size(16 << 20).spawn_scoped(scope, run)?;
+            thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+        });
+        Ok(bundled.map_err(CommandError::Runtime)??)
+    }
+
+    /// Lists it in the project's lock file. Returns whether it was missing there.
+    pub(super) fn record(&self) -> Result<bool, CommandError> {
+        let mut lock = Lock::read(&self.project)?.unwrap_or_default();
+        let is_new = lock.roots_mut().insert(self.source.clone());
+        if is_new {
+            lock.write(&self.project)?;
+        }
+        Ok(is_new)
+    }
+}
+
+fn invalid(source: &str, problem: &dyn std::fmt::Display) -> CommandError {
+    CommandError::Unavailable(format!("cannot read the root module `{source}`: {problem}"))
+}
+
+/// Answers a forma that declares a root.
+pub(crate) fn describe(request: &RootRequest<'_>) -> Result<RootDescription, String> {
+    description(request).map_err(|error| with_causes(&error))
+}
+
+fn description(request: &RootRequest<'_>) -> Result<RootDescription, CommandError> {
+    let root = Root::read(request.project, &request.project.join(request.path))?;
+    let confinement = request.context.confinement.as_ref();
+    let is_preview = confinement.is_some_and(|confinement| confinement.is_preview);
+    let variables = if is_preview { Variables::new(&root)? } else { Variables::of_request(&root, request)? };
+    let (bundle, left_out) = root.bundle_blocking(root.options(&variables, confinement.is_none())?)?;
+    let checksum = bundle.checksum();
+    let store = Store::new(modules::store()?, modules::CLASS_FILE);
+    let source = &root.source;
+    if confinement.is_none() {
+        store.install_unaccepted(&bundle).map_err(ModuleError::from)?;
+        // A command chooses its providers before it evaluates the forma.
+        if root.record()? && !providers::are_locked(&root, &bundle)? {
+            return Err(CommandError::Unavailable(format!(
+                "the root module `{source}` is new in `{}`. Run the command again to install its providers",
+                lock::FILE
+            )));
+        }
+        for path in left_out {
+            notice::warn(&format!("`{}` is too large to package, so a run on a server would not find it", path.display()));
+        }
+    } else if !is_preview && store.intact(&checksum).is_none() {
+        // A root can run any program in a plan, so a person must accept the edits of an assistant.
+        return Err(CommandError::Unavailable(format!(
+            "the root module `{source}` was edited. A person must run `formwork plan` or `formwork validate` first"
+        )));
+    }
+    Ok(RootDescription {
+        working_directory: format!("{}/./{}", request.project.display(), source.trim_start_matches("./")),
+        source: source.clone(),
+        checksum,
+        protected_in_module: bundle.manifest.protected,
+        outputs: bundle.outputs.into_iter().map(|output| (output.name, output.sensitive)).collect(),
+        ..variables.described()
+    })
+}

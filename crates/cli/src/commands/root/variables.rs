@@ -1,0 +1,153 @@
+//! Collects the values of a root's variables. Terraform gets them as text, and parses them itself.
+
+use formwork_client::error::{UsageError, LoadError};
+use super::{Root, invalid};
+use crate::error::CommandError;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use formwork_client::pkl::Confinement;
+use formwork_client::roots::{RootDescription, RootRequest};
+use formwork_client::settings::Assignment;
+use formwork_diagnostics::text;
+use formwork_hcl::{Configuration, Inputs, Type, Variable};
+use formwork_hcl_import::assigned_values;
+use formwork_secret::Secret;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+/// The starts of the environment variables that set a variable. The later one wins.
+const PREFIXES: [&str; 2] = ["TF_VAR_", "FORMWORK_VAR_"];
+
+/// The sources of a root's variables.
+pub(super) struct Variables {
+    declared: Vec<Variable>,
+    environment: BTreeMap<String, Secret<String>>,
+    /// The key and the text of each file, with the lowest precedence first.
+    files: Vec<(String, Secret<String>)>,
+    /// The number of those that Terraform would not load by itself.
+    named: usize,
+    /// The real paths of the files.
+    pub(super) paths: Vec<PathBuf>,
+}
+
+impl Variables {
+    /// No values.
+    pub(super) fn new(root: &Root) -> Result<Self, CommandError> {
+        let declared = root.configuration.variables().map_err(|error| invalid(&root.source, &error))?;
+        Ok(Self { declared, environment: BTreeMap::new(), files: Vec::new(), named: 0, paths: Vec::new() })
+    }
+
+    /// The values of the environment, of the files that Terraform loads by itself, and of these.
+    pub(super) fn of_files(root: &Root, paths: &[PathBuf]) -> Result<Self, CommandError> {
+        let mut this = Self::automatic(root, None)?;
+        for path in paths {
+            let text = this.read(path, None)?;
+            this.add_named(&name_of(path), text);
+        }
+        Ok(this)
+    }
+
+    /// All values that a command gives a root.
+    pub(super) fn of_request(root: &Root, request: &RootRequest<'_>) -> Result<Self, CommandError> {
+        let confinement = request.context.confinement.as_ref();
+        let mut this = Self::automatic(root, confinement)?;
+        for file in &request.files {
+            let text = this.read(&file.path, confinement)?;
+            let Some(mut values) = file.values.clone() else {
+                this.add_named(&name_of(&file.path), text);
+                continue;
+            };
+            // The others are the forma's own.
+            values.retain(|name, _| this.declared.iter().any(|variable| variable.name == *name));
+            if !values.is_empty() {
+                let name = name_of(&file.path.with_extension("json"));
+                this.add_named(&name, Secret::new(Value::Object(values).to_string()));
+            }
+        }
+        for flag in request.flags {
+            this.add_flag(&root.configuration, flag);
+        }
+        Ok(this)
+    }
+
+    /// The values that Terraform finds without a flag.
+    fn automatic(root: &Root, confinement: Option<&Confinement>) -> Result<Self, CommandError> {
+        let mut this = Self::new(root)?;
+        for variable in &this.declared {
+            for key in PREFIXES.map(|prefix| format!("{prefix}{}", variable.name)) {
+                let Ok(value) = std::env::var(&key) else { continue };
+                if confinement.is_some_and(|confinement| !confinement.variables.contains(&key)) {
+                    return Err(LoadError::from(UsageError::VariableWithheld { key }).into());
+                }
+                this.environment.insert(variable.name.clone(), Secret::new(value));
+            }
+        }
+        for path in automatic_files(&root.directory) {
+            let text = this.read(&path, confinement)?;
+            this.files.push((name_of(&path), text));
+        }
+        Ok(this)
+    }
+
+    fn read(&mut self, path: &Path, confinement: Option<&Confinement>) -> Result<Secret<String>, CommandError> {
+        let unreadable = |source| CommandError::Read { path: path.to_owned(), source };
+        let real = path.canonicalize().map_err(unreadable)?;
+        if let Some(allowed) = confinement.and_then(|confinement| confinement.root.as_ref())
+            && !(real.is_file() && allowed.canonicalize().is_ok_and(|allowed| real.starts_with(allowed)))
+        {
+            return Err(unreadable(std::io::Error::other("it is outside the project")));
+        }
+        self.paths.push(real);
+        text::read(path).map(Secret::new).map_err(unreadable)
+    }
+
+    fn add_named(&mut self, name: &str, text: Secret<String>) {
+        self.named += 1;
+        self.files.push((format!("{}:{name}", self.named), text));
+    }
+
+    /// Adds a flag as a file of its own. As with `-var`, its value is a string unless the variable has a complex type.
+    fn add_flag(&mut self, configuration: &Configuration, Assignment { name, value }: &Assignment) {
+        let Some(variable) = self.declared.iter().find(|variable| variable.name == *name) else { return };
+        let value = value.as_deref().unwrap_or("true");
+        let mut blocks = configuration.of_kind("variable");
+        let has_type = blocks.any(|block| block.label(0) == Some(name.as_str()) && block.attribute("type").is_some());
+        if has_type && !matches!(variable.kind, Type::String | Type::Number | Type::Bool) {
+            self.add_named(&format!("{name}.tfvars"), Secret::new(format!("{name} = (\n{value}\n)\n")));
+        } else {
+            self.add_named(&format!("{name}.tfvars.json"), Secret::new(json!({ name: value }).to_string()));
+        }
+    }
+
+    fn is_secret(&self, name: &str) -> bool {
+        self.declared.iter().any(|variable| variable.name == name && (variable.sensitive || variable.ephemeral))
+    }
+
+    /// The values that may name modules and files. There are none if a file has more than literals; Terraform judges that.
+    pub(super) fn public_values(&self, configuration: &Configuration) -> Inputs {
+        let environment = |name: &str| self.environment.get(name).map(|value| value.expose().clone());
+        let files: Vec<_> = self.files.iter().map(|(key, text)| (key.clone(), text.expose().clone())).collect();
+        let values = assigned_values(configuration, &environment, &files).unwrap_or_default();
+        let public = values.as_object().into_iter().flatten().filter(|(name, _)| !self.is_secret(name));
+        public.map(|(name, value)| (name.clone(), Some(value.clone()))).collect()
+    }
+
+    /// The properties that carry the values.
+    pub(super) fn described(&self) -> RootDescription {
+        let environment = self.environment.iter().map(|(name, value)| (name.clone(), value.expose().clone()));
+        let (secret_environment_inputs, environment_inputs) = environment.partition(|(name, _)| self.is_secret(name));
+        RootDescription {
+            environment_inputs,
+            secret_environment_inputs,
+            variable_files: self.files.iter().map(|(key, text)| (key.clone(), STANDARD.encode(text.expose()))).collect(),
+            variables: self.declared.iter().map(|variable| variable.name.clone()).collect(),
+            ..RootDescription::default()
+        }
+    }
+}
+
+/// A file's name, which is the same in every checkout.
+fn name_of(path: &Path) -> String {
+    path.file_name().unwrap_or_default().to_string_lossy().into_owned()
+}

@@ -1,0 +1,183 @@
+//! Chooses the files of a root module's package: its configuration, that of its local modules, and the files that they name.
+//!
+//! A root's directory also has states, variable files and plans, and may be a whole repository, so it is not copied whole.
+
+use crate::local::{NeededDirectories, lexical, needed_directories, real};
+use crate::{ModuleError, RootOptions};
+use formwork_hcl::{Configuration, Dialect, File, NamedPath, Package, is_leftover};
+use serde_json::Value;
+use std::collections::BTreeSet;
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+
+/// The most bytes of files that are not configuration. A server takes little more.
+const MAX_BYTES: u64 = 32 << 20;
+/// The most such files and directories.
+const MAX_ENTRIES: usize = 10_000;
+/// The starts of the names of Formwork's and Terragrunt's own files, and of states.
+const PRIVATE_STARTS: [&str; 7] =
+    [".formwork", "formwork.json", "formwork.lock", "PklProject", "main.pkl", ".terragrunt", "terraform.tfstate"];
+/// The endings of variable files and saved plans.
+const PRIVATE_ENDINGS: [&str; 4] = [".tfvars", ".tfvars.json", "tfplan", ".plan"];
+
+/// The local files of a root.
+pub(crate) struct RootFiles {
+    pub(crate) package: Package,
+    /// The root's directory in the package.
+    pub(crate) directory: String,
+    /// The paths that were too large for it.
+    pub(crate) left_out: Vec<PathBuf>,
+}
+
+/// Reads the files of a root.
+pub(crate) fn read(project: &Path, options: &RootOptions) -> Result<RootFiles, ModuleError> {
+    let root = real(&options.directory)?;
+    let project = real(project)?;
+    let NeededDirectories { reached, mut passed } =
+        needed_directories(&project, &root, &options.inputs, Dialect::OpenTofu)?;
+    let mut modules = Vec::from_iter(reached);
+    let is_only_tofus = |path: &PathBuf| !Dialect::Terraform.knows(name_of(path));
+    if configuration_files(&modules).iter().any(is_only_tofus)
+        && let Ok(other) = needed_directories(&project, &root, &options.inputs, Dialect::Terraform)
+    {
+        modules.extend(other.reached);
+        passed.extend(other.passed);
+    }
+    let mut named = Vec::new();
+    for (directory, configuration) in &modules {
+        let paths = configuration.named_paths().into_iter();
+        named.extend(paths.map(|path| (if path.is_in_module { directory } else { &root }, path)));
+    }
+    named.extend(options.inputs.values().flatten().flat_map(paths_in).map(|path| (&root, path)));
+
+    let mut chosen = Chosen { files: configuration_files(&modules), ..Chosen::default() };
+    let mut left_out = BTreeSet::new();
+    // Terragrunt's cache has a copy of all that its root may read.
+    let cache = root.ancestors().take_while(|above| !is_leftover(name_of(above))).last().unwrap_or(&root);
+    for (start, path) in named {
+        let through: Vec<PathBuf> = Path::new(&path.start).ancestors().map(|part| lexical(&start.join(part))).collect();
+        if !through.iter().all(|part| part.starts_with(cache)) {
+            continue;
+        }
+        for found in matches(start, &path) {
+            let mut below = found.strip_prefix(cache).unwrap_or(&found).iter();
+            if below.any(|name| name.to_str().is_none_or(is_leftover)) || left_out.contains(&found) {
+                continue;
+            }
+            if chosen.add(&found, &options.excluded) {
+                passed.extend(through.iter().cloned());
+            } else {
+                left_out.insert(found);
+            }
+        }
+    }
+
+    let is_above_all = |above: &&Path| chosen.files.iter().chain(&passed).all(|inner| inner.starts_with(above));
+    let base = root.ancestors().find(is_above_all).unwrap_or(&root);
+    let within = |inner: &Path| inner.strip_prefix(base).unwrap_or(inner).to_string_lossy().into_owned();
+    let mut package = Package::default();
+    for path in &chosen.files {
+        let content = fs::read(path).map_err(ModuleError::io("read", path))?;
+        if Configuration::is_file(name_of(path)) || !is_state_or_plan(&content) {
+            let is_program = fs::metadata(path).is_ok_and(|found| found.permissions().mode() & 0o100 != 0);
+            package.files.insert(within(path), File { content, is_program });
+        }
+    }
+    Ok(RootFiles { package, directory: within(&root), left_out: Vec::from_iter(left_out) })
+}
+
+/// The files that a package has so far.
+#[derive(Default)]
+struct Chosen {
+    files: BTreeSet<PathBuf>,
+    bytes: u64,
+}
+
+impl Chosen {
+    /// Adds a file, or all below a directory. Returns false, and adds none, if they are too many or too large.
+    fn add(&mut self, top: &Path, excluded: &[PathBuf]) -> bool {
+        let mut added = Vec::new();
+        let mut bytes = self.bytes;
+        let mut count = self.files.len();
+        let mut open = vec![top.to_owned()];
+        while let Some(path) = open.pop() {
+            let (Ok(found), Ok(target)) = (fs::metadata(&path), path.canonicalize()) else { continue };
+            if is_private(name_of(&path)) || excluded.contains(&target) || self.files.contains(&path) {
+                continue;
+            }
+            count += 1;
+            if found.is_file() {
+                bytes = bytes.saturating_add(found.len());
+                added.push(path);
+            } else if !(path.is_symlink() && path.starts_with(&target)) {
+                open.extend(entries(&path).filter(|entry| !is_only_by_name(entry)));
+            }
+            if bytes > MAX_BYTES || count > MAX_ENTRIES {
+                return false;
+            }
+        }
+        self.files.extend(added);
+        self.bytes = bytes;
+        true
+    }
+}
+
+fn configuration_files(modules: &[(PathBuf, Configuration)]) -> BTreeSet<PathBuf> {
+    let all = modules.iter().flat_map(|(directory, _)| entries(directory));
+    all.filter(|path| Configuration::is_file(name_of(path)) && path.is_file()).collect()
+}
+
+/// The existing files and directories that a path from `start` may name.
+fn matches(start: &Path, path: &NamedPath) -> Vec<PathBuf> {
+    if let Some((directory, prefix)) = path.start.rsplit_once('/').filter(|_| path.is_partial) {
+        let all = entries(&lexical(&start.join(directory)));
+        return all.filter(|entry| name_of(entry).starts_with(prefix) && !is_only_by_name(entry)).collect();
+    }
+    let whole = lexical(&start.join(&path.start));
+    if whole.exists() { vec![whole] } else { Vec::new() }
+}
+
+/// The strings in a variable's value that may be paths.
+fn paths_in(value: &Value) -> Vec<NamedPath> {
+    match value {
+        Value::String(text) => Vec::from_iter(NamedPath::parse(text)),
+        Value::Array(items) => items.iter().flat_map(paths_in).collect(),
+        Value::Object(members) => members.values().flat_map(paths_in).collect(),
+        _ => Vec::new(),
+    }
+}
+
+/// The entries of a directory, in the order of their names.
+fn entries(directory: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+    let all = fs::read_dir(directory).into_iter().flatten().flatten();
+    all.map(|entry| entry.path()).collect::<BTreeSet<_>>().into_iter()
+}
+
+/// The last part of a path; empty if it is not text.
+fn name_of(path: &Path) -> &str {
+    path.file_name().and_then(|name| name.to_str()).unwrap_or_default()
+}
+
+/// Whether no package has a file of this name.
+fn is_private(name: &str) -> bool {
+    name.is_empty()
+        || name.contains(char::is_control)
+        || is_leftover(name)
+        || PRIVATE_STARTS.iter().any(|start| name.starts_with(start))
+        || PRIVATE_ENDINGS.iter().any(|ending| name.ends_with(ending))
+}
+
+/// Whether a file often has secrets, and so is taken only if the code spells out its name.
+fn is_only_by_name(path: &Path) -> bool {
+    let name = name_of(path);
+    name.starts_with(".env") || name == "terragrunt.hcl"
+}
+
+/// Whether a file of any name is a state, or a plan in either of Terraform's formats.
+fn is_state_or_plan(content: &[u8]) -> bool {
+    let start = String::from_utf8_lossy(&content[..content.len().min(256)]);
+    let is_json = start.contains("\"terraform_version\"")
+        && (start.contains("\"serial\"") || start.contains("\"format_version\""));
+    is_json || start.starts_with("PK") && start.contains("tfplan")
+}
