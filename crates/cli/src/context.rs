@@ -26,7 +26,7 @@ static CONTEXT: LazyLock<Mutex<Context>> = LazyLock::new(|| {
     {
         context.check_package = Some(formwork_module_install::check_packed);
         context.describe_root = Some(crate::commands::root::describe);
-context.install_edited = Some(crate::modules::install_edited);
+        context.install_edited = Some(crate::modules::install_edited);
     }
     Mutex::new(context)
 });

@@ -10,10 +10,11 @@ use std::path::PathBuf;
 #[command(mut_arg("registry", |arg| {
     arg.conflicts_with(Resettable::<Id>::Reset).help("Reach the registries of modules and providers at this URL")
 }))]
+#[allow(clippy::struct_excessive_bools, reason = "they are independent flags")]
 pub(crate) struct ImportTerraform {
     /// The state file, or `-` for standard input. It is only read
-    #[arg(value_name = "STATE")]
-    pub(crate) state: PathBuf,
+    #[arg(value_name = "STATE", required_unless_present = "as_is")]
+    pub(crate) state: Option<PathBuf>,
     /// The stack that adopts the objects
     #[arg(long, value_name = "NAME")]
     pub(crate) stack: String,
@@ -23,6 +24,12 @@ pub(crate) struct ImportTerraform {
     /// The directory of the root module. Its code is translated, and its module calls stay module calls
     #[arg(long, value_name = "DIR")]
     pub(crate) source: Option<PathBuf>,
+    /// Do not translate the root module: keep its `.tf` files as the source, and run them with `tofu` or `terraform`
+    #[arg(long, requires = "source", conflicts_with_all = ["config", "target", "exclude"])]
+    pub(crate) as_is: bool,
+    /// Start without a state, although the root module has a backend
+    #[arg(long, requires = "as_is", conflicts_with = "state")]
+    pub(crate) new: bool,
     /// A variable file that Terraform was given with `-var-file` (repeatable)
     #[arg(long, value_name = "FILE", requires = "source")]
     pub(crate) var_file: Vec<PathBuf>,

@@ -155,8 +155,8 @@ fn execute(invocation: Invocation) -> Result<Exit, CommandError> {
             // Every other command needs a session: a connection to a server, or one that runs in this process.
             mut command => {
                 let rules = rules::to_send(&command)?;
-#[cfg(feature = "terraform")]
-Box::pin(root::prepare(&command)).await?;
+                #[cfg(feature = "terraform")]
+                Box::pin(root::prepare(&command)).await?;
                 let mut session = Session::connect(&global, need(&command)).await?;
                 if session.was_interrupted() {
                     session.leave().await;

@@ -92,8 +92,10 @@ impl RootReader {
         let Self { context, project, .. } = self;
         let describe = context.describe_root.ok_or("This program cannot run Terraform root modules.")?;
         let question = percent_decode(uri.split_once(':').map_or(uri, |(_, question)| question));
-        let Question { path, var_files } = serde_json::from_str(&question).map_err(|error| error.to_string())?;
-        let declared = var_files.iter().map(|file| VariableFile { path: project.join(&path).join(file), values: None });
+        let Question { path, var_files } =
+            serde_json::from_str(&question).map_err(|error| error.to_string())?;
+        let declared =
+            var_files.iter().map(|file| VariableFile { path: project.join(&path).join(file), values: None });
         let mut files: Vec<VariableFile> = declared.collect();
         for path in context.var_files(&context.given.files) {
             let values = crate::forma::values_for_root(context, &path).map_err(|error| error.to_string())?;
@@ -116,7 +118,7 @@ impl ResourceReader for RootReader {
     fn read(&self, uri: &str) -> Result<Option<Resource>, ReadError> {
         let mut answers = self.answers.lock().unwrap_or_else(PoisonError::into_inner);
         if !answers.contains_key(uri) {
-            let failed = |message| ReadError::Told { code: ErrorCode::NotFound, message, hint: None };
+            let failed = |message| ReadError::Told { code: ErrorCode::Parse, message, hint: None };
             answers.insert(uri.to_owned(), self.describe(uri).map_err(failed)?);
         }
         Ok(Some(Resource::Bytes(serde_json::json!(answers[uri]).to_string().into_bytes().into())))

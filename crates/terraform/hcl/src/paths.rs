@@ -91,7 +91,8 @@ impl Search {
                 if let Some(path) = path_argument(expression) {
                     let text = self.pattern(path);
                     self.add(&if text.starts_with(['$', '/']) { text } else { format!("./{text}") });
-                    let others = expression.as_func_call().into_iter().flat_map(|call| call.args.iter().skip(1));
+                    let others =
+                        expression.as_func_call().into_iter().flat_map(|call| call.args.iter().skip(1));
                     for argument in others {
                         self.visit_expr(argument);
                     }

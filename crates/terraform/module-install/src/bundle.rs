@@ -173,7 +173,7 @@ impl Bundle {
         // Formwork fills the root module's empty `provider` blocks. Any other provider block that no call overrides
         // would use the machine's credentials instead of the target's.
         let is_own = required.is_configured || !is_root && !required.placeholders.iter().all(is_passed);
-if is_own && !self.manifest.is_root {
+        if is_own && !self.manifest.is_root {
             return Err(ModuleError::OwnProvider {
                 module: visit.shown.clone(),
                 provider: required.name.clone(),
@@ -254,7 +254,7 @@ impl Fetcher {
         let mut bundle = Bundle::default();
         let is_on_this_machine = fetched.is_on_this_machine;
         bundle.manifest.format = manifest::FORMAT;
-bundle.manifest.is_root = self.root.is_some();
+        bundle.manifest.is_root = self.root.is_some();
         source.clone_into(&mut bundle.manifest.source);
         bundle.manifest.version = fetched.version.clone().or_else(|| version.map(str::to_owned));
         let directory = bundle.add(MAIN, pin_key(source, version), fetched);
@@ -446,8 +446,12 @@ bundle.manifest.is_root = self.root.is_some();
         top: &str,
     ) -> Result<Fetched, ModuleError> {
         let names = [&visit.key[..], std::slice::from_ref(&call.name)].concat().join(".");
-if let (Some(root), None) = (&self.root, &self.offline) && let Some(installed) = root.installed(call, &names)? { return Ok(installed); }
-let source: Source = call.source.parse().map_err(|error: ModuleError| {
+        if let (Some(root), None) = (&self.root, &self.offline)
+            && let Some(installed) = root.installed(call, &names)?
+        {
+            return Ok(installed);
+        }
+        let source: Source = call.source.parse().map_err(|error: ModuleError| {
             ModuleError::unusable(&visit.shown, format!("in its call `{}`, {error}", call.name))
         })?;
         // An absolute path is never allowed, and a repository on this machine only for a caller from this machine.
@@ -457,12 +461,10 @@ let source: Source = call.source.parse().map_err(|error: ModuleError| {
             return Err(invalid_call(visit, call, "is an absolute path on this machine"));
         }
         let constraint = module_constraint(call.version.as_deref().unwrap_or_default())?;
-        match (&self.offline, &self.root) { (Some(donor), _) => {
-                
-                self.reuse(donor, &call.source, &names, key, top)
-            }
+        match (&self.offline, &self.root) {
+            (Some(donor), _) => self.reuse(donor, &call.source, &names, key, top),
             (None, Some(root)) => self.download_for(root, call, &source, key).await,
-(None, None) => self.fetch(&call.source, &source, &constraint, key).await,
+            (None, None) => self.fetch(&call.source, &source, &constraint, key).await,
         }
     }
 }

@@ -38,8 +38,9 @@ pub(crate) fn read(
     let project = real(project)?;
     let top = real(&project.join(path))?;
     let start = lexical(&top.join(subdirectory));
-    let NeededDirectories { reached, mut passed } = needed_directories(&project, &start, &Inputs::new(), Dialect::OpenTofu)?;
-let mut reached: BTreeSet<PathBuf> = reached.into_keys().collect();
+    let NeededDirectories { reached, mut passed } =
+        needed_directories(&project, &start, &Inputs::new(), Dialect::OpenTofu)?;
+    let mut reached: BTreeSet<PathBuf> = reached.into_keys().collect();
     // A module that Terraform cannot read can still be run by OpenTofu.
     if let Ok(other) = needed_directories(&project, &start, &Inputs::new(), Dialect::Terraform) {
         reached.extend(other.reached.into_keys());
@@ -101,7 +102,8 @@ pub(crate) struct NeededDirectories {
 /// Follows the calls with relative sources from a module's directory.
 pub(crate) fn needed_directories(
     project: &Path,
-    start: &Path, inputs: &Inputs,
+    start: &Path,
+    inputs: &Inputs,
     dialect: Dialect,
 ) -> Result<NeededDirectories, ModuleError> {
     let mut passed = BTreeSet::new();

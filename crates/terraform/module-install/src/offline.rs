@@ -30,7 +30,7 @@ pub fn check_packed(document: &[u8], checksum: &str) -> Result<Vec<u8>, String> 
     };
     let sent = Bundle { manifest: manifest.clone(), files, ..Bundle::default() };
     let root = manifest.is_root.then(crate::RootOptions::default);
-let fetcher = Fetcher { offline: Some(sent), root, ..Fetcher::default() };
+    let fetcher = Fetcher { offline: Some(sent), root, ..Fetcher::default() };
     let gathered = fetcher.gather(own, &manifest.source, manifest.version.as_deref()).now_or_never();
     let bundle = gathered.expect(NEVER_WAITS).map_err(|error| error.to_string())?;
     if bundle.checksum() != checksum {

@@ -103,7 +103,9 @@ fn is_same_source(recorded: &str, written: &str) -> bool {
     let normal = |text: &str| {
         let mut source: Source = text.parse().ok()?;
         match &mut source.origin {
-            Origin::Registry { host, .. } if [DEFAULT_HOST, HASHICORP_HOST].contains(&host.as_str()) => host.clear(),
+            Origin::Registry { host, .. } if [DEFAULT_HOST, HASHICORP_HOST].contains(&host.as_str()) => {
+                host.clear()
+            }
             Origin::Git { url, .. } => {
                 *url = url.trim_start_matches("ssh://").trim_end_matches(".git").replace(':', "/");
             }
@@ -136,7 +138,8 @@ fn write_download(fetched: &Fetched, parent: &Path, place: &Path) -> io::Result<
     fs::create_dir_all(parent)?;
     let draft = tempfile::tempdir_in(parent)?;
     fetched.package.write(&draft.path().join(FILES))?;
-    let record = json!({ "directory": fetched.directory, "version": fetched.version, "checksum": fetched.checksum });
+    let record =
+        json!({ "directory": fetched.directory, "version": fetched.version, "checksum": fetched.checksum });
     fs::write(draft.path().join(RECORD), record.to_string())?;
     // Another command may have downloaded it meanwhile.
     if read_download(place).is_some() {

@@ -16,8 +16,15 @@ const MAX_BYTES: u64 = 32 << 20;
 /// The most such files and directories.
 const MAX_ENTRIES: usize = 10_000;
 /// The starts of the names of Formwork's and Terragrunt's own files, and of states.
-const PRIVATE_STARTS: [&str; 7] =
-    [".formwork", "formwork.json", "formwork.lock", "PklProject", "main.pkl", ".terragrunt", "terraform.tfstate"];
+const PRIVATE_STARTS: [&str; 7] = [
+    ".formwork",
+    "formwork.json",
+    "formwork.lock",
+    "PklProject",
+    "main.pkl",
+    ".terragrunt",
+    "terraform.tfstate",
+];
 /// The endings of variable files and saved plans.
 const PRIVATE_ENDINGS: [&str; 4] = [".tfvars", ".tfvars.json", "tfplan", ".plan"];
 
@@ -56,7 +63,8 @@ pub(crate) fn read(project: &Path, options: &RootOptions) -> Result<RootFiles, M
     // Terragrunt's cache has a copy of all that its root may read.
     let cache = root.ancestors().take_while(|above| !is_leftover(name_of(above))).last().unwrap_or(&root);
     for (start, path) in named {
-        let through: Vec<PathBuf> = Path::new(&path.start).ancestors().map(|part| lexical(&start.join(part))).collect();
+        let through: Vec<PathBuf> =
+            Path::new(&path.start).ancestors().map(|part| lexical(&start.join(part))).collect();
         if !through.iter().all(|part| part.starts_with(cache)) {
             continue;
         }
@@ -73,7 +81,8 @@ pub(crate) fn read(project: &Path, options: &RootOptions) -> Result<RootFiles, M
         }
     }
 
-    let is_above_all = |above: &&Path| chosen.files.iter().chain(&passed).all(|inner| inner.starts_with(above));
+    let is_above_all =
+        |above: &&Path| chosen.files.iter().chain(&passed).all(|inner| inner.starts_with(above));
     let base = root.ancestors().find(is_above_all).unwrap_or(&root);
     let within = |inner: &Path| inner.strip_prefix(base).unwrap_or(inner).to_string_lossy().into_owned();
     let mut package = Package::default();

@@ -5,6 +5,7 @@ use crate::args::FormaApply;
 use crate::commands::answer::send_request;
 use crate::error::CommandError;
 use crate::session::Session;
+use crate::ui::text::shell_word;
 use crate::ui::{hint, notice};
 use formwork_api::view::decode;
 use formwork_api::{HttpMethod, StateEntry};
@@ -30,14 +31,24 @@ impl Backend {
     /// The backend of a root's workspace, if it has one.
     pub(crate) fn of(root: &Root, workspace: &str) -> Option<Self> {
         let in_block = |settings: &TopLevelBlock| {
-            let has = |keyword: &&str| settings.block.body.has_blocks(keyword) || settings.attribute(keyword).is_some();
-            Some(Self::Block { keyword: ["backend", "cloud"].into_iter().find(has)?, file: settings.file.clone() })
+            let has = |keyword: &&str| {
+                settings.block.body.has_blocks(keyword) || settings.attribute(keyword).is_some()
+            };
+            Some(Self::Block {
+                keyword: ["backend", "cloud"].into_iter().find(has)?,
+                file: settings.file.clone(),
+            })
         };
         root.configuration.of_kind("terraform").find_map(in_block).or_else(|| {
-            let directory = if workspace == "default" { PathBuf::new() } else { Path::new("terraform.tfstate.d").join(workspace) };
+            let directory = if workspace == "default" {
+                PathBuf::new()
+            } else {
+                Path::new("terraform.tfstate.d").join(workspace)
+            };
             let file = directory.join("terraform.tfstate");
             let text = text::read(root.directory.join(&file)).ok()?;
-            let is_empty = text.trim().is_empty() || StateFile::parse(&text).is_ok_and(|state| state.instances.is_empty());
+            let is_empty = text.trim().is_empty()
+                || StateFile::parse(&text).is_ok_and(|state| state.instances.is_empty());
             (!is_empty).then_some(Self::File(file))
         })
     }
@@ -45,7 +56,9 @@ impl Backend {
     /// The advice on retiring it.
     pub(crate) fn retirement(&self) -> String {
         let steps = match self {
-            Self::Block { .. } => "make its state read-only, point any `terraform_remote_state` at Formwork, and delete the block",
+            Self::Block { .. } => {
+                "make its state read-only, point any `terraform_remote_state` at Formwork, and delete the block"
+            }
             Self::File(_) => "move the file to your backups",
         };
         format!(
@@ -72,18 +85,24 @@ pub(crate) async fn check_backends(
     forma: &Forma,
 ) -> Result<(), CommandError> {
     for call in forma.resources.iter().filter(|resource| resource.type_name.as_str() == MODULE_TYPE) {
-        let (Some(workspace), Some(source)) = (property(call, "workspace"), property(call, "source")) else { continue };
+        let (Some(workspace), Some(source)) = (property(call, "workspace"), property(call, "source")) else {
+            continue;
+        };
         let project = std::path::absolute(file).ok().and_then(|file| nearest_project(file.parent()?));
         let Some(project) = project.filter(|project| project.join(&source).is_dir()) else { continue };
         if std::env::var("TF_WORKSPACE").is_ok_and(|named| !named.is_empty() && named != workspace) {
-            notice::warn(&format!("`TF_WORKSPACE` is ignored: the workspace is `{workspace}`. Choose another with `--environment`"));
+            notice::warn(&format!(
+                "`TF_WORKSPACE` is ignored: the workspace is `{workspace}`. Choose another with `--environment`"
+            ));
         }
         let root = Root::read(&project, &project.join(&source))?;
         let Some(backend) = Backend::of(&root, &workspace) else { continue };
         let stack = &call.stack;
         if is_managed(session, forma, call, arguments.project_id.as_deref()).await? {
             if matches!(backend, Backend::Block { .. }) {
-                notice::warn(&format!("{backend} is not read or written. Delete the block once that backend is retired"));
+                notice::warn(&format!(
+                    "{backend} is not read or written. Delete the block once that backend is retired"
+                ));
             }
             continue;
         }
@@ -113,13 +132,23 @@ pub(crate) fn property(call: &Resource, name: &str) -> Option<String> {
 }
 
 /// Whether the state has a root, also under an alias.
-async fn is_managed(session: &Session, forma: &Forma, call: &Resource, project_id: Option<&str>) -> Result<bool, CommandError> {
+async fn is_managed(
+    session: &Session,
+    forma: &Forma,
+    call: &Resource,
+    project_id: Option<&str>,
+) -> Result<bool, CommandError> {
     let query = Vec::from_iter(project_id.map(|id| ("project_id", id)));
-    let entries: Vec<StateEntry> = decode(&send_request(session, HttpMethod::Get, "/state", &query, None, &Arc::default()).await?)?;
-    let former = forma.stacks.iter().find(|stack| stack.label == call.stack).and_then(|stack| stack.alias.as_deref());
+    let entries: Vec<StateEntry> =
+        decode(&send_request(session, HttpMethod::Get, "/state", &query, None, &Arc::default()).await?)?;
+    let former =
+        forma.stacks.iter().find(|stack| stack.label == call.stack).and_then(|stack| stack.alias.as_deref());
     let is_alias = |name: &str| call.alias.as_ref().is_some_and(|alias| alias.as_str() == name);
-    Ok(entries.iter().filter(|entry| entry.type_name == MODULE_TYPE).any(|StateEntry { stack, label, .. }| {
-        let is_in_stack = **stack == *call.stack || Some(stack.as_str()) == former;
-        is_in_stack && (label == call.label.as_str() || is_alias(label)) || is_alias(&format!("{stack}/{label}"))
-    }))
+    Ok(entries.iter().filter(|entry| entry.type_name == MODULE_TYPE).any(
+        |StateEntry { stack, label, .. }| {
+            let is_in_stack = **stack == *call.stack || Some(stack.as_str()) == former;
+            is_in_stack && (label == call.label.as_str() || is_alias(label))
+                || is_alias(&format!("{stack}/{label}"))
+        },
+    ))
 }

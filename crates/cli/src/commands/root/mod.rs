@@ -6,6 +6,7 @@ mod variables;
 
 pub(super) use backend::{Backend, check_backends, property};
 pub(super) use providers::{missing_providers, prepare};
+pub(super) use variables::automatic_files;
 
 use super::{module, provider};
 use crate::error::{CommandError, ModuleError};
@@ -15,7 +16,7 @@ use formwork_client::project::modules;
 use formwork_client::roots::{RootDescription, RootRequest};
 use formwork_config::{DataDir, Environment};
 use formwork_hcl::Configuration;
-use formwork_http::parse_url;
+use formwork_http::{parse_url, with_causes};
 use formwork_model::sha256_hex;
 use formwork_module_install::{Bundle, Fetcher, RootOptions, Store, relative_source};
 use formwork_provider_install::{DEFAULT_HOST, Source};
@@ -46,7 +47,11 @@ impl Root {
     }
 
     /// Bundles it, with the values in these variable files, and downloads the modules that it lacks.
-    pub(super) async fn fetch(&self, files: &[PathBuf], registry: Option<&str>) -> Result<Bundle, CommandError> {
+    pub(super) async fn fetch(
+        &self,
+        files: &[PathBuf],
+        registry: Option<&str>,
+    ) -> Result<Bundle, CommandError> {
         let options = self.options(&Variables::of_files(self, files)?, true)?;
         Ok(self.bundle(options, registry).await?.0)
     }
@@ -66,7 +71,11 @@ impl Root {
         })
     }
 
-    async fn bundle(&self, options: RootOptions, registry: Option<&str>) -> Result<(Bundle, Vec<PathBuf>), ModuleError> {
+    async fn bundle(
+        &self,
+        options: RootOptions,
+        registry: Option<&str>,
+    ) -> Result<(Bundle, Vec<PathBuf>), ModuleError> {
         let environment = Environment::from_process();
         let registry = registry.and_then(parse_url);
         let first = registry.clone().or_else(|| parse_url(&format!("https://{DEFAULT_HOST}")));
@@ -91,7 +100,7 @@ impl Root {
     }
 
     /// Lists it in the project's lock file. Returns whether it was missing there.
-    pub(super) fn record(&self) -> Result<bool, CommandError> {
+    fn record(&self) -> Result<bool, CommandError> {
         let mut lock = Lock::read(&self.project)?.unwrap_or_default();
         let is_new = lock.roots_mut().insert(self.source.clone());
         if is_new {
@@ -129,7 +138,10 @@ fn description(request: &RootRequest<'_>) -> Result<RootDescription, CommandErro
             )));
         }
         for path in left_out {
-            notice::warn(&format!("`{}` is too large to package, so a run on a server would not find it", path.display()));
+            notice::warn(&format!(
+                "`{}` is too large to package, so a run on a server would not find it",
+                path.display()
+            ));
         }
     } else if !is_preview && store.intact(&checksum).is_none() {
         // A root can run any program in a plan, so a person must accept the edits of an assistant.

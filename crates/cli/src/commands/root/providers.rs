@@ -80,12 +80,18 @@ fn requests(root: &Root, bundle: &Bundle) -> Result<Vec<ProviderRequest>, Comman
         if let Some((name, entry, version)) = locked(&ours, &address) {
             if wanted.is_any() || wanted.accepts(&version) {
                 continue;
-            } else if pinned.is_some_and(|pinned| *pinned < version) && is_pinned_by_a_root(root, &ours, &address, &version) {
-                notice::warn(&format!("`{}` runs with {address} {version}, which another root module locks", root.source));
+            } else if pinned.is_some_and(|pinned| *pinned < version)
+                && is_pinned_by_a_root(root, &ours, &address, &version)
+            {
+                notice::warn(&format!(
+                    "`{}` runs with {address} {version}, which another root module locks",
+                    root.source
+                ));
                 continue;
             }
             request.plugin = Some(name.to_owned());
-            request.environment = entry.provider.iter().flat_map(|provider| provider.environment.clone()).collect();
+            request.environment =
+                entry.provider.iter().flat_map(|provider| provider.environment.clone()).collect();
         }
         request.constraint = Some(wanted).filter(|wanted| !wanted.is_any());
         requests.push(request);

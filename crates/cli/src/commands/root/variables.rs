@@ -1,10 +1,10 @@
 //! Collects the values of a root's variables. Terraform gets them as text, and parses them itself.
 
-use formwork_client::error::{UsageError, LoadError};
 use super::{Root, invalid};
 use crate::error::CommandError;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use formwork_client::error::{LoadError, UsageError};
 use formwork_client::pkl::Confinement;
 use formwork_client::roots::{RootDescription, RootRequest};
 use formwork_client::settings::Assignment;
@@ -90,7 +90,11 @@ impl Variables {
         Ok(this)
     }
 
-    fn read(&mut self, path: &Path, confinement: Option<&Confinement>) -> Result<Secret<String>, CommandError> {
+    fn read(
+        &mut self,
+        path: &Path,
+        confinement: Option<&Confinement>,
+    ) -> Result<Secret<String>, CommandError> {
         let unreadable = |source| CommandError::Read { path: path.to_owned(), source };
         let real = path.canonicalize().map_err(unreadable)?;
         if let Some(allowed) = confinement.and_then(|confinement| confinement.root.as_ref())
@@ -112,7 +116,8 @@ impl Variables {
         let Some(variable) = self.declared.iter().find(|variable| variable.name == *name) else { return };
         let value = value.as_deref().unwrap_or("true");
         let mut blocks = configuration.of_kind("variable");
-        let has_type = blocks.any(|block| block.label(0) == Some(name.as_str()) && block.attribute("type").is_some());
+        let has_type =
+            blocks.any(|block| block.label(0) == Some(name.as_str()) && block.attribute("type").is_some());
         if has_type && !matches!(variable.kind, Type::String | Type::Number | Type::Bool) {
             self.add_named(&format!("{name}.tfvars"), Secret::new(format!("{name} = (\n{value}\n)\n")));
         } else {
@@ -121,13 +126,16 @@ impl Variables {
     }
 
     fn is_secret(&self, name: &str) -> bool {
-        self.declared.iter().any(|variable| variable.name == name && (variable.sensitive || variable.ephemeral))
+        self.declared
+            .iter()
+            .any(|variable| variable.name == name && (variable.sensitive || variable.ephemeral))
     }
 
     /// The values that may name modules and files. There are none if a file has more than literals; Terraform judges that.
     pub(super) fn public_values(&self, configuration: &Configuration) -> Inputs {
         let environment = |name: &str| self.environment.get(name).map(|value| value.expose().clone());
-        let files: Vec<_> = self.files.iter().map(|(key, text)| (key.clone(), text.expose().clone())).collect();
+        let files: Vec<_> =
+            self.files.iter().map(|(key, text)| (key.clone(), text.expose().clone())).collect();
         let values = assigned_values(configuration, &environment, &files).unwrap_or_default();
         let public = values.as_object().into_iter().flatten().filter(|(name, _)| !self.is_secret(name));
         public.map(|(name, value)| (name.clone(), Some(value.clone()))).collect()
@@ -136,11 +144,16 @@ impl Variables {
     /// The properties that carry the values.
     pub(super) fn described(&self) -> RootDescription {
         let environment = self.environment.iter().map(|(name, value)| (name.clone(), value.expose().clone()));
-        let (secret_environment_inputs, environment_inputs) = environment.partition(|(name, _)| self.is_secret(name));
+        let (secret_environment_inputs, environment_inputs) =
+            environment.partition(|(name, _)| self.is_secret(name));
         RootDescription {
             environment_inputs,
             secret_environment_inputs,
-            variable_files: self.files.iter().map(|(key, text)| (key.clone(), STANDARD.encode(text.expose()))).collect(),
+            variable_files: self
+                .files
+                .iter()
+                .map(|(key, text)| (key.clone(), STANDARD.encode(text.expose())))
+                .collect(),
             variables: self.declared.iter().map(|variable| variable.name.clone()).collect(),
             ..RootDescription::default()
         }
@@ -150,4 +163,17 @@ impl Variables {
 /// A file's name, which is the same in every checkout.
 fn name_of(path: &Path) -> String {
     path.file_name().unwrap_or_default().to_string_lossy().into_owned()
+}
+
+/// The variable files that Terraform reads by itself, in its order.
+pub(crate) fn automatic_files(directory: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
+    let mut names: Vec<String> =
+        entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect();
+    names.sort_by_key(|name| (name.contains(".auto."), name.clone()));
+    let is_read = |name: &&String| {
+        let name = name.strip_suffix(".json").unwrap_or(name);
+        name == "terraform.tfvars" || name.ends_with(".auto.tfvars")
+    };
+    names.iter().filter(is_read).map(|name| directory.join(name)).collect()
 }

@@ -263,7 +263,9 @@ impl FormaHost {
     }
 
     /// The variables of the Terraform root modules that the evaluation has read.
-    pub(super) fn root_variables(&self) -> impl Iterator<Item = String> { self.host.roots.variables().into_iter() }
+    pub(super) fn root_variables(&self) -> impl Iterator<Item = String> {
+        self.host.roots.variables().into_iter()
+    }
 
     pub(super) fn context(&self) -> &Context {
         &self.host.context

@@ -1,6 +1,5 @@
 //! Loads a forma from its file, with the values of its properties.
 
-use crate::roots::GivenVariables;
 use super::host::FormaHost;
 use super::json_file;
 use super::properties::{described, parameters, require_known, require_values};
@@ -8,6 +7,7 @@ use super::var_errors::VariableSources;
 use super::var_files::Variables;
 use crate::context::{Context, Notice};
 use crate::error::{LoadError, UsageError};
+use crate::roots::GivenVariables;
 use crate::session::plugins;
 use crate::settings::Assignment;
 use formwork_config::{DataDir, Environment};
@@ -65,8 +65,8 @@ pub fn load(context: &Context, input: &FormaInput<'_>) -> Result<Evaluated, Load
 pub fn evaluate(context: &Context, input: &FormaInput<'_>) -> Result<(FormaHost, Evaluated), LoadError> {
     let FormaInput { file, var_files, properties, command, mode } = *input;
     let given = GivenVariables { files: var_files.to_vec(), flags: properties.to_vec() };
-let context = &Context { given, ..context.clone() };
-let var_files = &context.var_files(var_files);
+    let context = &Context { given, ..context.clone() };
+    let var_files = &context.var_files(var_files);
     let has_collection = properties
         .iter()
         .filter_map(|property| property.value.as_ref())
@@ -80,7 +80,7 @@ let var_files = &context.var_files(var_files);
     let host = FormaHost::new(context, file, &all, command, mode)?;
     require_values(context, file, properties)?;
     let result = evaluate_with(&host, properties);
-variables.declare(host.root_variables());
+    variables.declare(host.root_variables());
     // Fail if a confinement hid an environment variable that would have set one of the properties.
     variables.check_none_withheld(properties, |name| host.asked_for(name))?;
     // A misspelt name may be why the evaluation failed.

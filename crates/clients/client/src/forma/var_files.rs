@@ -231,7 +231,9 @@ impl<'a> Variables<'a> {
     }
 
     /// Counts more names as declared.
-    pub(super) fn declare(&mut self, names: impl Iterator<Item = String>) { self.declared.extend(names); }
+    pub(super) fn declare(&mut self, names: impl Iterator<Item = String>) {
+        self.declared.extend(names);
+    }
 
     /// Whether the forma or the template declares this name.
     pub fn is_declared(&self, name: &str) -> bool {

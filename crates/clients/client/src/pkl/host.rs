@@ -1,6 +1,5 @@
 //! Builds Pkl's evaluator from the caller's options, the project's settings and the user's settings.
 
-use crate::roots::RootReader;
 use super::loose::WithFormae;
 use super::properties::{RecordingReader, RequestedProperties};
 use super::trees::TreeCache;
@@ -11,6 +10,7 @@ use crate::files::normal;
 use crate::lookups::LookupReader;
 use crate::project::definition::nearest_project;
 use crate::project::schemas;
+use crate::roots::RootReader;
 use crate::settings::effective::Effective;
 use crate::settings::user_settings::UserSettings;
 use crate::settings::{EvalOptions, ProjectOptions};
@@ -256,9 +256,11 @@ impl Host {
         // A project can claim any directory as its own, so a confinement keeps `tfvars:` within its root.
         let root = confined.map_or(root.clone(), |(_, allowed)| confined::within(root, allowed));
         let lookups = LookupReader::new(&context.lookups);
-let roots = RootReader::new(context, root.clone());
-// Only a forma's evaluation keeps a root's variable files secret.
-if options.forma_limits.is_some() { builder = builder.resource_reader(roots.clone()); }
+        let roots = RootReader::new(context, root.clone());
+        // Only a forma's evaluation keeps a root's variable files secret.
+        if options.forma_limits.is_some() {
+            builder = builder.resource_reader(roots.clone());
+        }
         builder = builder.resource_reader(TfvarsReader::new(root)).resource_reader(lookups.clone());
         if let Some((confinement, _)) = confined {
             builder = confinement.guard(builder);
@@ -280,7 +282,7 @@ if options.forma_limits.is_some() { builder = builder.resource_reader(roots.clon
             drawn,
             secrecy,
             lookups,
-roots,
+            roots,
             requested,
             drafts,
             user_settings,

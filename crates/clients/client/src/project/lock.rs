@@ -5,7 +5,7 @@ use super::modules::{self, LockedModule};
 use crate::error::SchemaError;
 use formwork_plugin_host::InstalledSchema;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeSet, BTreeMap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
 
@@ -77,10 +77,14 @@ impl Lock {
     }
 
     /// The directories of the Terraform root modules, relative to the project. Their lock files choose its providers.
-    pub fn roots(&self) -> &BTreeSet<String> { &self.roots }
+    pub fn roots(&self) -> &BTreeSet<String> {
+        &self.roots
+    }
 
     /// The directories of the root modules, for changing them.
-    pub fn roots_mut(&mut self) -> &mut BTreeSet<String> { &mut self.roots }
+    pub fn roots_mut(&mut self) -> &mut BTreeSet<String> {
+        &mut self.roots
+    }
 
     /// The modules, by their names.
     pub fn modules(&self) -> &BTreeMap<String, LockedModule> {

@@ -12,7 +12,7 @@ use crate::error::CommandError;
 use crate::ui::hint;
 use formwork_hcl_import::{MAIN, given_values, stack_variable, workspace_variable};
 use serde_json::{Map, Value};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// The longest name of an environment, in bytes.
 const MAX_NAME_BYTES: usize = 60;
@@ -26,21 +26,21 @@ pub(super) struct ImportEnvironment {
 }
 
 /// A text with only the characters that an environment's name may have.
-fn plain_name(text: &str) -> String {
+pub(super) fn plain_name(text: &str) -> String {
     let name = text.replace(|letter: char| !letter.is_ascii_alphanumeric() && !"_.".contains(letter), "-");
     name.trim_start_matches(['-', '_', '.']).chars().take(MAX_NAME_BYTES).collect()
 }
 
 /// A free name for a new environment: that of the workspace, of the last variable file, or of the stack.
-fn new_name(arguments: &ImportTerraform, input: &Input, file: &ProjectFile) -> Option<String> {
+pub(super) fn new_name(arguments: &ImportTerraform, workspace: &str, file: &ProjectFile) -> Option<String> {
     // Only the user knows in which state such a project keeps the stack.
     if file.has_separate_states() {
         return None;
     }
     let stem = arguments.var_file.last().and_then(|path| path.file_name()?.to_str()?.split('.').next());
     let wish = match stem {
-        Some(stem) if input.workspace == DEFAULT_WORKSPACE && stem != "terraform" => stem,
-        _ => input.workspace.as_str(),
+        Some(stem) if workspace == DEFAULT_WORKSPACE && stem != "terraform" => stem,
+        _ => workspace,
     };
     let is_free = |name: &String| {
         !name.is_empty()
@@ -51,7 +51,7 @@ fn new_name(arguments: &ImportTerraform, input: &Input, file: &ProjectFile) -> O
 }
 
 /// Makes the rest of the command use the project in `--out`.
-fn select(arguments: &ImportTerraform, environment: Option<&str>) -> Result<(), CommandError> {
+pub(super) fn select(arguments: &ImportTerraform, environment: Option<&str>) -> Result<(), CommandError> {
     context::set_project(Some(&arguments.out), environment);
     if let Some(project) = context().project()? {
         project.require_environment()?;
@@ -107,7 +107,7 @@ impl ImportEnvironment {
             |name: &String| file.values(name).is_ok_and(|values| values.get(&variable) == Some(&stack));
         let name = named
             .or_else(|| file.environments().into_iter().find(has_stack))
-            .or_else(|| new_name(arguments, input, &file));
+            .or_else(|| new_name(arguments, &input.workspace, &file));
         let Some(name) = name.filter(|name| !name.is_empty() && *name == plain_name(name)) else {
             return Err(CommandError::Argument(
                 "the stack needs an environment. Pass `--environment NAME`, with a name of letters, digits, `-`, `_` and `.`".to_owned(),
@@ -157,19 +157,23 @@ impl ImportEnvironment {
         ProjectFile::of(&self.directory)?.write_values(&self.name, values)
     }
 
-    /// Allows the environment to be applied. The second environment ends the first one's role as the default.
     pub(super) fn finish(&self) -> Result<(), CommandError> {
-        let path = self.directory.join(values_file(&self.name));
-        note(&format!("The environment `{}` has its variables in {}.", self.name, path.display()));
-        let mut file = ProjectFile::of(&self.directory)?;
-        if let [first, second] = &file.environments()[..]
-            && file.remove_default()
-        {
-            file.write()?;
-            note(&format!(
-                "From now on, pass `--environment {first}` or `--environment {second}` to each command."
-            ));
-        }
-        unfinished_import::end(&unfinished_import::in_environment(&self.directory.join(MAIN), &self.name))
+        finish(&self.directory, &self.name)
     }
+}
+
+/// Allows the environment to be applied. The second environment ends the first one's role as the default.
+pub(super) fn finish(directory: &Path, name: &str) -> Result<(), CommandError> {
+    let path = directory.join(values_file(name));
+    note(&format!("The environment `{name}` has its variables in {}.", path.display()));
+    let mut file = ProjectFile::of(directory)?;
+    if let [first, second] = &file.environments()[..]
+        && file.remove_default()
+    {
+        file.write()?;
+        note(&format!(
+            "From now on, pass `--environment {first}` or `--environment {second}` to each command."
+        ));
+    }
+    unfinished_import::end(&unfinished_import::in_environment(&directory.join(MAIN), name))
 }

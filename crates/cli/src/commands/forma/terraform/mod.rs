@@ -8,6 +8,8 @@
 //! Every step can be repeated, so the same command finishes an import that was interrupted.
 
 mod adoptions;
+mod as_is;
+mod as_is_environment;
 mod code;
 mod console;
 mod environment;
@@ -52,7 +54,7 @@ use formwork_plugin_terraform::state_file::{DELEGATED_KEY, PUBLIC_WORDS_KEY};
 use providers::Providers;
 use root::Root;
 use source::Input;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use translation::Translation;
 
@@ -62,12 +64,16 @@ pub(crate) async fn import_terraform(
     global: &Global,
     arguments: &ImportTerraform,
 ) -> Result<Exit, CommandError> {
-    let input = Input::read(arguments)?;
-    if !arguments.yes && !arguments.simulate && !is_attended() {
+    let input = arguments.state.is_some().then(|| Input::read(arguments)).transpose()?;
+    if (input.is_some() || arguments.new) && !arguments.yes && !arguments.simulate && !is_attended() {
         return Err(CommandError::Argument(format!(
             "cannot ask for confirmation: not a terminal. Pass `--yes` to run `{VERB}`, or `--dry-run` to see the plan"
         )));
     }
+    let input = match input {
+        Some(input) if !arguments.as_is => input,
+        input => return Box::pin(as_is::import(global, arguments, input.as_ref())).await,
+    };
     // A session knows only the plugins that were installed before it began.
     let mut root = arguments.source.is_some().then(|| Root::read(arguments, &input)).transpose()?;
     let mut providers = Providers::of(&input, arguments).await?;
@@ -274,46 +280,12 @@ impl Import<'_> {
         Ok(())
     }
 
-    /// The request that applies `forma`.
     fn command(&self, forma: &Forma) -> FormaCommand {
-        FormaCommand {
-            forma: Some(wire::write(forma)),
-            places: Some(Places::of(&forma.source_map).to_json()),
-            mode: Some(FormaMode::Reconcile),
-            ..request(FormaCommandKind::Apply, self.arguments.project_id.as_deref())
-        }
+        apply_command(self.arguments, forma)
     }
 
-    /// The workflow that shows the plan, asks for confirmation and adopts. With `simulate`, it stops after the plan.
     fn work(&self, simulate: bool) -> Result<PlanWorkflow<'static>, CommandError> {
-        static DECISIONS: FormaDecisions = FormaDecisions { adopt: Vec::new(), discard: Vec::new() };
-        static OUTPUT: FormaOutput = FormaOutput {
-            output_consumer: args::Consumer::Human,
-            output_schema: args::Machine::Json,
-            plan_format: None,
-        };
-        Ok(PlanWorkflow {
-            submits: false,
-            verb: VERB,
-            question: "Adopt these objects?",
-            route: Route::Commands,
-            shown: plan::Options::default(),
-            simulate,
-            plan_out: None,
-            yes: self.arguments.yes,
-            options: RequestOptions {
-                decisions: &DECISIONS,
-                source: Source::of_file(&self.main)?,
-                take_over: self.arguments.take_over,
-                refresh: RefreshOption::default(),
-                restores: false,
-            },
-            output: &OUTPUT,
-            layout: Layout::Summary,
-            confirm: None,
-            again: None,
-            error_if_empty: None,
-        })
+        workflow(self.arguments, &self.main, simulate)
     }
 
     /// The closing message: the things that a state file cannot provide, and the next steps.
@@ -350,4 +322,50 @@ impl Import<'_> {
         ));
         lines.join("\n")
     }
+}
+
+/// The request that applies `forma`.
+fn apply_command(arguments: &ImportTerraform, forma: &Forma) -> FormaCommand {
+    FormaCommand {
+        forma: Some(wire::write(forma)),
+        places: Some(Places::of(&forma.source_map).to_json()),
+        mode: Some(FormaMode::Reconcile),
+        ..request(FormaCommandKind::Apply, arguments.project_id.as_deref())
+    }
+}
+
+/// The workflow that shows the plan, asks for confirmation and adopts. With `simulate`, it stops after the plan.
+fn workflow(
+    arguments: &ImportTerraform,
+    main: &Path,
+    simulate: bool,
+) -> Result<PlanWorkflow<'static>, CommandError> {
+    static DECISIONS: FormaDecisions = FormaDecisions { adopt: Vec::new(), discard: Vec::new() };
+    static OUTPUT: FormaOutput = FormaOutput {
+        output_consumer: args::Consumer::Human,
+        output_schema: args::Machine::Json,
+        plan_format: None,
+    };
+    Ok(PlanWorkflow {
+        submits: false,
+        verb: VERB,
+        question: "Adopt these objects?",
+        route: Route::Commands,
+        shown: plan::Options::default(),
+        simulate,
+        plan_out: None,
+        yes: arguments.yes,
+        options: RequestOptions {
+            decisions: &DECISIONS,
+            source: Source::of_file(main)?,
+            take_over: arguments.take_over,
+            refresh: RefreshOption::default(),
+            restores: false,
+        },
+        output: &OUTPUT,
+        layout: Layout::Summary,
+        confirm: None,
+        again: None,
+        error_if_empty: None,
+    })
 }

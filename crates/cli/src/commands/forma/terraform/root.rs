@@ -5,6 +5,7 @@ use super::providers::Providers;
 use super::source::{DEFAULT_WORKSPACE, Input};
 use crate::args::ImportTerraform;
 use crate::commands::module::{self, AddedModule};
+use crate::commands::root::automatic_files;
 use crate::error::CommandError;
 use formwork_client::project::lock::Lock;
 use formwork_client::project::modules::LockedModule;
@@ -22,7 +23,7 @@ use formwork_provider_install::TERRAFORM_LOCK;
 use formwork_secret::Secret;
 use serde_json::Value;
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 /// The list of the modules that `terraform init` has installed.
 pub(super) const INSTALLED_MODULES: &str = ".terraform/modules/modules.json";
@@ -47,19 +48,6 @@ pub(super) struct Root {
 /// The error for a Terraform configuration that cannot be read.
 fn unusable(problem: impl std::fmt::Display) -> CommandError {
     CommandError::Unavailable(format!("cannot read the configuration: {problem}; nothing was imported"))
-}
-
-/// The variable files that Terraform reads by itself, in its order.
-fn automatic_files(directory: &Path) -> Vec<PathBuf> {
-    let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
-    let mut names: Vec<String> =
-        entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect();
-    names.sort_by_key(|name| (name.contains(".auto."), name.clone()));
-    let is_read = |name: &&String| {
-        let name = name.strip_suffix(".json").unwrap_or(name);
-        name == "terraform.tfvars" || name.ends_with(".auto.tfvars")
-    };
-    names.iter().filter(is_read).map(|name| directory.join(name)).collect()
 }
 
 /// The program that has initialised a directory, as the first line of its lock file names it.

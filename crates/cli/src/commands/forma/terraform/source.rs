@@ -33,9 +33,9 @@ impl Input {
     /// Reads the state from a file, a directory or standard input, and drops the excluded and built-in objects. Also
     /// finds the directory and the workspace that Terraform used.
     pub(super) fn read(arguments: &ImportTerraform) -> Result<Self, CommandError> {
-        let is_piped = arguments.state == Path::new("-");
-        let path =
-            if arguments.state.is_dir() { arguments.state.join(STATE) } else { arguments.state.clone() };
+        let given = arguments.state.as_deref().unwrap_or(Path::new(STATE));
+        let is_piped = given == Path::new("-");
+        let path = if given.is_dir() { given.join(STATE) } else { given.to_owned() };
         let unreadable = |source| CommandError::Read { path: path.clone(), source };
         let read =
             if is_piped { text::read_from(std::io::stdin(), text::MAX_BYTES) } else { text::read(&path) };
@@ -63,7 +63,9 @@ impl Input {
         state
             .instances
             .retain(|instance| !arguments.exclude.iter().any(|pattern| selects(pattern, &instance.address)));
-        if let Some(deposed) = state.instances.iter().find(|instance| instance.is_deposed) {
+        if let Some(deposed) = state.instances.iter().find(|instance| instance.is_deposed)
+            && !arguments.as_is
+        {
             return Err(rejected(format!(
                 "`{}` has a deposed object, left by a replacement that did not finish. Run `terraform apply` to delete it, \
                  or leave the resource out with `--exclude`",
@@ -78,7 +80,7 @@ impl Input {
                 note(&format!("warning: `{address}` is left out: its type is part of Terraform itself"));
             }
         }
-        if state.instances.is_empty() {
+        if state.instances.is_empty() && !arguments.as_is {
             return Err(rejected("it has no resources to import".to_owned()));
         }
         // A pipe, such as `<(terraform state pull)`, has no configuration directory, so use the working directory.
@@ -99,12 +101,18 @@ impl Input {
             if path.file_name() == Some(STATE.as_ref()) {
                 return None;
             }
-            let file = || text::read(directory.join(".terraform/environment")).ok();
-            std::env::var("TF_WORKSPACE").ok().or_else(file)
+            selected_workspace(&directory)
         };
         let workspace = named
             .or_else(selected)
             .map_or_else(|| DEFAULT_WORKSPACE.to_owned(), |name| name.trim().to_owned());
         Ok(Self { state, total, built_in, directory, workspace, text: Secret::new(text) })
     }
+}
+
+/// The workspace that Terraform would use in a directory, if one is selected.
+pub(super) fn selected_workspace(directory: &Path) -> Option<String> {
+    let file = || text::read(directory.join(".terraform/environment")).ok();
+    let name = std::env::var("TF_WORKSPACE").ok().filter(|name| !name.is_empty()).or_else(file)?;
+    Some(name.trim().to_owned())
 }
