@@ -7,6 +7,7 @@ mod export;
 mod losses;
 mod objects;
 mod remote_state;
+mod roots;
 mod rotations;
 mod sent_code;
 mod unsaved;

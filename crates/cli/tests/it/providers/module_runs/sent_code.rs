@@ -483,3 +483,41 @@ fn the_restore_of_an_approved_edit_needs_no_permission_to_send() {
     let said = team.run(0, &approver, &format!("review apply {id}")).exits(1).shown();
     assert!(said.contains("restore:") && !said.contains(SEND), "{said}");
 }
+
+const ROOT_FORMA: &str = r#"amends "@formae/forma.pkl"
+import "@formae/formae.pkl"
+import "@formae/terraform.pkl"
+
+local root = new terraform.RootDirectory { path = "site" }
+forma {
+  new formae.Stack { label = "s" }
+  new formae.Target { label = "disk"; config = root.config }
+  root
+}
+"#;
+
+const ROOT_FILES: &str = r#"resource "local_file" "page" {
+  for_each = fileset(path.module, "*.txt")
+  filename = "${path.root}/out/${each.key}"
+  content  = file(each.key)
+}
+"#;
+
+#[test]
+fn a_sent_root_has_only_its_grant_and_keeps_its_files_through_an_edit() {
+    let Some(team) = Team::new(Program::OpenTofu) else { return };
+    let developer = team.user("dev", &[&DEVELOPER[..], &[SEND]].concat());
+    team.checkout.0.declare(ROOT_FORMA).expect("written");
+    team.edit("page.txt", "page");
+    team.edit("files.tf", ROOT_FILES);
+    team.run(0, &developer, "apply --yes").ok();
+
+    team.edit("main.tf", &running("echo $(cat out/page.txt) $PASSED > $OUT/ran"));
+    let said = team.run(0, &developer, "apply --yes").ok().shown();
+    assert!(!said.contains("local_file.page"), "{said}");
+    assert_eq!((team.written("ran").as_str(), team.checkout.read("site/out/page.txt")), ("page\n", None));
+
+    team.edit("files.tf", &ROOT_FILES.replace("path.module", r#"format("%s./elsewhere", path.module)"#));
+    let refusal = team.run(0, &developer, "plan").exits(1).stderr;
+    assert!(refusal.contains("`fileset` names a directory"), "{refusal}");
+}

@@ -1,0 +1,235 @@
+//! Root modules that run as they are: their paths and variables, their own blocks, kills, and the way back.
+
+use super::{Life, fails};
+use formwork_rig::{Program, Project, Terraform, or_skip};
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+use std::process::Stdio;
+use std::time::{Duration, Instant};
+
+const MAIN: &str = "infra/prod/main.tf";
+const IMPORT: &str = "import terraform --as-is --source infra/prod --stack s --out .";
+
+const ROOT: &str = r#"terraform {
+  backend "local" { path = "old.tfstate" }
+}
+provider "local" { alias = "other" }
+variable "title" {}
+variable "token" { sensitive = true }
+module "this" { source = "../modules/page" }
+resource "local_file" "index" {
+  provider = local.other
+  filename = "${path.module}/index.txt"
+  content  = "${var.title} ${path.root} ${module.this.path} ${terraform.workspace} ${file("../note.txt")}"
+}
+resource "terraform_data" "token" { input = var.token }
+resource "random_pet" "old" {}
+resource "random_pet" "kept" {}
+output "text" { value = local_file.index.content }
+output "nothing" { value = null }
+output "token" {
+  value     = var.token
+  sensitive = true
+}
+"#;
+
+const PAGE: &str = r#"resource "terraform_data" "path" { input = path.module }
+output "path" { value = terraform_data.path.output }
+"#;
+
+const REFACTORED: &str = r#"resource "random_pet" "new" {}
+moved {
+  from = random_pet.old
+  to   = random_pet.new
+}
+removed {
+  from = random_pet.kept
+  lifecycle { destroy = false }
+}
+import {
+  to = random_integer.port
+  id = "7,1,9"
+}
+resource "random_integer" "port" {
+  min = 1
+  max = 9
+}
+"#;
+
+struct Checkout {
+    life: Life,
+    terraform: Terraform,
+}
+
+impl Checkout {
+    fn new(program: Program, root: &str) -> Option<Self> {
+        let terraform = or_skip(Terraform::preferring(program))?;
+        let variables = [("FORMWORK_TERRAFORM", terraform.program().display().to_string())];
+        let project =
+            Project::new(Path::new(env!("CARGO_BIN_EXE_formwork")), &["local", "random"], &variables);
+        let checkout = Self { life: Life(or_skip(project)?), terraform };
+        let _ = fs::remove_file(checkout.life.0.directory().join("main.pkl"));
+        checkout.write(MAIN, root);
+        Some(checkout)
+    }
+
+    /// A root that the program has applied, and Formwork has imported.
+    fn imported(program: Program) -> Option<Self> {
+        let checkout = Self::new(program, ROOT)?;
+        checkout.write("infra/modules/page/main.tf", PAGE);
+        checkout.write("infra/note.txt", "note");
+        checkout.write("infra/prod/terraform.tfvars", "title = \"unused\"\ntoken = \"open sesame\"\n");
+        checkout.write("infra/prod/a.auto.tfvars", "title = \"Shop\"\n");
+        checkout.terraform("init");
+        checkout.terraform("apply -auto-approve");
+        checkout.life.run(0, &format!("{IMPORT} infra/prod/old.tfstate --yes"));
+        Some(checkout)
+    }
+
+    fn write(&self, file: &str, text: &str) {
+        let path = self.life.0.directory().join(file);
+        fs::create_dir_all(path.parent().expect("a parent")).expect("created");
+        fs::write(path, text).expect("written");
+    }
+
+    fn edit(&self, old: &str, new: &str) {
+        let text = self.life.read(MAIN).expect("the root");
+        assert!(text.contains(old), "{text}");
+        self.write(MAIN, &text.replace(old, new));
+    }
+
+    #[track_caller]
+    fn terraform(&self, line: &str) {
+        let mut command = self.terraform.command(self.life.0.home()).expect("a command");
+        command.current_dir(self.life.0.directory().join("infra/prod")).args(line.split(' '));
+        let ran = command.output().expect("it runs");
+        assert!(ran.status.success(), "{}", String::from_utf8_lossy(&[ran.stdout, ran.stderr].concat()));
+    }
+
+    /// How often a plan, which must be empty, runs the program on the root.
+    fn runs_of_an_empty_plan(&self) -> usize {
+        let log = self.life.0.home().join("runs");
+        let script = self.life.0.home().join("counting");
+        let text = format!(
+            "#!/bin/sh\necho \"$1\" >>'{}'\nexec '{}' \"$@\"\n",
+            log.display(),
+            self.terraform.program().display()
+        );
+        fs::write(&log, "").expect("written");
+        fs::write(&script, text).expect("written");
+        fs::set_permissions(&script, fs::Permissions::from_mode(0o700)).expect("set");
+        let mut plan = self.life.0.command("plan --detailed-exitcode");
+        let ran = plan.env("FORMWORK_TERRAFORM", script).output().expect("it runs");
+        assert!(ran.status.success(), "{}", String::from_utf8_lossy(&[ran.stdout, ran.stderr].concat()));
+        fs::read_to_string(log).expect("the log").matches("-chdir").count()
+    }
+}
+
+#[test]
+fn a_root_is_adopted_edited_and_given_back_with_opentofu() {
+    a_root_is_adopted_edited_and_given_back(Program::OpenTofu);
+}
+
+#[test]
+fn a_root_is_adopted_edited_and_given_back_with_terraform() {
+    a_root_is_adopted_edited_and_given_back(Program::Terraform);
+}
+
+fn a_root_is_adopted_edited_and_given_back(program: Program) {
+    let Some(checkout) = Checkout::imported(program) else { return };
+    let life = &checkout.life;
+    let backend = life.read("infra/prod/old.tfstate");
+    assert_eq!(checkout.runs_of_an_empty_plan(), 1);
+
+    checkout.edit("resource \"random_pet\" \"old\" {}\nresource \"random_pet\" \"kept\" {}\n", REFACTORED);
+    checkout.write("infra/prod/a.auto.tfvars", "title = \"Store\"\n");
+    let said = life.run(0, "apply --yes");
+    for address in ["random_pet.new", "random_pet.kept", "random_integer.port"] {
+        assert!(said.contains(address), "{said}");
+    }
+    assert!(!said.contains("terraform_data") && !said.contains("open sesame"), "{said}");
+    assert!(!life.stores("open sesame"));
+    assert_eq!(life.read("infra/prod/index.txt").as_deref(), Some("Store . ../modules/page default note"));
+    assert_eq!(checkout.runs_of_an_empty_plan(), 1);
+    assert_eq!(life.read("infra/prod/old.tfstate"), backend);
+
+    life.run(0, "export terraform --stack s --out back");
+    checkout.terraform("state push ../../back/terraform.tfstate");
+    checkout.terraform("plan -detailed-exitcode");
+}
+
+#[test]
+fn a_root_is_read_without_the_files_of_its_applied_version() {
+    let Some(checkout) = Checkout::imported(Program::OpenTofu) else { return };
+    let life = &checkout.life;
+    fs::remove_dir_all(life.0.home().join(".local/share/formwork/modules")).expect("removed");
+    fs::remove_file(life.0.directory().join("infra/note.txt")).expect("removed");
+    checkout.edit(r#"${file("../note.txt")}"#, "inline");
+    life.run(0, "apply --yes");
+
+    fs::remove_file(life.0.directory().join("infra/prod/index.txt")).expect("removed");
+    assert!(life.run(3, "apply --yes").contains("local_file.index"));
+    life.run(0, "destroy --yes");
+}
+
+#[test]
+fn an_object_moves_out_of_a_root_and_back() {
+    let Some(Checkout { life, .. }) = Checkout::imported(Program::OpenTofu) else { return };
+    life.run(0, "state mv root/random_pet.old pet --yes");
+    assert!(life.run(0, "plan").contains("+ random_pet.old"));
+    life.run(0, "state mv pet root/random_pet.old --yes");
+    life.run(0, "plan --detailed-exitcode");
+}
+
+const KILLED: &str = r#"resource "local_file" "first" {
+  filename = "first.txt"
+  content  = "first"
+}
+resource "terraform_data" "then" {
+  depends_on = [local_file.first]
+  provisioner "local-exec" { command = "COMMAND" }
+}
+"#;
+
+#[test]
+fn a_killed_host_loses_nothing_of_a_root() {
+    let root = KILLED.replace("COMMAND", "echo ran >>../started; until test -e ../go; do sleep 0.1; done");
+    let Some(checkout) = Checkout::new(Program::OpenTofu, &root) else { return };
+    let life = &checkout.life;
+    life.run(0, &format!("{IMPORT} --yes"));
+    let mut command = life.0.command("apply --yes");
+    let mut apply = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("it starts");
+    let deadline = Instant::now() + Duration::from_secs(300);
+    while life.read("infra/started").is_none() {
+        assert!(Instant::now() < deadline && apply.try_wait().expect("a status").is_none());
+        std::thread::sleep(Duration::from_millis(50));
+    }
+    apply.kill().expect("killed");
+    apply.wait().expect("it ends");
+    checkout.write("infra/go", "");
+    life.0.expect_no_process().expect("the run ends");
+
+    let said = life.apply("");
+    assert!(!said.contains("local_file.first"), "{said}");
+    assert_eq!(life.read("infra/started").as_deref(), Some("ran\n"));
+}
+
+#[test]
+fn a_killed_program_leaves_no_object_of_a_root_unnoticed() {
+    let kill = "kill -s KILL $PPID";
+    let Some(checkout) = Checkout::new(Program::OpenTofu, &KILLED.replace("COMMAND", kill)) else { return };
+    let life = &checkout.life;
+    life.run(0, &format!("{IMPORT} --yes"));
+    let said = life.run(1, "apply --yes");
+    checkout.edit(kill, "true");
+    // The program saves only every 20 seconds, and may not have by then.
+    if said.contains("without saving them") {
+        fails(life, "apply --yes", "local_file.first");
+        life.run(0, "apply --yes --discard root");
+    } else {
+        assert!(!life.run(0, "apply --yes").contains("+ local_file.first"));
+    }
+    life.run(0, "destroy --yes");
+    assert_eq!((life.read("infra/prod/first.txt"), life.0.processes()), (None, Vec::new()));
+}
