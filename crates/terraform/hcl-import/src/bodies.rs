@@ -198,6 +198,7 @@ impl Translator<'_> {
                     let placeholder = self.placeholder();
                     if lines.iter().any(|line| line.contains(&placeholder)) {
                         self.record_placeholder(position, member, pointer);
+                        self.freeze_secrets(member.mentions(), &lines.concat());
                     }
                     written.lines.extend(lines);
                     if is_calculated {

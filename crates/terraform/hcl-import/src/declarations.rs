@@ -249,6 +249,7 @@ impl<'a> Translator<'a> {
             waits: BTreeSet::new(),
             withheld: WithheldSecrets::default(),
             pins: BTreeMap::new(),
+            frozen_secrets: BTreeSet::new(),
             warnings: Vec::new(),
             refusals: Vec::new(),
             questions: BTreeSet::new(),

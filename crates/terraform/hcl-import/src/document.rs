@@ -69,8 +69,11 @@ impl<'a> Translator<'a> {
         self.warnings.sort();
         self.warnings.dedup();
         let outputs = source.state.outputs.clone();
-        let Self { warnings, refusals, questions, expected, findings, .. } = self;
-        Ok((Draft { text, parts, warnings, refusals, questions, sites, expected, outputs }, findings))
+        let Self { warnings, refusals, questions, expected, findings, frozen_secrets, .. } = self;
+        Ok((
+            Draft { text, parts, warnings, refusals, questions, sites, expected, frozen_secrets, outputs },
+            findings,
+        ))
     }
 
     /// Defines the Pkl local for one resource, data source or module call.
@@ -197,13 +200,22 @@ impl<'a> Translator<'a> {
         let own = format!("output.{name}");
         let is_secret = declared.attribute("sensitive").is_some_and(|flag| flag.as_bool() != Some(false))
             || self.source.state.sensitive_outputs.iter().any(|output| output == name);
-        let translated = self
-            .check_not_failed_before(&own)
-            .and_then(|()| self.without_secrets(|this| this.term(expression)));
+        // A sensitive output can use secret variables.
+        let is_hidden = is_secret && self.keeps_secret_variables(Mentions::of(expression));
+        let translated = self.check_not_failed_before(&own).and_then(|()| {
+            if is_hidden {
+                self.tracking_reads(|this| this.term(expression)).0
+            } else {
+                self.without_secrets(|this| this.term(expression))
+            }
+        });
         let translated = translated.and_then(|term| self.withheld.check(&term.code).map(|()| term));
         let value = translated.and_then(|term| match term.ty {
             Ty::Ref(_) if is_secret && term.shows_no_secret() => {
                 Ok(term.then(if term.code.contains("?.") { "?.opaque" } else { ".opaque" }, Ty::Plain))
+            }
+            Ty::Text if is_hidden && term.shows_no_secret() => {
+                Ok(Term::new(format!("{}.value({}).opaque", self.formae(), term.code), Ty::Plain))
             }
             _ if is_secret => Err(Gap::secret()),
             _ if term.ty.is_value() => Ok(term),

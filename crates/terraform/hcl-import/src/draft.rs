@@ -49,6 +49,8 @@ pub struct Lessons {
     pub(crate) failed: BTreeMap<String, Failure>,
     /// The arguments of the last draft that are not equal to the state's. Their providers decide whether they fit.
     pub(crate) doubts: Vec<Doubt>,
+    /// The secret variables that no resource may use, since another argument would not follow them.
+    pub(crate) frozen_secrets: BTreeSet<String>,
 }
 
 /// An argument of one instance, which the provider may have stored in a form of its own.
@@ -91,6 +93,8 @@ pub struct Draft {
     /// The site of each line, by the name of the file.
     pub(crate) sites: BTreeMap<String, Vec<String>>,
     pub(crate) expected: Vec<ExpectedInstances>,
+    /// The secret variables behind arguments that keep the state's values.
+    pub(crate) frozen_secrets: BTreeSet<String>,
     /// The state's values of the outputs, by their names.
     pub(crate) outputs: BTreeMap<String, Json>,
 }
@@ -167,6 +171,10 @@ impl Draft {
     pub fn learn_from_values(&self, evaluated: &BTreeMap<String, Json>, lessons: &mut Lessons) -> bool {
         let before = lessons.failed.len();
         lessons.doubts.clear();
+        if !self.frozen_secrets.is_subset(&lessons.frozen_secrets) {
+            lessons.frozen_secrets.extend(self.frozen_secrets.iter().cloned());
+            return true;
+        }
         for ExpectedInstances { address, labels, may_have_more, values } in &self.expected {
             // The labels of a block's instances begin with its address, so they are adjacent in the map.
             let near = evaluated.range(address.clone()..).map(|(label, _)| label);

@@ -9,7 +9,7 @@ use crate::inputs::InputSearch;
 use crate::mentions::Mentions;
 use crate::names::{comment, string};
 use crate::term::{Gap, Term};
-use crate::translator::Translator;
+use crate::translator::{Section, Translator};
 use std::ops::Range;
 
 /// A part of the current block that is replaced by its value.
@@ -32,6 +32,18 @@ impl Translator<'_> {
         self.waits.extend(dependencies);
         let place = self.place(span);
         self.pin(mentions, &place);
+    }
+
+    /// Records the secret variables that an argument mentions and its `code` does not use. No check can pin a secret, so
+    /// the next draft keeps them out of all resources. Otherwise a new password would reach only some of its places.
+    pub(crate) fn freeze_secrets(&mut self, mentions: Mentions, code: &str) {
+        let used = self.used_by(vec![code], |definition| definition.section == Section::Local);
+        let is_used = |name: &String| {
+            self.names.find(&format!("var.{name}")).is_some_and(|symbol| used.contains(symbol.as_str()))
+        };
+        let names = self.secret_variables(mentions).into_iter().map(|variable| variable.name.clone());
+        let unused: Vec<String> = names.filter(|name| !is_used(name)).collect();
+        self.frozen_secrets.extend(unused);
     }
 
     /// Pins the variables behind some mentions: the forma declares them, and rejects another value for them.

@@ -273,7 +273,8 @@ impl<'a> Translator<'a> {
         let is_kept = |variable: &&Variable| {
             let is_declared = !self.withheld.implicit_secret_variables.contains(&variable.name);
             let value = self.source.variables.get(&variable.name);
-            value.is_some_and(|value| is_declared || variable.is_required && value.is_string())
+            !self.lessons.frozen_secrets.contains(&variable.name)
+                && value.is_some_and(|value| is_declared || variable.is_required && value.is_string())
         };
         let used = self.secret_variables(mentions);
         !used.is_empty() && used.iter().all(is_kept)

@@ -259,6 +259,7 @@ impl<'a> Translator<'a> {
             let outcome = format!("{subject} has the state's value{follows}");
             self.freeze(Frozen { span: member.span(), mentions: member.mentions(), outcome, gap });
         }
+        self.freeze_secrets(member.mentions(), "");
         let links = self.links(&dependencies);
         let secrecy = self.secrecy(member.mentions(), gap);
         let formae = self.formae();

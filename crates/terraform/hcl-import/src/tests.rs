@@ -370,3 +370,22 @@ fn a_providers_address_is_not_dropped_with_its_secret() {
         assert!(!draft.text.contains("hunter2"), "{}", draft.text);
     }
 }
+
+#[test]
+fn a_secret_variable_reaches_all_of_its_arguments_or_none() {
+    let hcl = r#"
+        variable "pin" {
+          sensitive = true
+          default   = "hunter1"
+        }
+        resource "x_box" "b" {
+          name     = sha512(var.pin)
+          password = var.pin
+        }
+        resource "x_box" "a" {}"#;
+    let boxes = with_password("hunter1");
+    let mut lessons = Lessons::default();
+    assert!(first(hcl, &boxes).learn_from_values(&BTreeMap::new(), &mut lessons));
+    let draft = draft(hcl, &boxes, &lessons).expect("a draft");
+    assert!(!draft.text.contains("properties.pin"), "{}", draft.text);
+}

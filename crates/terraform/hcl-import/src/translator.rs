@@ -102,6 +102,8 @@ pub(crate) struct Translator<'a> {
     pub(crate) withheld: WithheldSecrets,
     /// The variables on which a value from the import depends, each with the check that rejects another value.
     pub(crate) pins: BTreeMap<String, String>,
+    /// The secret variables behind arguments that keep the state's values.
+    pub(crate) frozen_secrets: BTreeSet<String>,
     pub(crate) warnings: Vec<Warning>,
     pub(crate) refusals: Vec<String>,
     pub(crate) questions: BTreeSet<String>,

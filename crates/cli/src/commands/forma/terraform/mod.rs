@@ -197,10 +197,15 @@ impl Import<'_> {
             let revised = self.evaluate(lookups)?;
             plain = self.command(&revised.forma);
             drawn = revised.drawn;
+            // The stack has recorded the rejected arguments. A plan that changes no object is run, to record the new ones.
+            let planned = Box::pin(self.plan_quietly(&plain)).await?;
+            if !planned.changes_required {
+                plain.plan_hash = planned.plan.plan_hash;
+            }
         }
         note(&format!("\n{} Planning {}:", tally.summary(&self.arguments.stack), self.main.display()));
-        let planned =
-            PlanWorkflow { verb: "plan", ..self.work(true)? }.run(self.session, plain, drawn).await?;
+        let work = PlanWorkflow { verb: "plan", yes: true, ..self.work(plain.plan_hash.is_none())? };
+        let planned = work.run(self.session, plain, drawn).await?;
         note(&self.advice(planned == Exit::Changes, &self.secrets()));
         Ok(Exit::Done)
     }

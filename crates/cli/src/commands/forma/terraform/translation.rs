@@ -188,9 +188,7 @@ impl Import<'_> {
         if !translation.lessons.has_doubts() {
             return Ok(false);
         }
-        let request = FormaCommand { simulate: true, ..request.clone() };
-        let answer = self.work(true)?.submit(self.session, &request, None, &Arc::default()).await?;
-        let planned: FormaResult = decode(&answer)?;
+        let planned = self.plan_quietly(request).await?;
         let is_changed = |label: &str, key: &str| {
             planned
                 .plan
@@ -208,6 +206,12 @@ impl Import<'_> {
         }
         self.write_beside(MAIN, &formatted(&draft.text))?;
         Ok(true)
+    }
+
+    /// The plan of a request, which is not shown.
+    pub(super) async fn plan_quietly(&self, request: &FormaCommand) -> Result<FormaResult, CommandError> {
+        let request = FormaCommand { simulate: true, ..request.clone() };
+        Ok(decode(&self.work(true)?.submit(self.session, &request, None, &Arc::default()).await?)?)
     }
 
     /// Translates the root module with the lessons so far.

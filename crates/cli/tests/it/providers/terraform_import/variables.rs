@@ -75,7 +75,7 @@ resource "local_sensitive_file" "token" {
     assert_eq!(applied.read("tf/a"), "a-rotated-value");
 
     applied.home.write("site/environments/default.json", "{}");
-    assert_refused(&applied, "plan site -p token=a-rotated-value", "`names` is required");
+    assert_refused(&applied, "plan site -p token=a-rotated-value", "-p names=VALUE");
 }
 
 #[test]
@@ -89,6 +89,6 @@ fn a_translation_that_the_provider_would_apply_is_frozen_and_stays_as_a_comment(
         ran.shown()
     );
     assert!(applied.read("site/main.pkl").contains("// length = properties.size"));
-    applied.run("plan site --detailed-exitcode").ok();
+    assert!(applied.run("plan site").ok().shown().contains("No changes"));
     assert_refused(&applied, "plan site -p size=5", "`size` has changed");
 }
