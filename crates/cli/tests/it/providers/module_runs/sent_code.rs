@@ -471,11 +471,10 @@ fn the_restore_of_an_approved_edit_needs_no_permission_to_send() {
     team.run(0, &developer, "apply --yes").ok();
     team.machines[0].run(0, "review require --stack s");
 
-    // The first call takes the edit, and then a second one fails.
+    // The first call takes the edit, and a second one fails.
     let failing = "variable \"fails\" { default = false }\n".to_owned() + &running("! ${var.fails}");
     team.edit("main.tf", &(holding("second") + &failing));
-    let both = format!("{PLAIN_CALL}\nnew site.Module {{ label = \"other\"; fails = true }}");
-    team.checkout.edit(PLAIN_CALL, &both);
+    team.checkout.edit(r#""web" }"#, r#""web" }; new site.Module { label = "other"; fails = true }"#);
     let review =
         team.run(0, &developer, "plan --submit --on-failure restore --output-consumer machine").ok().json();
     let id = text(&review, "id");
