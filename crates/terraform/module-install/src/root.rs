@@ -104,7 +104,7 @@ fn is_same_source(recorded: &str, written: &str) -> bool {
         let mut source: Source = text.parse().ok()?;
         match &mut source.origin {
             Origin::Registry { host, .. } if [DEFAULT_HOST, HASHICORP_HOST].contains(&host.as_str()) => {
-                host.clear()
+                host.clear();
             }
             Origin::Git { url, .. } => {
                 *url = url.trim_start_matches("ssh://").trim_end_matches(".git").replace(':', "/");

@@ -58,7 +58,8 @@ pub(crate) fn read(project: &Path, options: &RootOptions) -> Result<RootFiles, M
     }
     named.extend(options.inputs.values().flatten().flat_map(paths_in).map(|path| (&root, path)));
 
-    let mut chosen = Chosen { files: configuration_files(&modules), ..Chosen::default() };
+    let repository = root.ancestors().filter(|above| above.join(".git").exists()).last().map(Path::to_owned);
+    let mut chosen = Chosen { files: configuration_files(&modules), bytes: 0, repository };
     let mut left_out = BTreeSet::new();
     // Terragrunt's cache has a copy of all that its root may read.
     let cache = root.ancestors().take_while(|above| !is_leftover(name_of(above))).last().unwrap_or(&root);
@@ -97,10 +98,11 @@ pub(crate) fn read(project: &Path, options: &RootOptions) -> Result<RootFiles, M
 }
 
 /// The files that a package has so far.
-#[derive(Default)]
 struct Chosen {
     files: BTreeSet<PathBuf>,
     bytes: u64,
+    /// The git repository of the root. An edit must not make a plan send the other files of this machine.
+    repository: Option<PathBuf>,
 }
 
 impl Chosen {
@@ -112,7 +114,15 @@ impl Chosen {
         let mut open = vec![top.to_owned()];
         while let Some(path) = open.pop() {
             let (Ok(found), Ok(target)) = (fs::metadata(&path), path.canonicalize()) else { continue };
-            if is_private(name_of(&path)) || excluded.contains(&target) || self.files.contains(&path) {
+            let is_foreign =
+                self.repository.as_ref().is_some_and(|repository| !target.starts_with(repository))
+                    || target.iter().any(|name| name == ".git")
+                    || excluded.iter().any(|other| target.starts_with(other));
+            if is_foreign
+                || is_private(name_of(&path))
+                || is_private(name_of(&target))
+                || self.files.contains(&path)
+            {
                 continue;
             }
             count += 1;

@@ -5,6 +5,7 @@ mod local;
 mod offline;
 mod pointers;
 mod remote;
+mod root;
 mod sources;
 
 use formwork_module_install::{Bundle, Fetcher, ModuleError};

@@ -180,16 +180,13 @@ forma {{
                 self.workspace
             )));
         };
-        let state = match self.input {
-            Some(input) => {
-                serde_json::from_str(input.text.expose().trim_start_matches('\u{feff}')).map_err(|_| {
-                    CommandError::Unavailable("the state is not valid JSON; nothing was imported".to_owned())
-                })?
-            }
-            None => {
-                let lineage = formwork_secret::hex(&formwork_secret::random_bytes::<16>());
-                json!({ "version": 4, "serial": 0, "lineage": lineage, "outputs": {}, "resources": [] })
-            }
+        let state = if let Some(input) = self.input {
+            serde_json::from_str(input.text.expose().trim_start_matches('\u{feff}')).map_err(|_| {
+                CommandError::Unavailable("the state is not valid JSON; nothing was imported".to_owned())
+            })?
+        } else {
+            let lineage = formwork_secret::hex(&formwork_secret::random_bytes::<16>());
+            json!({ "version": 4, "serial": 0, "lineage": lineage, "outputs": {}, "resources": [] })
         };
         Ok(Adoption {
             stack: stack.clone(),

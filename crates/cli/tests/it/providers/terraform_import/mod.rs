@@ -1,5 +1,6 @@
 //! `import terraform`, with states that OpenTofu and Terraform write for the `random` and `local` providers.
 
+mod as_is;
 mod functions;
 mod structure;
 mod translated;
