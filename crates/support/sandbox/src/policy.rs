@@ -58,8 +58,10 @@ impl Policy {
     pub fn obstacle_in(&self, directory: &Path) -> Option<PathBuf> {
         let directory = directory.canonicalize().ok()?;
         let protected = [self.all_private().ok()?, self.read_only.clone(), self.providers.clone()].concat();
-        let mut protected = crate::paths::with_links(&protected).into_iter();
-        protected.find(|path| path.starts_with(&directory) || directory.starts_with(path))
+        let protected = crate::paths::with_links(&protected).into_iter();
+        let obstacles = protected.filter(|path| path.starts_with(&directory) || directory.starts_with(path));
+        // A backup's draft stays in the list when it is gone.
+        obstacles.min_by_key(|path| !path.exists())
     }
 }
 
