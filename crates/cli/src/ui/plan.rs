@@ -555,7 +555,9 @@ impl PlanText<'_> {
         if action == ShownAction::Forget {
             title.push_str("   leaves the state; the object is kept");
         }
-        self.write_title(&action, &title, change.place.as_ref());
+        // The place lines up with those of resources, despite the deeper indent.
+        title += &self.place(8 + columns(&clean(&title)), change.place.as_ref());
+        self.write_title(&action, &title, None);
         let is_new = action == ShownAction::Create;
         let named: Vec<_> =
             change.properties.iter().map(|property| (literal::name(&property.name), property)).collect();
