@@ -1,8 +1,10 @@
 //! Arguments of `import terraform`.
 
+use super::pkl::assignment;
 use super::provider::ProviderSources;
 use clap::builder::Resettable;
 use clap::{Args, Id};
+use formwork_client::settings::Assignment;
 use std::path::PathBuf;
 
 #[derive(Debug, Args)]
@@ -27,6 +29,9 @@ pub(crate) struct ImportTerraform {
     /// Do not translate the root module: keep its `.tf` files as the source, and run them with `tofu` or `terraform`
     #[arg(long, requires = "source", conflicts_with_all = ["config", "target", "exclude"])]
     pub(crate) as_is: bool,
+    /// A variable that Terraform was given with `-var` (repeatable)
+    #[arg(short, long, alias = "var", value_name = "NAME=VALUE", value_parser = assignment, requires = "as_is")]
+    pub(crate) property: Vec<Assignment>,
     /// Start without a state, although the root module has a backend
     #[arg(long, requires = "as_is", conflicts_with = "state")]
     pub(crate) new: bool,

@@ -74,7 +74,7 @@ pub(crate) struct RootReader {
     context: Context,
     project: PathBuf,
     /// The answers so far, by their URIs, since a forma may be evaluated several times.
-    answers: Arc<Mutex<BTreeMap<String, RootDescription>>>,
+    answers: Arc<Mutex<BTreeMap<String, Result<RootDescription, String>>>>,
 }
 
 impl RootReader {
@@ -85,7 +85,13 @@ impl RootReader {
     /// The variables of the roots that were read.
     pub(crate) fn variables(&self) -> BTreeSet<String> {
         let answers = self.answers.lock().unwrap_or_else(PoisonError::into_inner);
-        answers.values().flat_map(|root| root.variables.iter().cloned()).collect()
+        answers.values().flatten().flat_map(|root| root.variables.iter().cloned()).collect()
+    }
+
+    /// Why a root could not be read, if one could not.
+    pub(crate) fn failure(&self) -> Option<String> {
+        let answers = self.answers.lock().unwrap_or_else(PoisonError::into_inner);
+        answers.values().find_map(|answer| answer.as_ref().err().cloned())
     }
 
     fn describe(&self, uri: &str) -> Result<RootDescription, String> {
@@ -117,10 +123,11 @@ impl ResourceReader for RootReader {
 
     fn read(&self, uri: &str) -> Result<Option<Resource>, ReadError> {
         let mut answers = self.answers.lock().unwrap_or_else(PoisonError::into_inner);
-        if !answers.contains_key(uri) {
-            let failed = |message| ReadError::Told { code: ErrorCode::Parse, message, hint: None };
-            answers.insert(uri.to_owned(), self.describe(uri).map_err(failed)?);
+        match answers.entry(uri.to_owned()).or_insert_with(|| self.describe(uri)) {
+            Ok(root) => Ok(Some(Resource::Bytes(serde_json::json!(root).to_string().into_bytes().into()))),
+            Err(message) => {
+                Err(ReadError::Told { code: ErrorCode::Parse, message: message.clone(), hint: None })
+            }
         }
-        Ok(Some(Resource::Bytes(serde_json::json!(answers[uri]).to_string().into_bytes().into())))
     }
 }

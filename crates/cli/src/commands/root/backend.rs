@@ -111,7 +111,7 @@ pub(crate) async fn check_backends(
             shell_word(&relative.unwrap_or_else(|_| path.display().to_string()))
         });
         let message = format!(
-            "the stack `{stack}` does not have this root module, so an apply would create again all that {backend} has. Import \
+            "the stack `{stack}` does not have this root module, so an apply would create again the objects in {backend}. Import \
              it with `{} import terraform STATE --as-is --source {source} --stack {} --out {out}`. If the root is new, pass \
              `--new` in place of STATE",
             hint::program(),
@@ -132,7 +132,7 @@ pub(crate) fn property(call: &Resource, name: &str) -> Option<String> {
 }
 
 /// Whether the state has a root, also under an alias.
-async fn is_managed(
+pub(crate) async fn is_managed(
     session: &Session,
     forma: &Forma,
     call: &Resource,

@@ -4,7 +4,7 @@ mod backend;
 mod providers;
 mod variables;
 
-pub(super) use backend::{Backend, check_backends, property};
+pub(super) use backend::{Backend, check_backends, is_managed, property};
 pub(super) use providers::{missing_providers, prepare};
 pub(super) use variables::automatic_files;
 

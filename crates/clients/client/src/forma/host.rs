@@ -8,7 +8,7 @@ use crate::pkl::{Host, limits, working_directory};
 use crate::project::definition::nearest_project;
 use crate::settings::{Assignment, EvalOptions, ProjectOptions};
 use formwork_absorb::{Absorbed, Change, Drifted, Guard};
-use formwork_core_model::{Diagnostics, Json, ProjectId, SourceFile};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, Json, ProjectId, SourceFile};
 use formwork_forma::variables::{Findings, findings};
 use formwork_forma::{Editable, Expander, Forma, FormaError, FormaRequest, Invalid, SourceInputs};
 use indexmap::IndexMap;
@@ -273,6 +273,16 @@ impl FormaHost {
 
     /// Converts an error of this forma, to diagnostics with source locations where that is possible.
     pub(super) fn failure(&self, error: FormaError) -> LoadError {
+        // Each use of a root module would repeat its error, which is not in the forma.
+        if let Some(message) = self.host.roots.failure() {
+            let mut diagnostics = Diagnostics::default();
+            diagnostics.push(Diagnostic::error(
+                DiagnosticCode::EvaluationFailed,
+                formwork_core_model::Path::root(),
+                message,
+            ));
+            return LoadError::Invalid { diagnostics, map: Box::default() };
+        }
         let error = match error {
             FormaError::Evaluate(error) => {
                 let text = |uri: &str| {

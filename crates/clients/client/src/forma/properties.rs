@@ -71,8 +71,12 @@ pub(super) fn require_values(context: &Context, file: &Path, given: &[Assignment
 
 /// Rejects a property that the forma neither declares nor has read, since it would change nothing.
 pub(super) fn require_known(host: &FormaHost, forma: &Forma, given: &Assignment) -> Result<(), UsageError> {
-    let known: Vec<String> =
-        forma.properties.iter().map(|(name, property)| flag_of(name, property)).collect();
+    let known: Vec<String> = forma
+        .properties
+        .iter()
+        .map(|(name, property)| flag_of(name, property))
+        .chain(host.root_variables())
+        .collect();
     if known.contains(&given.name) || host.asked_for(&given.name) {
         return Ok(());
     }

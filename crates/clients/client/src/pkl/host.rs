@@ -326,7 +326,7 @@ impl Host {
 
     /// Whether an evaluation has read this external property.
     pub(crate) fn asked_for(&self, name: &str) -> bool {
-        self.requested.has(name) || self.roots.variables().contains(name)
+        self.requested.has(name)
     }
 
     /// The external properties and environment variables that evaluations have read, by `prop:NAME` and `env:NAME`.

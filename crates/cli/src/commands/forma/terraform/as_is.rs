@@ -130,8 +130,10 @@ forma {{
         let lookups = lookups::through(session, arguments.project_id.as_ref(), arguments.take_over);
         let paths = if self.environment.is_some() { Vec::new() } else { arguments.var_file.clone() };
         let Evaluated { mut forma, drawn } =
-            load_forma(&self.main, &VarFiles { paths }, &[], "apply", "reconcile", &lookups)?;
-        let adoption = self.adoption(&forma)?;
+            load_forma(&self.main, &VarFiles { paths }, &arguments.property, "apply", "reconcile", &lookups)?;
+        let call = self.declared(&forma)?;
+        let adoption = self.adoption(call)?;
+        let is_repeated = root::is_managed(session, &forma, call, arguments.project_id.as_deref()).await?;
         sent_code::send(session, &forma, arguments.project_id.as_deref()).await?;
         let plain = apply_command(arguments, &forma);
         // An empty state records that a root with a backend is new.
@@ -151,20 +153,29 @@ forma {{
         if let Some(name) = &self.environment {
             environment::finish(&arguments.out, name)?;
         }
-        let count = counted(self.input.map_or(0, |input| input.total), "resource");
-        note(&format!(
-            "\nAdopted {count} into the stack `{}`. Planning {}:",
-            arguments.stack,
-            self.main.display()
-        ));
+        note(&format!("\n{} Planning {}:", self.summary(is_repeated), self.main.display()));
         let work = PlanWorkflow { verb: "plan", ..workflow(arguments, &self.main, true)? };
         let planned = work.run(session, plain, drawn).await;
         note(&self.advice(bundle, matches!(planned, Ok(Exit::Changes))));
         planned.map(|_| Exit::Done)
     }
 
-    /// The adoption of the state by the root that a forma declares for it.
-    fn adoption(&self, forma: &Forma) -> Result<Adoption, CommandError> {
+    /// The sentence that says what became of the state.
+    fn summary(&self, is_repeated: bool) -> String {
+        let stack = &self.arguments.stack;
+        match self.input {
+            None => format!("The root module belongs to the stack `{stack}`."),
+            Some(_) if is_repeated => format!(
+                "warning: the stack `{stack}` has this root already, and keeps its own state. To replace that, remove the root \
+                 with `{} state rm`, and import again.",
+                hint::program()
+            ),
+            Some(input) => format!("Adopted {} into the stack `{stack}`.", counted(input.total, "resource")),
+        }
+    }
+
+    /// The root that a forma declares for this import.
+    fn declared<'f>(&self, forma: &'f Forma) -> Result<&'f Resource, CommandError> {
         let stack = &self.arguments.stack;
         let is_meant = |call: &&Resource| {
             *call.stack == **stack
@@ -180,6 +191,11 @@ forma {{
                 self.workspace
             )));
         };
+        Ok(call)
+    }
+
+    /// The adoption of the state by a root.
+    fn adoption(&self, call: &Resource) -> Result<Adoption, CommandError> {
         let state = if let Some(input) = self.input {
             serde_json::from_str(input.text.expose().trim_start_matches('\u{feff}')).map_err(|_| {
                 CommandError::Unavailable("the state is not valid JSON; nothing was imported".to_owned())
@@ -189,7 +205,7 @@ forma {{
             json!({ "version": 4, "serial": 0, "lineage": lineage, "outputs": {}, "resources": [] })
         };
         Ok(Adoption {
-            stack: stack.clone(),
+            stack: self.arguments.stack.clone(),
             type_name: call.type_name.clone(),
             label: call.label.clone(),
             instance: TerraformInstance::new(instance_of_root(&state).into_exposed()),
@@ -203,7 +219,8 @@ forma {{
             lines.push("The changes above were not made.".to_owned());
         }
         let names = bundle.variables.iter().map(|variable| format!("TF_VAR_{}", variable.name));
-        let set: Vec<String> = names.filter(|name| std::env::var_os(name).is_some()).collect();
+        let flags = self.arguments.property.iter().map(|flag| format!("-p {}=…", flag.name));
+        let set: Vec<String> = names.filter(|name| std::env::var_os(name).is_some()).chain(flags).collect();
         if !set.is_empty() {
             lines.push(format!("Later commands need `{}` too.", set.join("`, `")));
         }

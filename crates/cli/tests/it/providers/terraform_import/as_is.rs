@@ -28,6 +28,10 @@ fn a_root_is_its_own_project_and_an_edit_needs_no_other_command() {
     assert_eq!(canary::found(&SECRETS, [imported.shown(), edited.shown()].concat().as_bytes()), [""; 0]);
     applied.assert_stores_no_secret();
 
+    let again =
+        applied.run("import terraform tf --as-is --source tf --stack site --out tf --yes -p names=[1]").ok();
+    assert!(again.stderr.contains("keeps its own state"), "{}", again.shown());
+
     applied.run("destroy tf/main.pkl --yes").ok();
     assert_eq!((applied.adopted(), own()), (0, before));
 }
