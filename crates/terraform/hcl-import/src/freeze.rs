@@ -10,6 +10,7 @@ use crate::mentions::Mentions;
 use crate::names::{comment, string};
 use crate::term::{Gap, Term};
 use crate::translator::{Section, Translator};
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 /// A part of the current block that is replaced by its value.
@@ -70,6 +71,17 @@ impl Translator<'_> {
                 self.pins.insert(address, guard);
             }
         }
+    }
+
+    /// The checks of the pinned variables. One that may hold a part of a secret is not written for its check alone, but
+    /// only if it is among the `used` symbols.
+    pub(crate) fn guards(&self, used: &BTreeSet<&str>) -> String {
+        let is_written = |address: &str| {
+            !address.starts_with("var.")
+                || !self.withheld.ingredients.contains(address)
+                || self.names.find(address).is_some_and(|symbol| used.contains(symbol.as_str()))
+        };
+        self.pins.iter().filter(|(address, _)| is_written(address)).map(|(_, guard)| guard.as_str()).collect()
     }
 
     /// The member of `forma` that rejects another value of a variable or another workspace. A secret variable has

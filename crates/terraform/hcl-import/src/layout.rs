@@ -131,7 +131,7 @@ impl Translator<'_> {
         roots.extend(members.values().flat_map(|members| &members.outputs).map(String::as_str));
         roots.push(&formae);
         roots.push(&stack);
-        let guards: String = self.pins.values().map(String::as_str).collect();
+        let guards = self.guards(&self.used_by(roots.clone(), |_| true));
         roots.push(&guards);
         let used: BTreeSet<String> = self.used_by(roots, |_| true).into_iter().map(str::to_owned).collect();
         self.check_variables_have_values(&used)?;

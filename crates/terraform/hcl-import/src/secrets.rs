@@ -5,6 +5,7 @@
 
 use crate::bodies::{content, members};
 use crate::declarations::DeclarationKind;
+use crate::inputs::InputSearch;
 use crate::literals::{Literals, strings, texts, variable_of};
 use crate::mentions::Mentions;
 use crate::names::{escaped, escaped_lines, string};
@@ -47,6 +48,8 @@ pub(crate) struct WithheldSecrets {
     written: BTreeSet<String>,
     /// The variables that are secret although the configuration does not say so.
     implicit_secret_variables: BTreeSet<String>,
+    /// The addresses behind sensitive arguments. A variable among them may hold a part of a secret.
+    pub(crate) ingredients: BTreeSet<String>,
 }
 
 impl WithheldSecrets {
@@ -128,12 +131,15 @@ struct SensitiveArguments {
     values: Vec<Json>,
     /// The variables that are such an argument.
     variables: BTreeSet<String>,
+    /// The values that they are made from.
+    mentions: Mentions,
 }
 
 impl SensitiveArguments {
     /// Records the values that a sensitive argument may have, and the variable if its expression is just a variable.
     fn add(&mut self, expression: &Expression, literals: &Literals<'_>) {
         self.values.extend(literals.possible(expression));
+        self.mentions.1.extend(Mentions::of(expression).1);
         self.variables.extend(variable_of(expression).map(str::to_owned));
     }
 
@@ -141,6 +147,9 @@ impl SensitiveArguments {
     fn add_body(&mut self, body: &Body, fields: &Fields, literals: &Literals<'_>) {
         for member in members(&[body]) {
             let Some(field) = fields.get(member.key) else { continue };
+            if field.is_secret || field.is_write_only || field.shape.has_secret() {
+                self.mentions.1.extend(member.mentions().1);
+            }
             if field.is_secret
                 && let Some(expression) = member.expression()
             {
@@ -187,6 +196,13 @@ impl<'a> Translator<'a> {
             });
             withheld.values.insert(value.to_owned());
         }
+        let search = InputSearch {
+            configuration: source.configuration,
+            modules: source.modules,
+            follows_loops: false,
+        };
+        withheld.ingredients = search.behind(of_objects.mentions);
+        withheld.ingredients.extend(search.behind(passed.mentions));
         withheld.written = texts(source.configuration, source.variables).0;
         for variable in
             self.variables.iter_mut().filter(|variable| !variable.sensitive && !variable.ephemeral)
@@ -217,7 +233,13 @@ impl<'a> Translator<'a> {
             let declared = declaration.declared;
             let literals = literals.within("each", declared.attribute("for_each"));
             let DeclarationKind::Call(module) = declaration.kind else {
+                let before = of_objects.mentions.1.len();
                 of_objects.add_body(&declared.block.body, &declaration.outputs, &literals);
+                if of_objects.mentions.1.len() > before
+                    && let Some(over) = declared.attribute("for_each")
+                {
+                    of_objects.mentions.1.extend(Mentions::of(over).1);
+                }
                 continue;
             };
             let secret = module.variables.iter().filter(|variable| variable.sensitive || variable.ephemeral);

@@ -92,6 +92,7 @@ impl ImportEnvironment {
             values.insert(variable.clone(), first);
             file.write_values(DEFAULT_WORKSPACE, values)?;
             file.add_environment(DEFAULT_WORKSPACE);
+            note("The project's first stack gets the environment `default`, which its next apply records.");
         }
         let given = given_values(&root.configuration, root.variables.expose());
         let has_only_defaults =

@@ -45,9 +45,9 @@ fn workspaces_become_environments_of_one_project() {
     applied.run(import).ok();
     assert_eq!(applied.adopted(), 2);
     assert_refused(&applied, "plan site", "--environment");
-    for environment in ["default", "prod"] {
-        applied.run(&format!("plan site --detailed-exitcode --environment {environment}")).ok();
-    }
+    applied.run("plan site --detailed-exitcode --environment prod").ok();
+    let first = applied.run("plan site --environment default").ok().shown();
+    assert!(first.contains("+ environment of stack site") && first.contains("1 unchanged"), "{first}");
     assert_refused(&applied, &format!("{import} --environment default"), "another stack");
 }
 
