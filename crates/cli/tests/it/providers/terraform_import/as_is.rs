@@ -49,7 +49,8 @@ fn a_second_workspace_becomes_an_environment_that_follows_its_variable_file() {
 
     applied.home.write("tf/prod.tfvars", "size = 5\n");
     assert!(plan("prod").contains("4 → 5"));
-    assert!(plan("default").contains("No changes"));
+    // The first stack has yet to record its environment.
+    assert!(plan("default").contains("site   1 setting to change · 1 unchanged"));
 }
 
 #[test]
