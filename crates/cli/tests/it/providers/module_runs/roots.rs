@@ -13,6 +13,10 @@ const IMPORT: &str = "import terraform --as-is --source infra/prod --stack s --o
 
 const ROOT: &str = r#"terraform {
   backend "local" { path = "old.tfstate" }
+  required_providers {
+    local  = { source = "registry.terraform.io/hashicorp/local" }
+    random = { source = "registry.terraform.io/hashicorp/random" }
+  }
 }
 provider "local" { alias = "other" }
 variable "title" {}
