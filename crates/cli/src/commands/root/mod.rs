@@ -53,6 +53,9 @@ impl Root {
         registry: Option<&str>,
     ) -> Result<Bundle, CommandError> {
         let options = self.options(&Variables::of_files(self, files)?, true)?;
+        // A session loads the plugin that runs modules only if it finds this directory or a provider.
+        let store = modules::store()?;
+        std::fs::create_dir_all(&store).map_err(|source| CommandError::Write { path: store, source })?;
         Ok(self.bundle(options, registry).await?.0)
     }
 

@@ -66,3 +66,14 @@ fn a_root_with_a_backend_is_applied_only_once_it_is_said_to_be_new() {
     applied.run("apply site/main.pkl --yes").ok();
     assert!(!applied.home.path().join("tf/old.tfstate").exists());
 }
+
+#[test]
+fn a_root_without_providers_runs_on_a_machine_that_has_none() {
+    let Some(applied) = Applied::of("resource \"terraform_data\" \"one\" {}\n") else { return };
+    let imported = applied.run(&format!("{IMPORT} --as-is --source tf")).ok();
+    assert!(imported.shown().contains("No changes"), "{}", imported.shown());
+
+    // Another machine with the same state has not installed the root yet.
+    std::fs::remove_dir_all(applied.home.data().join("modules")).expect("removed");
+    applied.run("plan site/main.pkl --detailed-exitcode").ok();
+}
