@@ -424,7 +424,7 @@ impl Runner {
     }
 
     /// Runs a command that changes no object. Passes on each document that it prints, and returns its warnings.
-    async fn run_read_only(
+    pub(super) async fn run_read_only(
         &self,
         resolved: &ResolvedCall,
         root: &Root,
@@ -470,7 +470,7 @@ impl Runner {
             return Ok(());
         }
         if let Some(call) = resolved.stored.root_call().cloned() {
-            return Box::pin(self.read_root(resolved, &call)).await;
+            return Box::pin(self.refresh_root(resolved, &call)).await;
         }
         let root = self.root(resolved, None).await?;
         // A root module without the call would remove the outputs, and Terraform refuses a refresh that does only that.
@@ -550,7 +550,11 @@ impl Runner {
     }
 
     /// The check for each `fileset` of a module that runs as sent code.
-    fn fileset_check(&self, resolved: &ResolvedCall, module: &Module) -> Result<Option<String>, Failure> {
+    pub(super) fn fileset_check(
+        &self,
+        resolved: &ResolvedCall,
+        module: &Module,
+    ) -> Result<Option<String>, Failure> {
         let Some(sent) = &resolved.sent else { return Ok(None) };
         filesets::check_templates(module)?;
         if !module.mentions(&["fileset"]) {

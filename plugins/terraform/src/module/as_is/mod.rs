@@ -9,6 +9,7 @@ mod files;
 mod kept_code;
 pub(super) mod layout;
 pub(super) mod moves;
+mod objects_only;
 mod reading;
 mod variables;
 

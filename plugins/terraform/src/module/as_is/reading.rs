@@ -23,11 +23,7 @@ use std::io::{BufReader, Cursor};
 
 impl Runner {
     /// Reads the objects of a root whose last declaration is `call`.
-    pub(in crate::module) async fn read_root(
-        &self,
-        resolved: &mut ResolvedCall,
-        call: &Call,
-    ) -> Result<(), Failure> {
+    pub(super) async fn read_root(&self, resolved: &mut ResolvedCall, call: &Call) -> Result<(), Failure> {
         resolved.is_reading = true;
         // The applied code does not know which provider configuration has an object that was moved here.
         let mut unread = resolved.stored.edited.clone();
@@ -173,22 +169,28 @@ fn take_objects(
     planned: &ModulePlan,
     mut unread: BTreeSet<String>,
 ) -> Result<(), Failure> {
+    let fresh = state_in(&planned.file)?;
+    unread.extend(crate::module::changes::readdressed(&planned.objects));
+    stored.state = refreshed(stored.document(), fresh, &unread).to_string();
+    Ok(())
+}
+
+/// The refreshed state in a plan's file.
+pub(super) fn state_in(plan: &[u8]) -> Result<Json, Failure> {
     let unreadable =
         || Failure::Broken("cannot read the state in the root's plan: it has an unknown format".to_owned());
-    let mut archive = zip::ZipArchive::new(Cursor::new(&planned.file)).map_err(|_| unreadable())?;
+    let mut archive = zip::ZipArchive::new(Cursor::new(plan)).map_err(|_| unreadable())?;
     let file = archive.by_name("tfstate").map_err(|_| unreadable())?;
     let mut fresh: Json = serde_json::from_reader(BufReader::new(file)).map_err(|_| unreadable())?;
     if fresh["version"] != 4 {
         return Err(unreadable());
     }
     wrap_state(&mut fresh);
-    unread.extend(crate::module::changes::readdressed(&planned.objects));
-    stored.state = refreshed(stored.document(), fresh, &unread).to_string();
-    Ok(())
+    Ok(fresh)
 }
 
 /// A state with the objects of a fresh one. It gains none, since that has the plan's imports and moves already.
-fn refreshed(mut state: Json, mut fresh: Json, unread: &BTreeSet<String>) -> Json {
+pub(super) fn refreshed(mut state: Json, mut fresh: Json, unread: &BTreeSet<String>) -> Json {
     let mut objects = BTreeMap::new();
     for resource in elements(&mut fresh, "/resources") {
         let Some(own) = resource_address(resource) else { continue };

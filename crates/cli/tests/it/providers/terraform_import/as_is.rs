@@ -77,3 +77,35 @@ fn a_root_without_providers_runs_on_a_machine_that_has_none() {
     std::fs::remove_dir_all(applied.home.data().join("modules")).expect("removed");
     applied.run("plan site/main.pkl --detailed-exitcode").ok();
 }
+
+#[test]
+fn an_edit_repairs_applied_code_that_no_longer_plans_and_drift_is_still_seen() {
+    let main = r#"
+terraform {
+  required_providers {
+    local = { source = "registry.terraform.io/hashicorp/local" }
+  }
+}
+resource "terraform_data" "one" {}
+"#;
+    let Some(applied) = Applied::of(main) else { return };
+    applied.run(&format!("{IMPORT} --as-is --source tf")).ok();
+    let file = applied.home.path().join("page");
+    let code = format!(
+        "resource \"local_file\" \"page\" {{\n  filename = \"{}\"\n  content = \"x\"\n}}\n\
+         output \"page\" {{ value = tobool(local_file.page.id) }}\n",
+        file.display()
+    );
+    applied.home.write("tf/more.tf", &code);
+    applied.run("apply site/main.pkl --yes").exits(1);
+    assert!(applied.run("plan site/main.pkl").exits(1).stderr.contains("more.tf"));
+
+    applied.home.write("tf/more.tf", &code.replace("tobool", "upper"));
+    std::fs::remove_file(&file).expect("the failed apply has created it");
+    let drift = applied.run("drift").shown();
+    assert!(drift.contains("local_file.page"), "{drift}");
+
+    applied.home.write("page", "x");
+    applied.run("apply site/main.pkl --yes").ok();
+    applied.run("plan site/main.pkl --detailed-exitcode").ok();
+}
