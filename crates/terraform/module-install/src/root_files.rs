@@ -74,10 +74,10 @@ pub(crate) fn read(project: &Path, options: &RootOptions) -> Result<RootFiles, M
             if below.any(|name| name.to_str().is_none_or(is_leftover)) || left_out.contains(&found) {
                 continue;
             }
-            if chosen.add(&found, &options.excluded) {
-                passed.extend(through.iter().cloned());
-            } else {
+            if !chosen.add(&found, &options.excluded) {
                 left_out.insert(found);
+            } else if chosen.files.iter().any(|file| file.starts_with(&found)) {
+                passed.extend(through.iter().cloned());
             }
         }
     }
