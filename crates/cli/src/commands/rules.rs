@@ -37,12 +37,25 @@ pub(super) fn to_send(command: &Command) -> Result<BTreeMap<String, String>, Com
         | Static::Review(Review::Apply { .. }) => None,
         _ => return Ok(BTreeMap::new()),
     };
-    of_project(file)
+    with_warnings(file)
 }
 
 /// The source of each of the project's rules, by name.
 pub(super) fn of_project(file: Option<&Path>) -> Result<BTreeMap<String, String>, CommandError> {
-    Ok(project_rules::of_command(context().project()?, file)?)
+    Ok(project_rules::of_command(context().project()?, file)?.rules)
+}
+
+/// As [`of_project`], and warns of the files in the folder that do not run.
+fn with_warnings(file: Option<&Path>) -> Result<BTreeMap<String, String>, CommandError> {
+    let found = project_rules::of_command(context().project()?, file)?;
+    for path in &found.skipped {
+        crate::ui::say(format_args!(
+            "warning: `rules/{}` does not run: a rule is a `.pkl` file that amends \"@formae/rule.pkl\". Correct it, or \
+             move it out of the folder",
+            clean(&path.to_string_lossy())
+        ));
+    }
+    Ok(found.rules)
 }
 
 /// Turns a server's rejection of a newer option, such as rules or `--parallelism`, into advice to upgrade it.
@@ -108,7 +121,7 @@ pub(super) async fn run(session: &Session, command: &Rules) -> Result<Exit, Comm
 /// Prints the rules that the server stores and those of the project, with where each comes from.
 async fn list(session: &Session, scope: &StateScope) -> Result<(), CommandError> {
     let stored = stored(session, scope).await?;
-    let own = of_project(None)?;
+    let own = with_warnings(None)?;
     let row = |rule: &Rule| {
         let place = match own.get(&rule.name) {
             Some(source) if *source == rule.source => "server and project",
@@ -140,7 +153,7 @@ async fn test(
 ) -> Result<(), CommandError> {
     let mut rules: Vec<_> = files.iter().map(|file| project_rules::read(file)).collect::<Result<_, _>>()?;
     if files.is_empty() {
-        rules.extend(of_project(None)?);
+        rules.extend(with_warnings(None)?);
     }
     if rules.is_empty() {
         let message =

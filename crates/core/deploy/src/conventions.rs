@@ -33,6 +33,13 @@ pub trait StackConventions: Sync {
         project: &ProjectId,
     ) -> Result<BTreeMap<StackId, EnvironmentName>, ControlError>;
 
+    /// The environments of all stacks and formations that have one, by name.
+    async fn environments_by_name(
+        &self,
+        reader: &dyn Reader,
+        project: &ProjectId,
+    ) -> Result<BTreeMap<String, EnvironmentName>, ControlError>;
+
     /// The names of all stacks of a project, formations included.
     async fn stack_names(
         &self,

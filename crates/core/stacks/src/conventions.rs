@@ -51,6 +51,25 @@ impl StackConventions for FrontEndConventions {
         Ok(stacks.filter_map(|record| Some((record.id, record.doc.source_environment?))).collect())
     }
 
+    async fn environments_by_name(
+        &self,
+        reader: &dyn Reader,
+        project: &ProjectId,
+    ) -> Result<BTreeMap<String, EnvironmentName>, ControlError> {
+        let mut environments = BTreeMap::new();
+        for record in live_formations(reader, project).await? {
+            if let Some(environment) = record.doc.environment {
+                environments.insert(record.doc.name, environment);
+            }
+        }
+        for record in all_stacks(reader, project).await? {
+            if let Some(environment) = record.doc.source_environment {
+                environments.insert(record.doc.label, environment);
+            }
+        }
+        Ok(environments)
+    }
+
     async fn stack_names(
         &self,
         reader: &dyn Reader,

@@ -61,8 +61,7 @@ fn is_project(directory: &Path) -> bool {
 /// Fails if a rule is a link to a file that is not Pkl, since the rule's errors would quote it.
 pub(super) fn check_rules_are_pkl(root: &Path) -> Result<(), CommandError> {
     let is_pkl = |path: &Path| extension(path).as_deref() == Some("pkl");
-    let mut paths =
-        root.join(rules::FOLDER).read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
+    let mut paths = rules::files_in(&root.join(rules::FOLDER))?.into_iter();
     if paths.any(|path| is_pkl(&path) && path.canonicalize().is_ok_and(|canonical| !is_pkl(&canonical))) {
         return Err(forbidden("a rule of the project is a link to a file that is not Pkl"));
     }

@@ -80,9 +80,10 @@ impl SchemaError {
                 "run `formwork init --upgrade` in the project to accept the installed version, or install the \
                  required one with `formwork plugin install`",
             ),
-            Self::ProviderMismatch { installed: None, .. } => {
-                Some("run `formwork provider install` in the project; without a registry, add `--mirror DIR`")
-            }
+            Self::ProviderMismatch { installed: None, .. } => Some(
+                "run `formwork provider install` in the project, and on each of its servers; without a \
+                 registry, add `--mirror DIR`",
+            ),
             Self::ProviderMismatch { .. } => Some(
                 "run `formwork provider install` in the project to install the locked package, or `formwork init \
                  --upgrade` to accept the installed one",

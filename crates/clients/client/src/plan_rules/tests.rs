@@ -174,7 +174,7 @@ fn each_example_finds_its_case_and_passes_another() {
         |stack: &str| RuleChange { action: "delete", stack: Some(stack.to_owned()), ..plain(json!({})) };
     let cases = [
         ("few-deletes", vec![deleted("dev"); 11], vec![deleted("dev"); 10]),
-        ("keep-production-data", vec![deleted("prod-db")], vec![deleted("dev")]),
+        ("keep-production-data", vec![deleted("shop-prod")], vec![deleted("products-dev")]),
         (
             "no-public-buckets",
             vec![plain(json!({ "acl": "public-read" }))],
@@ -192,4 +192,19 @@ fn each_example_finds_its_case_and_passes_another() {
         assert!(matches!(found[..], [FindingKind::Problem(_)]), "{name}: {found:?}");
         assert_eq!(kinds(&source, &good), [], "{name}");
     }
+}
+
+#[test]
+fn production_is_recognised_by_its_name_its_environment_or_its_guard() {
+    let source = include_str!("../../../../../examples/rules/keep-production-data.pkl");
+    let deleted =
+        RuleChange { action: "delete", stack: Some("shop".to_owned()), ..change(0, json!({ "p": {} })) };
+    for production in [
+        RuleChange { stack: Some("prod-db".to_owned()), ..deleted.clone() },
+        RuleChange { environment: Some("production".to_owned()), ..deleted.clone() },
+        RuleChange { is_guarded: true, ..deleted.clone() },
+    ] {
+        assert!(matches!(kinds(source, &[production])[..], [FindingKind::Problem(_)]));
+    }
+    assert_eq!(kinds(source, &[deleted]), []);
 }

@@ -62,6 +62,8 @@ pub struct RuleSettings {
     pub rejects_unknown: bool,
     /// The patterns of the types that it judges.
     pub types: Vec<String>,
+    /// Those of them whose plugins need not be installed.
+    pub optional_types: Vec<String>,
     /// The actions that it judges.
     pub actions: Vec<String>,
 }
@@ -86,6 +88,12 @@ pub struct RuleChange {
     pub stack: Option<String>,
     /// The other stack that it is moved from.
     pub former_stack: Option<String>,
+    /// The environment of its stack.
+    pub environment: Option<String>,
+    /// Whether its stack requires approval.
+    pub is_guarded: bool,
+    /// Whether its plan skips an approval, with the permission to do so.
+    pub is_emergency: bool,
     /// Its target.
     pub target: Option<String>,
     /// The declared properties.

@@ -5,6 +5,7 @@ use formwork_access::authorise;
 use formwork_access::operations::{may_see_values, stacks_of};
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{Diagnostic, OperationId, OperationRecord, ProjectId, Severity, Timestamp};
+use formwork_deploy::history::{HistorySubject, Provenance, read_entry};
 use formwork_deploy::secrets::later_secrets::Scan;
 use formwork_identity::Principal;
 use futures_util::future::BoxFuture;
@@ -84,6 +85,7 @@ impl Rules {
             let mut spent = Duration::ZERO;
             replay.warnings = self.pipeline.rules.check_names(name, &*rule).await;
             let known = self.pipeline.rules.known_types();
+            let mut circumstances = self.pipeline.rules.circumstances(&project).await?;
             let mut scan = Scan::default();
             loop {
                 let batch = self.reader.latest_operations(&project, before, BATCH).await?;
@@ -100,8 +102,14 @@ impl Rules {
                         Some(mut plan) => {
                             // A rule can quote any value in its message.
                             self.secrets.conceal_plan(&mut scan, &record, &mut plan).await?;
-                            let (changes, diagnostics) =
-                                self.pipeline.rules.replay_rule(name, &*rule, &known, &plan).await;
+                            let about = self.provenance(&record).await?;
+                            circumstances.selected_environment = about.report.environment;
+                            circumstances.is_emergency = about.emergency.is_some();
+                            let (changes, diagnostics) = self
+                                .pipeline
+                                .rules
+                                .replay_rule(name, &*rule, &known, &plan, &circumstances)
+                                .await;
                             replay.add(&record, changes, diagnostics);
                         }
                         None => replay.skipped += 1,
@@ -110,6 +118,12 @@ impl Rules {
                 }
             }
         })
+    }
+
+    /// How an operation was started; empty if that is not recorded, or damaged.
+    async fn provenance(&self, record: &OperationRecord) -> Result<Provenance, ControlError> {
+        let entry = self.reader.history_of(&record.id, &HistorySubject::About(&record.project).key()).await?;
+        Ok(entry.and_then(|entry| read_entry(entry).ok()).unwrap_or_default())
     }
 }
 

@@ -29,6 +29,7 @@ use crate::stages::Assessor;
 use async_trait::async_trait;
 use formwork_control_core::error::ControlError;
 use formwork_core_model::{Diagnostic, Failure, Plan, PlanHash, WireCode};
+use formwork_identity::Principal;
 use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -195,11 +196,13 @@ impl Assessor {
     /// `VALIDATION_FAILED` if the request's rules exceed a limit; the store fails.
     pub async fn check_rules(
         &self,
+        caller: &Principal,
         prepared: &PreparedPlan,
         options: &RequestOptions,
     ) -> Result<SavedFindings, ControlError> {
         let mut assessment = Assessment::default();
-        guards::rules::record(self.rules.judge(prepared, &options.project_rules).await?, &mut assessment);
+        let is_emergency = guards::rules::is_emergency(self, caller, &prepared.plan, options).await?;
+        guards::rules::record(self.rules.judge(prepared, options, is_emergency).await?, &mut assessment);
         Ok(SavedFindings::of(assessment))
     }
 

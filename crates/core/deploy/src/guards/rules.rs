@@ -1,18 +1,43 @@
 //! Checks a plan's changes against the plan rules: those that an admin has stored, and those of the request's project.
 
+use crate::approval::Requirements;
+use crate::approval::emergency::may_skip_approval;
 use crate::assess::GuardContext;
-use crate::assess::assessment::{Assessment, RefusalKind};
+use crate::assess::assessment::{Assessment, Intent, RefusalKind};
+use crate::options::RequestOptions;
 use crate::rules::RuleResults;
+use crate::stages::Assessor;
 use formwork_control_core::error::ControlError;
-use formwork_core_model::Diagnostics;
+use formwork_core_model::{Diagnostics, Plan};
+use formwork_identity::Principal;
+use std::collections::BTreeSet;
 
 pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
 ) -> Result<(), ControlError> {
-    let results = context.assessor.rules.judge(context.prepared, &context.options.project_rules).await?;
+    let GuardContext { plan, prepared, clearance, options, intent, assessor, .. } = *context;
+    // Neither a plan file nor a review keeps an emergency.
+    let is_urgent = matches!(intent, Intent::Preview | Intent::Run)
+        && is_emergency(assessor, clearance, plan, options).await?;
+    let results = assessor.rules.judge(prepared, options, is_urgent).await?;
     record(results, assessment);
     Ok(())
+}
+
+/// Whether a request is an emergency that will be audited and announced. The flag alone is not, since anybody can pass it.
+pub(crate) async fn is_emergency(
+    assessor: &Assessor,
+    caller: &Principal,
+    plan: &Plan,
+    options: &RequestOptions,
+) -> Result<bool, ControlError> {
+    if options.emergency.is_none() || options.review_id.is_some() {
+        return Ok(false);
+    }
+    let required = Requirements::load(&*assessor.reader, &plan.project).await?;
+    let guarded = assessor.approvals.guarded_stacks(&required, plan, &BTreeSet::new()).await?;
+    Ok(!guarded.is_empty() && may_skip_approval(caller, &plan.project, guarded.keys()))
 }
 
 /// Adds the rules' warnings and rejections to an assessment.

@@ -1,6 +1,7 @@
 //! Runs the *plan rules*, which are checks written in Pkl that can reject or warn of a plan's changes. An admin stores
 //! some on the server, and a request brings others from its project.
 
+mod circumstances;
 mod known_types;
 mod names;
 mod properties;
@@ -9,12 +10,14 @@ mod stored;
 mod subjects;
 mod verdict;
 
+pub use circumstances::Circumstances;
 pub(crate) use stored::check_rule;
 pub use stored::{MAX_RULES, StoredRule, StoredRules};
 
 use crate::assess::prepared::PreparedPlan;
 use crate::conventions::StackConventions;
 use crate::history::Notes;
+use crate::options::RequestOptions;
 use formwork_control_core::error::ControlError;
 use formwork_control_core::services::Services;
 use formwork_control_core::services::blocking::BlockingPool;
@@ -25,7 +28,7 @@ use formwork_store_core::Reader;
 use known_types::KnownTypes;
 use names::NameCheck;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use verdict::RuleInputs;
@@ -94,11 +97,12 @@ impl RuleRunner {
     pub(crate) async fn judge(
         &self,
         prepared: &PreparedPlan,
-        project_rules: &BTreeMap<String, String>,
+        options: &RequestOptions,
+        is_emergency: bool,
     ) -> Result<RuleResults, ControlError> {
         let stored = StoredRules::load(&*self.reader, &prepared.plan.project).await?.rules;
         let mut sent: Vec<(&str, &str)> =
-            project_rules.iter().map(|(name, source)| (&**name, &**source)).collect();
+            options.project_rules.iter().map(|(name, source)| (&**name, &**source)).collect();
         if sent.len() > MAX_RULES {
             return Err(ControlError::validation(format!("A project can have at most {MAX_RULES} rules.")));
         }
@@ -108,9 +112,15 @@ impl RuleRunner {
         if stored.is_empty() && sent.is_empty() {
             return Ok(RuleResults::default());
         }
+        let mut circumstances = self.circumstances(&prepared.plan.project).await?;
+        let planned_for = || prepared.notes.planned_from.as_ref()?.environment.clone();
+        circumstances.selected_environment =
+            options.environment.as_ref().map(ToString::to_string).or_else(planned_for);
+        circumstances.is_emergency = is_emergency;
         let known = self.known_types();
         // The changes of the plan, in the form that rules get.
-        let subjects = subjects::subjects(self.conventions, &known, &prepared.plan, Some(prepared));
+        let mut subjects = subjects::subjects(self.conventions, &known, &prepared.plan, Some(prepared));
+        circumstances.add_to(&mut subjects, &self.conventions.renamed_stacks(&prepared.plan));
         let inputs = RuleInputs { subjects: &subjects, notes: &prepared.notes, known: &known };
         let mut all_found = Diagnostics::default();
         let mut rule_count = 0;
@@ -196,9 +206,11 @@ impl RuleRunner {
         rule: &dyn LoadedRule,
         known: &KnownTypes<'_>,
         plan: &Plan,
+        circumstances: &Circumstances,
     ) -> (usize, Vec<Diagnostic>) {
         let run = || {
-            let subjects = subjects::subjects(self.conventions, known, plan, None);
+            let mut subjects = subjects::subjects(self.conventions, known, plan, None);
+            circumstances.add_to(&mut subjects, &self.conventions.renamed_stacks(plan));
             let verdict =
                 RuleInputs { subjects: &subjects, notes: &Notes::default(), known }.verdict(name, rule);
             // A test has the warnings of names once, and not for each plan.
@@ -216,7 +228,7 @@ fn unusable(name: &str, is_stored: bool, error: &str) -> Diagnostic {
             "an admin can replace it with `formwork rules add FILE`, or run `formwork rules remove {name}`"
         )
     } else {
-        format!("correct or delete `rules/{name}.pkl`")
+        format!("correct `{name}.pkl`, or move it out of the `rules` folder")
     };
     verdict::undecided(Path::root(), format!("The rule `{name}` cannot be evaluated: {error}")).hint(hint)
 }

@@ -35,11 +35,13 @@ impl NameCheck<'_> {
     /// The diagnostics. An unknown property has the rule's level if the rule has judged a change. The rest are
     /// warnings.
     pub(super) fn run(&self) -> Vec<Diagnostic> {
-        let unknown_types: Vec<&str> = (self.settings.types.iter().map(String::as_str))
+        let mut unknown_types: Vec<&str> = (self.settings.types.iter().map(String::as_str))
             .filter(|pattern| !self.judged_types().any(|name| name == *pattern) && !self.known.has(pattern))
             .collect();
-        let mut found = Vec::from_iter(self.unknown_types(&unknown_types));
         let has_all_types = unknown_types.is_empty();
+        unknown_types
+            .retain(|pattern| !self.settings.optional_types.iter().any(|optional| optional == pattern));
+        let mut found = Vec::from_iter(self.unknown_types(&unknown_types));
         let unknown =
             self.mentions.paths.iter().filter_map(|path| self.unknown_property(path, has_all_types));
         let unknown: Vec<Diagnostic> = unknown.take(MAX_UNKNOWN).collect();
@@ -66,7 +68,7 @@ impl NameCheck<'_> {
         let suggestions: Vec<String> =
             patterns.iter().filter_map(|pattern| self.known.suggestion(pattern)).collect();
         let hint = if suggestions.is_empty() {
-            "correct or remove the name, or install its plugin or provider".to_owned()
+            "correct the name, install its plugin or provider, or move it to `optionalTypes`".to_owned()
         } else {
             format!("did you mean {}?", listed(&suggestions))
         };

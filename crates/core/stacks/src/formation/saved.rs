@@ -173,7 +173,7 @@ impl Formations {
             let prepared = inputs.into_prepared(plan, hash, SecretSlots::new(), rows);
             let of_state =
                 Box::pin(self.check_saved_state(p, &prepared, of_rows, &request, &options)).await?;
-            let of_rules = self.pipeline.assessor.check_rules(&prepared, &options).await?;
+            let of_rules = self.pipeline.assessor.check_rules(p, &prepared, &options).await?;
             let mut warnings = of_state.warnings;
             warnings.retain(|warning| warning.precise_code == Some(ErrorCode::NeedsApproval));
             warnings.extend(of_rules.warnings);

@@ -1,0 +1,43 @@
+//! The facts that rules get about a change's stack and request. Stored facts come first, so that no flag evades a rule.
+
+use super::RuleRunner;
+use super::subjects::JudgedChange;
+use crate::approval::Requirements;
+use formwork_control_core::error::ControlError;
+use formwork_control_core::request::environment::EnvironmentName;
+use formwork_core_model::ProjectId;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The circumstances of a plan.
+pub struct Circumstances {
+    environments: BTreeMap<String, EnvironmentName>,
+    guarded: BTreeSet<String>,
+    /// The environment of the request, for the stacks that have none yet.
+    pub selected_environment: Option<String>,
+    pub is_emergency: bool,
+}
+
+impl Circumstances {
+    /// Adds them to a plan's changes. `renames` has the old and the new name of each stack that it renames.
+    pub(super) fn add_to(&self, subjects: &mut [JudgedChange<'_>], renames: &[(String, String)]) {
+        for JudgedChange { change, .. } in subjects {
+            let stack = change.stack.as_ref();
+            let old_name = renames.iter().find(|(_, new)| Some(new) == stack).map(|(old, _)| old);
+            let names = [change.former_stack.as_ref(), old_name, stack];
+            let stored = names.into_iter().flatten().find_map(|name| self.environments.get(name));
+            change.environment =
+                stored.map(ToString::to_string).or_else(|| self.selected_environment.clone());
+            change.is_guarded = names.into_iter().flatten().any(|name| self.guarded.contains(name));
+            change.is_emergency = self.is_emergency;
+        }
+    }
+}
+
+impl RuleRunner {
+    /// The present circumstances of a project, without those of a request.
+    pub async fn circumstances(&self, project: &ProjectId) -> Result<Circumstances, ControlError> {
+        let environments = self.conventions.environments_by_name(&*self.reader, project).await?;
+        let guarded = Requirements::load(&*self.reader, project).await?.stacks.into_keys().collect();
+        Ok(Circumstances { environments, guarded, selected_environment: None, is_emergency: false })
+    }
+}
