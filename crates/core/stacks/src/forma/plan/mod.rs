@@ -30,6 +30,7 @@ pub(super) mod safeguards;
 mod selection;
 mod shared_targets;
 mod source_rows;
+mod stored_credentials;
 mod targets;
 mod validate;
 mod whole_numbers;
@@ -309,7 +310,11 @@ impl FormaPlanner {
         // From here on, `request` has only the resources of `--only`, and `whole` has all.
         let whole = request;
         let narrowed = selection::narrowed(&request.forma, &request.options.decisions)?;
-        let narrowed = narrowed.map(|forma| ApplyForma { forma: Arc::new(forma), ..request.clone() });
+        let targets = self.reader.rows(&target_stack(project)).await?;
+        let selected = narrowed.as_ref().unwrap_or(&*request.forma);
+        let completed = self.with_stored_credentials(project, selected, &targets).await?;
+        let narrowed =
+            completed.or(narrowed).map(|forma| ApplyForma { forma: Arc::new(forma), ..request.clone() });
         let request = narrowed.as_ref().unwrap_or(request);
         let ApplyForma { mode, on_failure, .. } = *request;
         let mut desired =
@@ -319,7 +324,6 @@ impl FormaPlanner {
         let imports = |name: &_| self.catalog.get(name).is_some_and(|rules| rules.abilities().imports);
         let instances = adoption::prepare(&request.forma, &mut desired, imports)?;
         // Authorise and validate the declarations before any object is read.
-        let targets = self.reader.rows(&target_stack(project)).await?;
         p.authorise_declared(&desired, &targets).await?;
         self.pipeline.versions.check_declared(&desired).await?;
         self.stacks.cover_policies(p, project, PolicyEdits::of(&request.forma, request.mode)).await?;
