@@ -178,8 +178,9 @@ pub(crate) struct RuleGrant {
     /// The role to grant; `admin` takes the place of policies
     #[arg(long, value_enum)]
     pub(crate) role: Option<Role>,
-    /// A policy to grant (repeatable). The list replaces the rule's policies
-    #[arg(long = "policy-id", value_name = "ID")]
+    /// A policy's id or name, or a role: `viewer`, `developer`, `approver`, `ci-plan` or `ci` (repeatable). The list
+    /// replaces the rule's policies
+    #[arg(long = "policy-id", visible_alias = "policy", value_name = "ID")]
     pub(crate) policy_ids: Vec<String>,
     /// Grant them only in this tenant; in an update, `*` means all tenants
     #[arg(long, value_name = "ID")]

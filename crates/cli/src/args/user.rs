@@ -39,7 +39,7 @@ pub(crate) struct Credentials {
 pub(crate) struct CreateUser {
     #[command(flatten)]
     pub(crate) credentials: Credentials,
-    /// The role
+    /// The role. For `developer` and the other ready-made roles, run `attach-user-policies` next
     #[arg(long, value_enum, default_value_t)]
     pub(crate) role: Role,
 }
@@ -47,10 +47,10 @@ pub(crate) struct CreateUser {
 /// Names a user.
 #[derive(Debug, Args)]
 pub(crate) struct UserId {
-    /// The user's id (`user_…`)
+    /// The user's id or name
     #[arg(value_name = "USER_ID", required_unless_present = "user_id")]
     id: Option<String>,
-    /// The user's id (`user_…`)
+    /// The user's id or name
     #[arg(long, visible_alias = "id", value_name = "ID", conflicts_with = "id")]
     user_id: Option<String>,
 }
@@ -65,8 +65,9 @@ impl UserId {
 pub(crate) struct AttachUserPolicies {
     #[command(flatten)]
     pub(crate) user: UserId,
-    /// A policy's id (repeatable). The list replaces the attached policies; omit it to detach all
-    #[arg(long = "policy-id", value_name = "ID")]
+    /// A policy's id or name, or a role: `viewer`, `developer`, `approver`, `ci-plan` or `ci` (repeatable). The list
+    /// replaces the attached policies; omit it to detach all
+    #[arg(long = "policy-id", visible_alias = "policy", value_name = "ID")]
     pub(crate) policy_ids: Vec<String>,
     /// The same list, as an array
     #[arg(long = "policy-ids", value_name = "JSON", conflicts_with = "policy_ids")]

@@ -34,7 +34,10 @@ pub(super) async fn run(session: &Session, command: &Access) -> Result<Exit, Com
         }
         Access::ListLogins(arguments) => {
             let mut query = page_query(&arguments.page);
-            query.extend(arguments.actor.iter().map(|actor| ("actor".to_owned(), actor.clone())));
+            if let Some(mut actor) = arguments.actor.clone() {
+                super::names::USERS.resolve(session, &mut actor).await?;
+                query.push(("actor".to_owned(), actor));
+            }
             show(session, HttpMethod::Get, "/logins", &borrowed(&query), None).await
         }
         Access::DeleteLogin(login) => delete(session, "/logins", login.get()).await,

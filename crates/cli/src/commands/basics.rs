@@ -111,11 +111,15 @@ pub(crate) async fn update_project(
 }
 
 pub(crate) async fn create_token(session: &Session, arguments: &CreateToken) -> Result<Exit, CommandError> {
+    let mut account = arguments.service_account_id.clone();
+    if let Some(account) = &mut account {
+        super::names::USERS.resolve(session, account).await?;
+    }
     let body = Body::default()
         .with("name", Some(arguments.name.as_str()))
         .with("project_id", arguments.project_id.as_deref())
         .with("expires_in", arguments.expires_in.as_deref())
-        .with("service_account_id", arguments.service_account_id.as_deref())
+        .with("service_account_id", account.as_deref())
         .build();
     show(session, HttpMethod::Post, "/tokens", &[], Some(&body)).await
 }

@@ -36,6 +36,7 @@ mod lsp;
 mod mcp;
 #[cfg(feature = "terraform")]
 mod module;
+mod names;
 mod nearby;
 mod output;
 mod parameter_warnings;

@@ -11,7 +11,8 @@ use formwork_platform::ActionMethod;
 use serde_json::Value;
 
 /// Sends the request for one action on a platform object, such as an AI agent, and prints the response.
-pub(crate) async fn run(session: &Session, call: ResourceCall) -> Result<Exit, CommandError> {
+pub(crate) async fn run(session: &Session, mut call: ResourceCall) -> Result<Exit, CommandError> {
+    super::names::resolve_in(session, &mut call).await?;
     let path = &call.collection();
     let item = |id: &str| format!("{path}/{}", Client::segment(id));
     let suffix = call.route.update_suffix;

@@ -312,7 +312,8 @@ fn response_hint(error: &ApiError) -> Option<String> {
         // The message of an OAuth error already says what to do.
         ("UNAUTHORIZED", _) if error.body.meta.as_ref().is_none_or(|meta| meta["oauth_error"].is_null()) => {
             Some(format!(
-                "get a token with `{program} login`, then set `FORMWORK_TOKEN` or save it with `{program} configure`"
+                "your login may have expired. Run `{program} login`; if it prints a token, set `FORMWORK_TOKEN` or save \
+                 it with `{program} configure`"
             ))
         }
         ("VALIDATION_FAILED", _) if lacks("project_id") => Some(format!(

@@ -13,6 +13,7 @@ pub mod authenticate;
 pub mod authorise;
 pub mod logins;
 pub mod membership;
+mod names;
 pub mod operations;
 pub mod projects;
 mod service_accounts;

@@ -23,9 +23,10 @@ const GLOBAL: [&str; 10] = [
 ];
 
 /// The modules that are not the platform's, each with the type of its resources.
-const OWN_TYPES: [(&str, &str); 6] = [
+const OWN_TYPES: [(&str, &str); 7] = [
     ("formations", FORMATION_SRN_TYPE),
     ("projects", crate::projects::TYPE),
+    ("reviews", STACK_SRN_TYPE),
     ("stack-policies", POLICY_SRN_TYPE),
     ("stack-secrets", STACK_SRN_TYPE),
     ("stacks", STACK_SRN_TYPE),

@@ -16,6 +16,10 @@ pub const DESTROY: &str = "stacks:DestroyStack";
 pub const APPROVE: &str = "stacks:ApprovePlan";
 /// The action that applying without approval requires on each stack or formation that needs one, by name.
 pub const EMERGENCY: &str = "stacks:EmergencyApply";
+/// Grants applying any approved review of a stack, and no other change.
+pub const APPLY_REVIEW: &str = "reviews:ApplyReview";
+/// The same for the reviews that the caller has submitted.
+pub const APPLY_OWN_REVIEW: &str = "reviews:ApplyOwnReview";
 /// Grants references to the secrets of a stack.
 pub const READ_SECRETS: &str = "stack-secrets:ReadStackSecrets";
 /// Grants resources at a target.

@@ -1,14 +1,12 @@
 //! Changing and deleting a user. A new password, a new role and a delete end the user's logins in the same transaction,
 //! and none may remove the last admin.
 
-use crate::authorise::AccessRequest;
 use crate::logins::own_decision;
 use crate::users::{Users, all, refused, stored_user};
 use formwork_control_core::error::ControlError;
 use formwork_control_core::records::damaged::reported;
 use formwork_control_core::request::input::check_text;
 use formwork_core_model::{ActorId, Json, Secret, WireCode};
-use formwork_iam::Srn;
 use formwork_identity::sign_on::{CiAccount, Provider, ProviderDoc};
 use formwork_identity::users::{PasswordHash, TYPE, UserRecord};
 use formwork_identity::{IdentityError, Principal, Role, UserKind, UserView, logins};
@@ -53,8 +51,8 @@ impl Users {
         change: UserChange,
     ) -> BoxFuture<'a, Result<(UserView, Vec<String>), ControlError>> {
         Box::pin(async move {
-            let request = AccessRequest::global("users:UpdateUser", Srn::global(TYPE, id));
-            let permit = self.authoriser.permit(principal, &request, id).await?;
+            let (permit, id) = self.permit_on(principal, "users:UpdateUser", id).await?;
+            let id = id.as_str();
             let seen = self.user(id).await?;
             let UserChange { role, password, ci_accounts } = change;
             if role.is_some() || password.is_some() {
@@ -135,8 +133,8 @@ impl Users {
         id: &'a str,
     ) -> BoxFuture<'a, Result<Vec<String>, ControlError>> {
         Box::pin(async move {
-            let request = AccessRequest::global("users:DeleteUser", Srn::global(TYPE, id));
-            let permit = self.authoriser.permit(principal, &request, id).await?;
+            let (permit, id) = self.permit_on(principal, "users:DeleteUser", id).await?;
+            let id = id.as_str();
             let found = self.reader.object(id).await?.filter(|object| object.type_name == TYPE);
             // A damaged user can be deleted too.
             let user =

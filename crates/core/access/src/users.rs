@@ -1,15 +1,15 @@
 //! Creating and listing users, attaching their policies, and logging in with a password.
 
-use crate::Authoriser;
-use crate::authorise::{self, AccessRequest};
+use crate::authorise::{self, AccessRequest, Permit};
 use crate::user_changes::check_is_local;
+use crate::{Authoriser, names};
 use formwork_control_core::error::ControlError;
 use formwork_control_core::records::ids;
 use formwork_control_core::request::input::check_text;
 use formwork_control_core::services::Services;
 use formwork_core_model::{Json, Secret, WireCode};
 use formwork_engine::Clock;
-use formwork_iam::Srn;
+use formwork_iam::{Policy, Srn};
 use formwork_identity::users::{Login, NewUser, TYPE, UserRecord, UserView};
 use formwork_identity::{Authenticator, IdentityError, Principal, Proof, Role};
 use formwork_store_core::{AuditRecord, DomainError, DomainTx, ListQuery, NewObject, Page, Reader, Store};
@@ -20,6 +20,8 @@ use std::sync::Arc;
 pub(crate) const MAX_USERNAME_CHARS: usize = 64;
 /// The maximum number of policies per user. Every request evaluates all of them.
 pub(crate) const MAX_POLICIES: usize = 100;
+
+const ATTACH_POLICIES: &str = "users:AttachUserPolicies";
 
 /// Manages users, their policies and their logins.
 pub struct Users {
@@ -144,11 +146,10 @@ impl Users {
         id: &'a str,
     ) -> BoxFuture<'a, Result<UserView, ControlError>> {
         Box::pin(async move {
-            authorise::check_allowed(
-                principal,
-                &AccessRequest::global("users:GetUser", Srn::global(TYPE, id)),
-            )?;
-            Ok(self.user(id).await?.view())
+            let found = self.id_for(principal, id).await;
+            let srn = Srn::global(TYPE, found.as_deref().unwrap_or(id));
+            authorise::check_allowed(principal, &AccessRequest::global("users:GetUser", srn))?;
+            Ok(self.user(&found?).await?.view())
         })
     }
 
@@ -160,7 +161,7 @@ impl Users {
         Box::pin(async move { Ok(self.user(principal.owner.as_str()).await?.view()) })
     }
 
-    /// Replaces a user's policies. Admins only.
+    /// Replaces a user's policies and roles, which are given by id or name. Admins only.
     ///
     /// # Errors
     /// `POLICY_NOT_FOUND`, `RESOURCE_NOT_FOUND`, `FORBIDDEN`, `VALIDATION_FAILED`.
@@ -171,13 +172,15 @@ impl Users {
         policy_ids: Vec<String>,
     ) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
-            let permit = self.authoriser.permit(principal, &Self::attaching(id), id).await?;
+            let (permit, id) = self.permit_on(principal, ATTACH_POLICIES, id).await?;
+            let id = id.as_str();
             if policy_ids.len() > MAX_POLICIES {
                 let message = format!("`policy_ids` must have at most {MAX_POLICIES} items");
                 return Err(ControlError::validation(message));
             }
             let user = self.user(id).await?;
             check_is_local(&user)?;
+            let policy_ids = names::policy_ids(&*self.reader, &policy_ids).await?;
             let record = permit.record(id, serde_json::json!({ "policy_ids": policy_ids }));
             let job = Box::new(move |tx: &mut dyn DomainTx| {
                 policy_ids.iter().try_for_each(|policy| check_policy_exists(tx, policy))?;
@@ -220,9 +223,36 @@ impl Users {
         })
     }
 
-    /// The access request for attaching policies to a user.
-    pub fn attaching(id: &str) -> AccessRequest<'static> {
-        AccessRequest::global("users:AttachUserPolicies", Srn::global(TYPE, id))
+    /// Checks the permission to attach policies to a user, before any error in the request's body is reported.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `RESOURCE_NOT_FOUND`.
+    pub fn gate_attach<'a>(
+        &'a self,
+        principal: &'a Principal,
+        user: &'a str,
+    ) -> BoxFuture<'a, Result<(), ControlError>> {
+        Box::pin(async move { self.permit_on(principal, ATTACH_POLICIES, user).await.map(drop) })
+    }
+
+    /// Authorises a write to the user with this id or name, and returns the id. The permission is checked on the id, and
+    /// before a missing user is reported.
+    pub(crate) async fn permit_on(
+        &self,
+        principal: &Principal,
+        action: &str,
+        user: &str,
+    ) -> Result<(Permit, String), ControlError> {
+        let found = self.id_for(principal, user).await;
+        let id = found.as_deref().unwrap_or(user);
+        let request = AccessRequest::global(action, Srn::global(TYPE, id));
+        let permit = self.authoriser.permit(principal, &request, id).await?;
+        Ok((permit, found?))
+    }
+
+    /// The id of a user. Names are looked up only for an admin, since a refusal shows the id.
+    async fn id_for(&self, principal: &Principal, user: &str) -> Result<String, ControlError> {
+        if principal.is_admin() { names::user_id(&*self.reader, user).await } else { Ok(user.to_owned()) }
     }
 
     pub fn user<'a>(&'a self, id: &'a str) -> BoxFuture<'a, Result<UserRecord, ControlError>> {
@@ -272,6 +302,9 @@ fn already_completed() -> DomainError {
 }
 
 pub(crate) fn check_policy_exists(tx: &mut dyn DomainTx, id: &str) -> Result<(), DomainError> {
+    if Policy::of_role_id(id).is_some() {
+        return Ok(());
+    }
     match tx.get(id)?.as_ref().map_or(Ok(None), formwork_platform::policy_document)? {
         Some(_) => Ok(()),
         None => Err(refused(WireCode::PolicyNotFound, format!("Policy not found: {id}"))),

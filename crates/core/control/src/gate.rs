@@ -170,10 +170,7 @@ impl Gatekeeper {
                     self.tokens.token_project(p, named.as_ref()).await?;
                     self.tokens.permit_token(p, "tokens:CreateToken", "").await.map(drop)
                 }
-                Gate::AttachPolicies(id) => {
-                    let _ = self.authoriser.permit(p, &Users::attaching(id), id).await?;
-                    self.users.user(id).await.map(drop)
-                }
+                Gate::AttachPolicies(user) => self.users.gate_attach(p, user).await,
                 Gate::Admin { action, srn_type } => self
                     .authoriser
                     .permit(p, &AccessRequest::global(*action, Srn::any_global(srn_type)), "")

@@ -252,6 +252,7 @@ impl Reviews {
         request: Request,
         options: RequestOptions,
     ) -> Result<(), ControlError> {
+        let principal = &self.pipeline.approvals.applier(principal, record).await?;
         let project = &record.project;
         let hash = record.doc.plan_hash;
         let project_id = Some(project.clone());

@@ -5,7 +5,7 @@
 use crate::document::Statement;
 use crate::fit::Fit;
 use crate::permissions::EXPLICIT_ACTIONS;
-use crate::{Context, Effect, PolicyDocument, Srn};
+use crate::{Context, Effect, PolicyDocument, Srn, SrnPattern};
 use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
@@ -103,6 +103,17 @@ impl Subject {
     pub fn under(mut self, layer: Layer) -> Self {
         self.layers.push(layer);
         self
+    }
+
+    /// Allows further actions in every layer. A statement that denies one still wins. Decisions name `grounds` in place
+    /// of a policy.
+    pub fn allow(&mut self, grounds: &str, actions: &[&str], resources: Vec<SrnPattern>) {
+        let document = Arc::new(PolicyDocument { statements: vec![Statement::allowing(actions, resources)] });
+        for layer in &mut self.layers {
+            if let Layer::Policies(policies) = layer {
+                policies.push(Policy { id: grounds.to_owned(), document: Some(Arc::clone(&document)) });
+            }
+        }
     }
 
     /// Whether every layer is the admin role, so that no policy restricts the subject.

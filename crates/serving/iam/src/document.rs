@@ -62,6 +62,12 @@ impl PolicyDocument {
 }
 
 impl Statement {
+    /// A statement that allows actions, by their exact names.
+    pub(crate) fn allowing(actions: &[&str], resources: Vec<SrnPattern>) -> Self {
+        let actions = actions.iter().map(|action| ActionPattern::One((*action).to_owned())).collect();
+        Self { effect: Effect::Allow, actions, resources, conditions: Vec::new() }
+    }
+
     /// Whether the statement matches an action by its name or its module, and not only by `*`.
     pub(crate) fn names(&self, action: &str) -> bool {
         self.actions.iter().any(|pattern| *pattern != ActionPattern::All && pattern.matches(action))

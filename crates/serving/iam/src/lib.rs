@@ -20,6 +20,7 @@ mod look;
 mod parse;
 mod permissions;
 mod presence;
+mod roles;
 mod srn;
 #[cfg(test)]
 mod tests;
@@ -31,4 +32,5 @@ pub use look::Look;
 pub use parse::{InvalidPolicy, Violation, ViolationKind, check_document};
 pub use permissions::{actions, is_known_action};
 pub use presence::ProjectAction;
+pub use roles::ROLES;
 pub use srn::{Srn, SrnPattern};

@@ -73,6 +73,7 @@ const CATALOGUE: &[(&str, &str)] = &[
         "ListProjects CreateProject GetProject UpdateProject DeleteProject GetProjectPrices ManageProjectPrices",
     ),
     ("quotas", "ListQuotas CreateQuota GetQuota UpdateQuota DeleteQuota"),
+    ("reviews", "ApplyReview ApplyOwnReview"),
     ("rules", "ListRules StoreRule DeleteRule TestRule"),
     ("secrets", "ListSecrets CreateSecret GetSecret UpdateSecret DeleteSecret"),
     ("sign-on-rules", "ListSignOnRules CreateSignOnRule GetSignOnRule UpdateSignOnRule DeleteSignOnRule"),

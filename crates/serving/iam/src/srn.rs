@@ -76,6 +76,11 @@ pub enum SrnPattern {
 }
 
 impl SrnPattern {
+    /// The pattern with these segments, each of which may have wildcards.
+    pub fn of(project: &str, type_name: &str, id: &str) -> Self {
+        Self::Segments { project: project.to_owned(), type_name: type_name.to_owned(), id: id.to_owned() }
+    }
+
     /// Parses `*`, or `srn:` followed by three non-empty segments.
     pub fn parse(text: &str) -> Option<Self> {
         if text == ANY {

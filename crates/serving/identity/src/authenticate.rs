@@ -279,6 +279,10 @@ impl Authenticator {
     pub(crate) async fn policies(&self, ids: &[String]) -> Result<Vec<Policy>, IdentityError> {
         let mut policies = Vec::with_capacity(ids.len());
         for id in ids {
+            if let Some(role) = Policy::of_role_id(id) {
+                policies.push(role);
+                continue;
+            }
             let Some(object) = self.reader.object(id).await? else { continue };
             let Some(document) = self.directory.policy_document(&object)? else { continue };
             let document = PolicyDocument::parse(&document);

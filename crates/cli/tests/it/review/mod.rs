@@ -3,6 +3,7 @@
 mod plan_files;
 mod plan_text;
 mod previews;
+mod roles;
 mod rules;
 mod sent_values;
 mod shown_values;

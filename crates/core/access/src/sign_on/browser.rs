@@ -18,6 +18,8 @@ use serde::{Deserialize, Serialize};
 /// The claims that may give a user's name, best first.
 const NAME_CLAIMS: [&str; 4] = ["email", "preferred_username", "name", "sub"];
 const MAX_NAME_CHARS: usize = 128;
+/// The most groups that a refusal names.
+const MAX_SHOWN_GROUPS: usize = 30;
 /// The most characters of a provider's error that are shown.
 const MAX_ERROR_CHARS: usize = 300;
 
@@ -230,12 +232,16 @@ impl SignIn {
             return Ok(Person { role: grant.role, ..person });
         }
         let groups = person.signed_on.groups.len();
+        let shown = person.signed_on.groups.iter().take(MAX_SHOWN_GROUPS);
+        let names: Vec<String> = shown.map(|group| crate::authorise::truncated(group)).collect();
         let message = format!(
-            "No sign-on rule matches {}, whose token lists {groups} group(s). Ask an admin for access.",
-            person.name
+            "No sign-on rule matches {}, whose token lists {}. Ask an admin for access.",
+            person.name,
+            groups_in_words(&names, groups)
         );
         let detail = serde_json::json!({
-            "by": "no sign-on rule matches", "username": person.name, "groups": groups, "source": source,
+            "by": "no sign-on rule matches", "username": person.name, "groups": groups, "group_names": names,
+            "source": source,
         });
         let record = self.denial(&person.signed_on.provider, &person.subject, detail);
         let job = Box::new(move |tx: &mut dyn DomainTx| {
@@ -254,6 +260,18 @@ fn name_of(signed_on: &SignedOn) -> String {
     name.unwrap_or("unnamed").chars().take(MAX_NAME_CHARS).collect()
 }
 
+/// Lists the first `names` of `total` groups, in a form that is safe for a terminal and a log.
+fn groups_in_words(names: &[String], total: usize) -> String {
+    let quoted: Vec<String> = names.iter().map(|name| format!("`{}`", name.escape_debug())).collect();
+    let listed = quoted.join(", ");
+    match total {
+        0 => "no groups".to_owned(),
+        1 => format!("the group {listed}"),
+        _ if total > names.len() => format!("the groups {listed} and {} more", total - names.len()),
+        _ => format!("the groups {listed}"),
+    }
+}
+
 fn no_such_provider() -> ControlError {
     ControlError::new(WireCode::ResourceNotFound, "There is no such identity provider for people.")
 }
@@ -263,4 +281,17 @@ fn unknown_sign_in() -> ControlError {
         "invalid_grant",
         "This sign-in has expired, has been used already, or began in another browser. Start again.",
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_refusal_names_the_groups_as_they_were_sent() {
+        let names = ["/platform".to_owned(), "a\nb".to_owned()];
+        assert_eq!(groups_in_words(&[], 0), "no groups");
+        assert_eq!(groups_in_words(&names[..1], 1), "the group `/platform`");
+        assert_eq!(groups_in_words(&names, 5), "the groups `/platform`, `a\\nb` and 3 more");
+    }
 }

@@ -5,9 +5,9 @@
 
 use super::named;
 use super::providers::provider;
-use crate::Authoriser;
 use crate::authorise::{self, AccessRequest, Permit, check_project_exists};
 use crate::users::{MAX_POLICIES, check_policy_exists, refused};
+use crate::{Authoriser, names};
 use formwork_control_core::error::ControlError;
 use formwork_control_core::records::damaged::reported;
 use formwork_control_core::records::ids;
@@ -198,8 +198,14 @@ impl SignOnRules {
         id: &str,
         original: Option<Original>,
         doc: RuleDoc,
-        change: RuleChange,
+        mut change: RuleChange,
     ) -> Result<Rule, ControlError> {
+        // `check` refuses a longer list.
+        if let Some(policies) = &mut change.policy_ids
+            && policies.len() <= MAX_POLICIES
+        {
+            *policies = names::policy_ids(&*self.reader, policies).await?;
+        }
         let new_policies = change.policy_ids.clone().unwrap_or_default();
         let new_project = change.project.clone().filter(|project| project.as_str() != ALL_PROJECTS);
         let doc = with_change(doc, change);

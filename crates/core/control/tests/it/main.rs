@@ -39,6 +39,7 @@ mod renames;
 mod restored;
 mod restores;
 mod review_life;
+mod roles;
 mod rules;
 mod safeguards;
 mod same_source;

@@ -2,6 +2,7 @@
 //!
 //! A *takeover* accepts a different place for an existing target.
 
+mod applier;
 mod comparison;
 pub(crate) mod emergency;
 mod guarded_places;

@@ -39,6 +39,7 @@ use formwork_core_model::target::is_target;
 use formwork_core_model::{
     Action, ErrorCode, Guard, InstanceKey, OperationId, OperationRecord, Plan, StackId, WireCode,
 };
+use formwork_deploy::approval::ReviewRecord;
 use formwork_deploy::assess::overwrite::stack_name;
 use formwork_deploy::effects::{Effects, Purpose};
 use formwork_deploy::history::{HistorySubject, Provenance, read_entry};
@@ -369,7 +370,14 @@ impl Restorer {
         if let Some(about) =
             self.reader.history_of(&apply.id, &HistorySubject::About(&apply.project).key()).await?
         {
-            caller.via.report = Some(Arc::new(read_entry::<Provenance>(about)?.report));
+            let Provenance { report, review_id, .. } = read_entry(about)?;
+            caller.via.report = Some(Arc::new(report));
+            // The approval of an apply covers its restore.
+            if let Some(id) = review_id
+                && let Some(review) = ReviewRecord::load(&*self.reader, &id).await?
+            {
+                return self.pipeline.approvals.applier(&caller, &review).await;
+            }
         }
         Ok(caller)
     }

@@ -1,0 +1,135 @@
+//! The ready-made roles, and applying an approved review without the permission to apply its stack.
+
+use crate::effects::{allow, missing, referring, site, with};
+use crate::world::{Cloud, World};
+use formwork_control::{ControlError, Principal, Proposal, RequestOptions, Requirement, Role, Submission};
+use formwork_core_model::{Json, WireCode};
+use formwork_iam::{Layer, Policy, Subject};
+use serde_json::json;
+use std::sync::Arc;
+
+async fn guarded_prod() -> World {
+    let world = World::with(Cloud::default(), site("prod")).await;
+    world.control.reviews().require(&world.admin, None, "prod", Requirement::default()).await.unwrap();
+    world
+}
+
+/// A stored user with a role and a login.
+async fn member(world: &World, name: &str, role: &str) -> Principal {
+    let users = world.control.users();
+    users.create_service_account(&world.admin, name.to_owned(), Role::User).await.unwrap();
+    users.attach_policies(&world.admin, name, vec![role.to_owned()]).await.unwrap();
+    let user = users.get(&world.admin, name).await.unwrap();
+    let layer = Layer::Policies(vec![Policy::of_role_id(&user.policy_ids[0]).unwrap()]);
+    let subject = Arc::new(Subject::new(layer));
+    let mut member = Principal {
+        actor: user.id.clone(),
+        owner: user.id,
+        role: Role::User,
+        subject,
+        ..world.admin.clone()
+    };
+    member.via.login_id = Some("login".to_owned());
+    member
+}
+
+fn changed(stack: &str) -> Json {
+    with(site(stack), "/Resources/0/Properties/value", "new".into())
+}
+
+async fn approved(world: &World, submitter: &Principal, approver: &Principal, forma: Json) -> String {
+    let proposal = Proposal::Apply(world.request(forma));
+    let submission = Submission { proposal, plan_hash: None, environment: None, source: String::new() };
+    let reviews = world.control.reviews();
+    let review = reviews.submit(submitter, submission, |_| Json::Null).await.unwrap();
+    reviews.approve(approver, &review.id, None, None).await.unwrap().id
+}
+
+async fn apply(world: &World, caller: &Principal, id: &str) -> Result<(), ControlError> {
+    let review = world.control.reviews().apply(caller, id, &RequestOptions::default()).await?;
+    world.succeeds(&review.operation.unwrap()).await;
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_developer_applies_only_their_own_approved_review() {
+    let world = guarded_prod().await;
+    let bob = member(&world, "bob", "developer").await;
+    let id = approved(&world, &bob, &member(&world, "ada", "approver").await, changed("prod")).await;
+    for role in ["developer", "ci-plan"] {
+        let other = member(&world, role, role).await;
+        assert_eq!(missing(apply(&world, &other, &id).await), ["stacks:ApplyStack stack:prod"]);
+    }
+    apply(&world, &bob, &id).await.unwrap();
+    assert_eq!(world.cloud().objects.values().next().unwrap()["value"], "new");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_merge_job_applies_a_review_from_its_source() {
+    let world = guarded_prod().await;
+    let job = member(&world, "pull-request", "ci-plan").await;
+    let id = approved(&world, &job, &world.approver().await, changed("prod")).await;
+    let merge = member(&world, "merge", "ci").await;
+    let source = Proposal::Apply(world.request(changed("prod")));
+    let review = world.control.reviews().apply_if_same(&merge, &id, source, &RequestOptions::default()).await;
+    world.succeeds(&review.unwrap().operation.unwrap()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_deny_wins_over_an_approval() {
+    let world = guarded_prod().await;
+    let id = approved(&world, &world.admin, &world.approver().await, changed("prod")).await;
+    let deny = json!({ "effect": "Deny", "action": ["stacks:ApplyStack"] });
+    let caller = world.caller("bob", &[allow("stacks:*", "stack:*"), allow("reviews:*", "stack:*"), deny]);
+    assert_eq!(missing(apply(&world, &caller, &id).await), ["stacks:ApplyStack stack:prod"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn approving_ones_own_plan_gains_no_stack() {
+    let world = World::with(Cloud::default(), site("staging")).await;
+    let ada = member(&world, "ada", "approver").await;
+    let id = approved(&world, &ada, &ada, changed("staging")).await;
+    assert_eq!(missing(apply(&world, &ada, &id).await), ["stacks:ApplyStack stack:staging"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_review_gets_the_secrets_of_another_stack_only_from_its_approvers() {
+    let world = guarded_prod().await;
+    world.apply(site("web")).await.unwrap();
+    let reading = referring("web", "prod", "Opaque");
+    let bob = member(&world, "bob", "developer").await;
+    let id = approved(&world, &bob, &member(&world, "wes", "approver:web").await, reading.clone()).await;
+    assert_eq!(missing(apply(&world, &bob, &id).await), ["stack-secrets:ReadStackSecrets stack:prod"]);
+
+    let cat = member(&world, "cat", "developer").await;
+    let id = approved(&world, &cat, &member(&world, "ada", "approver").await, reading).await;
+    apply(&world, &cat, &id).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_unchanged_target_of_a_guarded_stack_keeps_a_secret_that_is_left_out() {
+    let declared = |stack: &str, config: Json| with(site(stack), "/Targets/0/Config", config);
+    let world = guarded_prod().await;
+    world.apply(site("dev")).await.unwrap();
+    let is_unchanged = async |forma: Json| {
+        let planned = world.control.formae().plan(&world.admin, &world.request(forma)).await;
+        planned.is_ok_and(|planned| !planned.changes_anything())
+    };
+    assert!(is_unchanged(declared("prod", json!({ "Zone": "prod" }))).await);
+    assert!(!is_unchanged(declared("prod", json!({ "Zone": "prod", "Token": "" }))).await);
+    assert!(!is_unchanged(declared("dev", json!({ "Zone": "dev" }))).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_name_that_a_policy_shares_with_a_role_is_refused() {
+    let world = guarded_prod().await;
+    member(&world, "bob", "viewer").await;
+    let policy = json!({ "name": "developer", "document": { "statement": [allow("stacks:*", "stack:a")] } });
+    world.control.resources().create(&world.admin, &"policy".into(), policy).await.unwrap();
+    let attach = async |name: &str| {
+        world.control.users().attach_policies(&world.admin, "bob", vec![name.to_owned()]).await
+    };
+    assert!(attach("developer").await.unwrap_err().message.contains("role:developer, pol_"));
+    assert_eq!(attach("developper").await.unwrap_err().code, WireCode::PolicyNotFound);
+    attach("role:developer").await.unwrap();
+}
