@@ -18,6 +18,22 @@ const ONCE_UNSENT: &str = "agents.created agents.updated agents.deleted audit.en
     tasks.approval_failed tasks.automation_retrying tasks.automation_rejected tasks.automation_unrouted \
     traces.content_purged usage.threshold_crossed";
 
+/// The events about stacks.
+pub(crate) const OF_STACKS: [&str; 7] = [
+    "stacks.operation.succeeded",
+    "stacks.operation.failed",
+    "stacks.emergency",
+    "stacks.drift.detected",
+    "stacks.review.submitted",
+    "stacks.review.approved",
+    "stacks.review.rejected",
+];
+
+/// Whether a pattern is about stacks, and matches none of their events. Other names may be an orchestration's own.
+pub(crate) fn is_misspelt(pattern: &str) -> bool {
+    pattern.starts_with("stacks.") && !OF_STACKS.iter().any(|name| matches(pattern, name))
+}
+
 /// Whether a pattern (`*`, `prefix.*` or a name) covers an event's name.
 pub(crate) fn matches(pattern: &str, name: &str) -> bool {
     Wildcards::TrailingStar.matches(pattern, name)
@@ -45,6 +61,12 @@ pub(crate) fn once_unsent(webhook: &Json) -> Vec<&'static str> {
 mod tests {
     use super::*;
     use serde_json::json;
+
+    #[test]
+    fn only_a_pattern_about_stacks_can_be_misspelt() {
+        assert!(["stacks.reviews.*", "stacks.review"].into_iter().all(is_misspelt));
+        assert!(!["stacks.*", "stacks.emergency", "shop.sold"].into_iter().any(is_misspelt));
+    }
 
     #[test]
     fn a_prefix_ends_at_a_dot() {

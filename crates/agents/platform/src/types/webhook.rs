@@ -155,6 +155,10 @@ impl PlatformType for Webhook {
             let path = at.index(index);
             if let Some(problem) = event_pattern_problem(event) {
                 findings.error(DiagnosticCode::InvalidValue, path.clone(), format!("`{path}` {problem}"));
+            } else if event.text().is_some_and(names::is_misspelt) {
+                let message =
+                    format!("`{path}` matches no event. Choose from {}", names::OF_STACKS.join(", "));
+                findings.error(DiagnosticCode::InvalidValue, path, message);
             }
         }
     }
